@@ -135,15 +135,17 @@ class RunLoader:
 
     async def adopt_resting(self, run: str, by: str) -> None:
         """Load a run that another process asks something of, if it rests."""
-        try:
-            summary = await self._store.get(store_schema.summary(run))
-            if summary is not None and json.loads(summary.data)["status"] in RESTING:
-                await self.adopt(run, by)
-        except StoreAway:  # the one who asks waits for longer than most stores are away
-            await asyncio.sleep(AGAIN)
-            await self.adopt_resting(run, by)
-        except (HexdagError, OSError) as error:
-            _log.warning("run %s cannot be loaded: %s", run, error)
+        while True:
+            try:
+                summary = await self._store.get(store_schema.summary(run))
+                if summary is not None and json.loads(summary.data)["status"] in RESTING:
+                    await self.adopt(run, by)
+            except StoreAway:  # the command stays in the inbox, so it counts once the store answers
+                await asyncio.sleep(AGAIN)
+                continue
+            except (HexdagError, OSError) as error:
+                _log.warning("run %s cannot be loaded: %s", run, error)
+            return
 
     async def look(self, run: str) -> None:
         """Show a run as its journal has it, without continuing it."""
