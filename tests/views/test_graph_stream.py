@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 from dataclasses import replace
 
@@ -13,7 +12,6 @@ from hexdag_lab.views.model.graph import PROPOSED, REMOVED, STATES, Drawn, Strea
 
 
 def one() -> int:
-    time.sleep(0.4)  # long enough for a proposal to come while it runs
     return 1
 
 

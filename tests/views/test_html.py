@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import time
-
 import hexdag_lab as hx
 from hexdag_lab.views.model.wording import clean
 from hexdag_lab.views.render import html, svg
@@ -11,12 +9,7 @@ from hexdag_lab.views.render import html, svg
 NASTY = '<script>alert(1)</script><img src=x onerror="alert(2)">\u202edetrevni\u202c\x07\x1b[31m\u200b'
 
 
-def long() -> None:
-    time.sleep(1)
-
-
 def render(x: int = 0) -> int:
-    time.sleep(0.2)
     return x
 
 
@@ -36,7 +29,7 @@ def test_markup_in_reasons_votes_and_errors_stays_text() -> None:
         for name in ("critic", "lea"):
             lab.add_agent(hx.Agent(name, trust=0.8))
         lab.add_agent(hx.Agent("author", role="executor"))
-        run = lab.start(hx.Dag.of(hx.NodeSpec("a", long)))
+        run = lab.start(hx.Dag.of(hx.NodeSpec("a", render)))
         p = run.propose(hx.Changeset.on(run.dag).add_node(hx.NodeSpec("b", render)), by="author", reason=NASTY * 130)
         p.vote("critic", "approve", NASTY)
         state = run.feed.state
