@@ -16,6 +16,7 @@ from hashlib import sha256
 from pathlib import Path
 
 from ..core.base.errors import HexdagError, SchemaError
+from ..text_files import read_text
 
 _SECONDS = re.compile(r"-?\d+(?:\.\d+)? s\b")
 SHOWN = 160  #: characters of a question in an error
@@ -57,7 +58,7 @@ class Tape:
 
     def _rows(self) -> list[tuple[str, bytes]]:
         try:
-            lines = self.path.read_text(encoding="utf-8").splitlines()
+            lines = re.split(r"\r\n?|\n", read_text(self.path))  # `splitlines` also splits inside an answer, at U+2028
         except OSError as error:
             text = (
                 f"cannot read the recordings in {self.path}: {error}; record them first with record={self.path.name!r}"
@@ -65,10 +66,12 @@ class Tape:
             raise SchemaError(text) from error
         rows = []
         for number, line in enumerate(lines, 1):
+            if not line.strip():
+                continue
             try:
                 row = json.loads(line)
                 question, answer = row["question"], row["answer"].encode()
-            except (ValueError, LookupError, AttributeError) as error:
+            except (ValueError, LookupError, AttributeError, TypeError, RecursionError) as error:
                 raise SchemaError(f"{self.path}, line {number}: not a recording: {error!r}; record it again") from error
             if sha256(answer).hexdigest() != row.get("sha256"):
                 raise SchemaError(f"{self.path}, line {number}: the answer does not match its hash; record it again")

@@ -8,7 +8,6 @@ others is marked as untrusted, as in the lab's own prompts. No tool runs code or
 from __future__ import annotations
 
 import time
-from collections import deque
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
@@ -18,6 +17,7 @@ from typing import Any, Protocol
 from pydantic import ValidationError
 
 from ..core.base.errors import DagError, HexdagError, Refused
+from ..core.base.limits import MOST_CALLS, RateLimit
 from ..core.dag.changeset import Changeset
 from ..core.votes.proposal import ProposalState
 from ..worker.question_node import question as ask_node
@@ -32,7 +32,6 @@ LONGEST_QUESTION = 2000  #: characters
 SHORT = 200  #: characters of a line in a story
 LEAST_TOKENS, MOST_TOKENS = 500, 20_000  #: of one answer
 MOST_VERSIONS = 20
-MOST_CALLS = 120  #: within a minute
 WAIT = 45.0  #: seconds for an outcome; most clients give a tool a minute
 
 
@@ -55,19 +54,17 @@ class Toolbox:
 
     def __init__(self, lab: Any, agent: str, guest: Guest | None = None, rows: bool = False) -> None:
         self._lab, self.agent, self._rows = lab, agent, rows
-        self._guest, self._calls = guest, deque[float](maxlen=MOST_CALLS)
+        self._guest, self._calls = guest, RateLimit(MOST_CALLS)
         self._told: dict[str, OutcomeText | None] = {}  # its proposals whose end has not been reported to it yet
 
     def enter(self) -> None:
         """To be called before each use of a tool. Raises `Refused` for too many, and what `Guest.admit` does."""
         if self._guest is not None:
             self._guest.admit()
-        now = time.monotonic()
-        if len(self._calls) == MOST_CALLS and (wait := 60 - (now - self._calls[0])) > 0:
+        if wait := self._calls.admit(time.monotonic()):
             text = f"{self.agent} has made {MOST_CALLS} calls within a minute"
-            fix = f"wait {wait:.0f} s; `outcome` waits for a decision in one call"
+            fix = f"wait {wait} s; `outcome` waits for a decision in one call"
             raise Refused(text, rule="too-many-calls", fix=fix)
-        self._calls.append(now)
 
     def _join(self, run: Any) -> None:
         if self._guest is not None:

@@ -27,6 +27,14 @@ def test_answers_come_back_byte_for_byte(tape: Path) -> None:
     assert Tape(tape).play("what?") == answer
 
 
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_a_tape_that_an_editor_has_saved_plays_answers_with_any_line_separator(tape: Path, encoding: str) -> None:
+    answer = "one\u2028two\x85three".encode()
+    Tape(tape).record("what?", answer)
+    tape.write_text(tape.read_text("utf-8") + "\n", encoding, newline="\r\n")
+    assert Tape(tape).play("what?") == answer
+
+
 def test_the_same_question_again_gets_the_next_answer_and_then_the_last(tape: Path) -> None:
     made = Tape(tape)
     for answer in (b"1", b"2"):

@@ -22,7 +22,7 @@ def test_a_cast_in_words_or_in_a_file_gives_the_same_table(shell: Shell) -> None
         "- {name: bot, count: 4, right: 0.62, family: gpt, together: 0.8}\n"
     )
     assert shell("simulate-votes", "cast.yaml", "--past", "20") == words
-    (shell.home / "cast.json").write_text('[{"name": "ann", "right": 0.85, "trust": 1}]')
+    (shell.home / "cast.json").write_text('[{"name": "ann", "right": 0.85, "trust": 1}]', "utf-16")
     assert shell("simulate-votes", "cast.json", "--voter", BOTS, "--past", "20") == words
     assert shell("simulate-votes", "cast.yaml", "--past", "20", "--seed", "1") != words
     costly = shell("simulate-votes", "cast.yaml", "--past", "20", "--cost-false-accept", "9")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import subprocess
 import sys
@@ -12,6 +13,9 @@ from pathlib import Path
 
 import httpx
 import pytest
+from tornado.httpserver import HTTPServer
+from tornado.testing import bind_unused_port
+from tornado.web import Application
 
 import hexdag_lab as hx
 from hexdag_lab.views.web import api
@@ -154,6 +158,46 @@ def test_a_refusal_says_why_and_what_is_no_ballot_is_told_how_one_looks(run: hx.
             answer = dana.post("/api/vote", json={"proposal": proposal, "choice": choice})
             assert answer.status_code == 409
             assert words in answer.json()["error"]
+
+
+def answers(lab: hx.Lab, *requests: tuple[str, str, str]) -> list[httpx.Response]:
+    """The answers of a server in this process. A request is an agent, a route, and a body if it is a POST."""
+
+    async def ask() -> list[httpx.Response]:
+        socket, port = bind_unused_port()
+        server = HTTPServer(Application(api.routes(lab, {"dana": "dana", "critic": "critic"})))
+        server.add_socket(socket)
+        try:
+            async with httpx.AsyncClient(base_url=f"http://127.0.0.1:{port}/api/", timeout=40) as client:
+                return [
+                    await client.request(
+                        "POST" if body else "GET", route, content=body, headers={"Authorization": f"Bearer {agent}"}
+                    )
+                    for agent, route, body in requests
+                ]
+        finally:
+            server.stop()
+            await server.close_all_connections()
+
+    return asyncio.run(ask())
+
+
+def test_a_program_that_polls_too_often_waits_and_blocks_neither_votes_nor_others(
+    lab: hx.Lab, run: hx.Run, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(api, "MOST_REQUESTS", 2)
+    poll, ballot = ("dana", "state", ""), json.dumps({"proposal": proposed(run).id, "choice": "approve"})
+    got = answers(lab, poll, poll, poll, ("critic", "state", ""), ("dana", "vote", ballot))
+    assert [answer.status_code for answer in got] == [200, 200, 429, 200, 200]
+    assert got[2].json()["error"] == "dana has sent 2 requests to /api/state within a minute"
+    assert got[2].json()["fix"].startswith(f"wait {got[2].headers['Retry-After']} s")
+
+
+@pytest.mark.parametrize("route", ["vote", "answer"])
+def test_a_request_that_is_too_large_or_too_deep_is_refused(lab: hx.Lab, route: str) -> None:
+    large, deep = answers(lab, ("dana", route, " " * (api.MOST_BODY + 1)), ("dana", route, "[" * 100_000))
+    assert (large.status_code, deep.status_code) == (413, 400)
+    assert large.json()["error"] == "the request has 33,554,433 bytes; the limit is 33,554,432"
 
 
 def test_the_same_state_has_the_same_tag_and_another_one_has_another() -> None:

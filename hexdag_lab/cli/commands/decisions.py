@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from ...core.base.errors import HexdagError
+from ...text_files import read_text
 from ..parser import Commands, given, screen, watched
 
 VOTER = 'one or several voters: "right=0.6 count=4 name=bot trust=0.5 family=gpt together=0.8"; repeatable'
@@ -122,8 +123,8 @@ def _cast_file(file: str) -> list[Any]:
     import yaml
 
     try:
-        data = yaml.safe_load(Path(file).read_text("utf-8"))  # JSON is YAML
-    except (yaml.YAMLError, UnicodeDecodeError) as error:
+        data = yaml.safe_load(read_text(Path(file)))  # JSON is YAML
+    except (yaml.YAMLError, RecursionError) as error:
         raise ValueError(f"{file} is neither YAML nor JSON: {error}") from error
     rows = data.get("voters") if isinstance(data, dict) else data
     if not isinstance(rows, list):

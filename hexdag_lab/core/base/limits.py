@@ -3,7 +3,9 @@ to do. `docs/guarantees.md` has them as a table."""
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Mapping
+from math import ceil
 from typing import Any
 
 from .errors import Refused, SchemaError
@@ -14,16 +16,63 @@ MOST_DEPTH = 64  #: levels of lists and dicts in a parameter
 MOST_REASON = 2_000_000  #: characters of a reason
 MOST_SOURCE = 20_000  #: characters of a function that is proposed as text
 MOST_OPEN = 2_000  #: open proposals in a run
+MOST_CHANGE = 128 * 2**20  #: bytes of a change, or of a first graph, in any store; 200,000 nodes take 75 MB
+MOST_FILE = 256 * 2**20  #: bytes of a graph's text, of a draft, and of any other text file
+MOST_ANSWER = 64 * 2**10  #: characters of the answer to a question, as JSON
+MOST_BODY = 32 * 2**20  #: bytes of an HTTP request; the longest reason fits, however it is escaped
+MOST_REQUESTS = 6_000  #: HTTP requests of one agent to one route within a minute
+MOST_CALLS = 120  #: proposals and other tool calls of an external agent within a minute
+MOST_PROPOSALS = 1_000  #: of one agent in one run, unless its `Caps` say otherwise
+MOST_PROPOSED = 200  #: nodes in one proposal of an agent, unless its `Caps` say otherwise
+
+_CONTAINERS = (list, tuple, dict, set, frozenset)
+
+
+class RateLimit:
+    """Admits at most so many calls within any minute."""
+
+    def __init__(self, most: int) -> None:
+        self._calls = deque[float](maxlen=most)
+
+    def admit(self, now: float) -> int:
+        """Count a call and return 0, or return the seconds until one is admitted again."""
+        if len(self._calls) == self._calls.maxlen and (wait := self._calls[0] + 60 - now) > 0:
+            return ceil(wait)
+        self._calls.append(now)
+        return 0
+
+
+def check_file(what: str, size: int) -> None:
+    """Raise `SchemaError` for a file, or its text, that is too large to read."""
+    if size > MOST_FILE:
+        raise SchemaError(
+            f"{what} has a size of {size:,}; the limit is {MOST_FILE:,} bytes; "
+            "check that it is the right file, and keep data out of it"
+        )
 
 
 def check_params(node: str, params: Mapping[str, Any]) -> None:
-    """Raise `SchemaError` for a text, bytes or list that is too large a parameter. The journal has a copy of each."""
+    """Raise `SchemaError` for a parameter that is too large. The journal has a copy of each."""
     for name, value in params.items():
-        if isinstance(value, str | bytes | list | tuple) and len(value) > MOST_PARAM:
+        if (length := _length(value)) > MOST_PARAM:
             raise SchemaError(
-                f"{node}: the parameter {name} has a length of {len(value):,}; the limit is {MOST_PARAM:,}; "
+                f"{node}: the parameter {name} has a length of at least {length:,}; the limit is {MOST_PARAM:,}; "
                 "pass large values as inputs of the run, or load them inside the node"
             )
+
+
+def _length(value: Any) -> int:
+    """The length of a text, or the items on all levels of a container. Counting stops beyond the limit."""
+    if not isinstance(value, _CONTAINERS):
+        return len(value) if isinstance(value, str | bytes) else 0
+    level, length = [value], 0
+    for _ in range(MOST_DEPTH):  # a list can contain itself
+        length += sum(map(len, level))
+        if not level or length > MOST_PARAM:
+            break
+        items = (item for each in level for item in (each.values() if isinstance(each, dict) else each))
+        level = [item for item in items if isinstance(item, _CONTAINERS)]
+    return length
 
 
 def long_reason(reason: str) -> Refused | None:

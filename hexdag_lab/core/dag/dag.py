@@ -8,6 +8,7 @@ nothing of runs, votes or results.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -78,8 +79,7 @@ class Dag:
         specs = [spec_of(node) for node in nodes]
         names = {spec.name for spec in specs}
         if len(names) < len(specs):
-            found = [spec.name for spec in specs]
-            twice = next(name for name in found if found.count(name) > 1)
+            [(twice, _)] = Counter(spec.name for spec in specs).most_common(1)
             raise DuplicateNode(f"two nodes are named {twice!r}; rename one: node.as_node('other_name')")
         for spec in specs:
             for dep in spec.deps:

@@ -19,6 +19,7 @@ from ..base.canon import canonical, joined
 from ..base.encoding import composed
 from ..base.errors import InvalidName, SchemaError, UnboundParameter
 from ..base.frozen import FrozenDict
+from ..base.limits import check_params
 from .code.callback import Callback
 from .code.function_code import Code, Param, code_of
 from .code.models import Model
@@ -106,6 +107,8 @@ class NodeSpec:
         if isinstance(self.fn, Node):
             self._inherit(self.fn)
         if self._data is None:
+            if self.params is not _NONE and self.fn is not None and isinstance(self.params, Mapping):
+                check_params(self.name, self.params)  # before they are copied; stored nodes have no `fn`, and all open
             data, params = (_NONE, _NONE) if self.params is _NONE else params_of(self.name, self.params)
             put(self, "_data", data)
             put(self, "params", params)

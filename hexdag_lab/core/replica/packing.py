@@ -14,6 +14,7 @@ from typing import Any
 from ..base.codec import decode, encode
 from ..base.errors import HexdagError, SchemaError
 from ..base.frozen import FrozenDict
+from ..base.limits import MOST_FILE
 from ..base.persistent.overlay import Overlay
 from ..dag.node import NodeSpec
 from ..dag.options import check_name
@@ -23,7 +24,7 @@ from .replica import Replica, Slot, Write
 from .view import edge_of
 
 FORMAT = 1
-LARGEST = 256 * 2**20  #: bytes of a message, uncompressed
+LARGEST = MOST_FILE  #: bytes of a message, uncompressed
 MIN_COMPRESSED = 256  #: smaller messages, such as single edits, are not compressed, because that takes longer
 _MAX_INT = 2**53  #: larger numbers lose precision in some JSON readers
 

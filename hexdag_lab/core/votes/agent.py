@@ -9,6 +9,7 @@ from math import isfinite
 from typing import Any
 
 from ..base.codec import enum, record
+from ..base.limits import MOST_PROPOSALS, MOST_PROPOSED
 from ..dag.options import exact
 from .ballot import Choice
 
@@ -33,8 +34,8 @@ class Caps:
     cost        how much work its proposals may start, in money, by the nodes' own estimates; by default without limit
     """
 
-    proposals: int | None = 1000
-    nodes: int | None = 200
+    proposals: int | None = MOST_PROPOSALS
+    nodes: int | None = MOST_PROPOSED
     depth: int | None = 50
     cost: Any = field(default=None, repr=False)  # what was printed before there was this limit stays the same
 

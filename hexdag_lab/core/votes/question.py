@@ -9,8 +9,8 @@ import json
 from typing import Any
 
 from ..base.codec import record
+from ..base.limits import MOST_ANSWER
 
-LONGEST = 64 * 1024  #: characters of an answer as JSON
 MOST_FAULTS = 5  #: that a refusal names
 
 
@@ -57,8 +57,8 @@ class Question:
 
 def misfit(ask: Ask, text: str) -> str:
     """Why an answer, as JSON text, does not fit a question; empty if it does."""
-    if len(text) > LONGEST:
-        return f"it has {len(text)} characters; the limit is {LONGEST}"
+    if len(text) > MOST_ANSWER:
+        return f"it has {len(text)} characters; the limit is {MOST_ANSWER}"
     try:
         value = json.loads(text)
     except (ValueError, RecursionError) as error:

@@ -13,13 +13,13 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from ...core.base.errors import SchemaError
+from ...core.base.limits import MOST_FILE
 from ...core.dag.node import NodeSpec
 from ...core.replica.packing import from_bytes, to_bytes
 from ...core.replica.replica import Replica
 from ...ports import Blobs
 
 DRAFT, CODE = "draft", "code/"
-LARGEST = 256 * 2**20  #: bytes that a part may unpack to
 _STAMP = (1980, 1, 1, 0, 0, 0)  # equal drafts are equal files
 
 
@@ -68,8 +68,8 @@ def _add(archive: zipfile.ZipFile, name: str, data: bytes) -> None:
 
 
 def _part(archive: zipfile.ZipFile, name: str) -> bytes:
-    if archive.getinfo(name).file_size > LARGEST:
-        raise SchemaError(f"its part {name} is larger than {LARGEST:,} bytes; a draft has no such part")
+    if archive.getinfo(name).file_size > MOST_FILE:
+        raise SchemaError(f"its part {name} is larger than {MOST_FILE:,} bytes; a draft has no such part")
     return archive.read(name)
 
 

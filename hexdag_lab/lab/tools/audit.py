@@ -7,12 +7,12 @@ import json
 from pathlib import Path
 from typing import Any
 
-from ...core.base.encoding import text_of
 from ...core.base.errors import SchemaError
 from ...core.votes.signed import Proof
 from ...runtime.journal.agent_keys import public_half
 from ...runtime.journal.audit import Report, audited
 from ...runtime.journal.hash_chain import packed_head, unpacked_head
+from ...text_files import read_text
 from .storage_admin import depot_of
 
 
@@ -43,6 +43,7 @@ def save_head(report: Report, path: Path | str) -> None:
 
 def _head_of(path: Path) -> Proof:
     try:
-        return unpacked_head(json.loads(text_of(path.read_bytes())))
+        return unpacked_head(json.loads(read_text(path)))
     except (ValueError, RecursionError, OSError) as error:
-        raise SchemaError(f"{path}: {error}; `hexdag-lab audit RUN --save FILE` writes such a file") from error
+        why = str(error).removeprefix(f"{path}: ")
+        raise SchemaError(f"{path}: {why}; `hexdag-lab audit RUN --save FILE` writes such a file") from error

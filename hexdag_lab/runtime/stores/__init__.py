@@ -16,14 +16,13 @@ from pathlib import Path
 from threading import Lock
 
 from ...core.base.errors import SchemaError, StoreUnavailable
+from ...core.base.limits import MOST_CHANGE
 from ...ports import Limits, Store
 from ..process_ids import owner_id, process_gone
 
 __all__ = ["Wakeups", "boot_id", "check_sizes", "host_clock", "owner_id", "process_gone", "store_of", "where", "woken"]
 
-LARGEST = 128 * 2**20
-"""The largest size of a value or row in bytes, where the store itself has no lower limit. The first row of a run has
-its graph, and 200,000 nodes take 75 MB."""
+LARGEST = MOST_CHANGE  #: bytes of a value or row, where the store itself has no lower limit
 
 KNOWN = (
     "sqlite:///relative.db or sqlite:////absolute/path.db (a file on a local disk)",

@@ -2,7 +2,7 @@
 Requests need a token in a header, so that pages of other sites cannot use it.
 
 The docstrings of the handlers are the table in docs/http.md. Errors are {"error", "fix"}: 400 invalid request, 401 no
-valid token, 409 refused by the lab, 503 store unavailable.
+valid token, 409 refused by the lab, 413 too large, 429 too many, 503 store unavailable.
 """
 
 from __future__ import annotations
@@ -12,12 +12,14 @@ import hashlib
 import json
 import secrets
 import time
+from collections import defaultdict
 from collections.abc import Mapping
 from typing import Any
 
 from tornado.web import RequestHandler
 
 from ...core.base.errors import HexdagError, StoreUnavailable
+from ...core.base.limits import MOST_BODY, MOST_REQUESTS, RateLimit
 from ..model.decision import decision
 from ..model.questions import question_card
 
@@ -28,15 +30,15 @@ VIA = "token"
 
 def routes(lab: Any, tokens: Mapping[str, str]) -> list[Any]:
     """The routes of the API; `tokens`: token -> agent id."""
-    given = {"lab": lab, "tokens": tokens}
+    given = {"lab": lab, "tokens": tokens, "rates": defaultdict(lambda: RateLimit(MOST_REQUESTS))}
     return [(r"/api/state", _State, given), (r"/api/vote", _Vote, given), (r"/api/answer", _Answer, given)]
 
 
 class _JsonHandler(RequestHandler):
     """Answers in JSON, and only to requests with a valid token."""
 
-    def initialize(self, lab: Any, tokens: Mapping[str, str]) -> None:
-        self.lab, self.tokens = lab, tokens
+    def initialize(self, lab: Any, tokens: Mapping[str, str], rates: Mapping[tuple[str, str], RateLimit]) -> None:
+        self.lab, self.tokens, self.rates = lab, tokens, rates
 
     def prepare(self) -> None:
         given = self.request.headers.get("Authorization", "").removeprefix("Bearer ").encode()
@@ -45,7 +47,14 @@ class _JsonHandler(RequestHandler):
             fix = "send the header Authorization: Bearer TOKEN, with a token from `hexdag-lab serve`"
             self.refuse(401, "the token is missing or not valid", fix)
             return
-        self.agent = found[0]
+        self.agent, route, size = found[0], self.request.path, len(self.request.body)
+        if wait := self.rates[self.agent, route].admit(time.monotonic()):  # by route: polling cannot block a vote
+            self.set_header("Retry-After", wait)
+            fix = f"wait {wait} s; /api/state?after=TAG waits for a change in one request"
+            self.refuse(429, f"{self.agent} has sent {MOST_REQUESTS:,} requests to {route} within a minute", fix)
+        elif size > MOST_BODY:
+            fix = "shorten it, and link to the rest"
+            self.refuse(413, f"the request has {size:,} bytes; the limit is {MOST_BODY:,}", fix)
 
     def check_xsrf_cookie(self) -> None:
         """Not needed: the token identifies the user, not a cookie."""
@@ -92,7 +101,7 @@ class _Vote(_JsonHandler):
             words |= {key: asked.get(key, "") for key in ("reason", "seen")}
             if not all(isinstance(word, str) for word in words.values()):
                 raise TypeError("all values must be strings")
-        except (ValueError, TypeError, KeyError, AttributeError) as error:
+        except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
             fix = '{"proposal": "run-1/p1", "choice": "approve", "reason": "…", "seen": "…"}'
             return self.refuse(400, f"the ballot is not valid ({error})", fix)
         try:
@@ -120,7 +129,7 @@ class _Answer(_JsonHandler):
             question, value, seen = asked["question"], asked["value"], asked.get("seen", 0)
             if not isinstance(question, str) or type(seen) is not int:
                 raise TypeError("question must be a string, and seen a whole number")
-        except (ValueError, TypeError, KeyError, AttributeError) as error:
+        except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
             fix = '{"question": "run-1/load.1", "value": "price", "seen": 12}'
             return self.refuse(400, f"the answer is not valid ({error})", fix)
         try:

@@ -7,6 +7,7 @@ graph can be shown, compared and changed, but not run.
 from __future__ import annotations
 
 import json
+from collections import Counter
 from collections.abc import Callable, Mapping
 from functools import lru_cache
 from json.encoder import encode_basestring as _quoted
@@ -16,6 +17,7 @@ from typing import Any, Protocol
 
 from ...base.encoding import composed, text_of
 from ...base.errors import DagError, SchemaError
+from ...base.limits import MOST_DEPTH, check_file
 from ..code.callback import Callback
 from ..code.function_code import Code
 from ..node import CALLBACKS, NOT_READ, NodeSpec, spec_of
@@ -74,8 +76,8 @@ def dag_from_data(data: Any, catalog: Mapping[str, Any] | None = None, fit: Fit 
         specs = [operations.complete(spec_from_data(node, operations.fit)) for node in data["nodes"]]
     wires = _wires({spec.name for spec in specs}, data.get("edges", []))
     if len(wires) != len(specs):
-        names = [spec.name for spec in specs]
-        raise SchemaError(f"two nodes are named {next(n for n in names if names.count(n) > 1)!r}; rename one")
+        [(twice, _)] = Counter(spec.name for spec in specs).most_common(1)
+        raise SchemaError(f"two nodes are named {twice!r}; rename one")
     return [(spec, tuple(wires[spec.name])) for spec in specs], version
 
 
@@ -206,9 +208,14 @@ def _indented_code(code: Code, pad: str) -> str:
     return _indented(code_to_data(code), pad)
 
 
+def _text(source: str | bytes) -> str:
+    if not isinstance(source, str | bytes):
+        raise SchemaError(f"a graph is read from str or bytes, not from {type(source).__name__}")
+    check_file("the text of this graph", len(source))
+    return text_of(source)
+
+
 def from_json(text: str | bytes, catalog: Mapping[str, Any] | None = None) -> Parts:
-    if not isinstance(text, str | bytes):
-        raise SchemaError(f"a graph is read from str or bytes, not from {type(text).__name__}")
     ambiguous: list[Written] = []  # numbers that Python writes in another way, such as 3.10, which may be a version
 
     def number(text: str) -> Any:
@@ -220,11 +227,13 @@ def from_json(text: str | bytes, catalog: Mapping[str, Any] | None = None) -> Pa
 
     try:
         data = json.loads(
-            text_of(text), object_pairs_hook=_no_duplicates, parse_constant=_no_constant, parse_float=number
+            _text(text), object_pairs_hook=_no_duplicates, parse_constant=_no_constant, parse_float=number
         )
     except DagError:
         raise
-    except (ValueError, RecursionError) as error:
+    except RecursionError:
+        raise SchemaError(f"invalid JSON: data is nested deeper than {MOST_DEPTH} levels; flatten it") from None
+    except ValueError as error:
         raise SchemaError(f"invalid JSON: {error}") from error
     return dag_from_data(_typed_graph(data), catalog, _fit_alone) if ambiguous else dag_from_data(data, catalog)
 
@@ -232,8 +241,7 @@ def from_json(text: str | bytes, catalog: Mapping[str, Any] | None = None) -> Pa
 def _no_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     found = dict(pairs)
     if len(found) < len(pairs):
-        keys = [key for key, _ in pairs]
-        twice = next(key for key in keys if keys.count(key) > 1)
+        [(twice, _)] = Counter(key for key, _ in pairs).most_common(1)
         raise SchemaError(f"an object has the key {twice!r} twice; remove one")
     return found
 
@@ -256,7 +264,7 @@ def to_yaml(dag: Graph) -> str:
 def from_yaml(text: str | bytes, catalog: Mapping[str, Any] | None = None) -> Parts:
     from . import yaml_text  # imports PyYAML, which nothing else here needs
 
-    return dag_from_data(_typed_graph(yaml_text.loads(text)), catalog, _fit_alone)
+    return dag_from_data(_typed_graph(yaml_text.loads(_text(text))), catalog, _fit_alone)
 
 
 def to_graphviz(dag: Graph) -> Any:
