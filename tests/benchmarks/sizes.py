@@ -20,6 +20,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import contextmanager
+from functools import partial
 from multiprocessing import get_context
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -114,6 +115,18 @@ def graph_file(home: Path, size: int, meter: Meter) -> None:
         assert len(hx.from_functions(steps).nodes) == size
 
 
+def graph_text(kind: str, home: Path, size: int, meter: Meter) -> None:
+    """A file with so many nodes is read as a graph. `kind`: "json" or "yaml"."""
+    elsewhere(_graph_text, kind, home / "graph", size)
+    read = getattr(hx.Dag, f"from_{kind}")
+    with meter():
+        assert len(read((home / "graph").read_bytes())) == size
+
+
+def _graph_text(kind: str, file: Path, size: int) -> None:
+    file.write_text(getattr(layered(size), f"to_{kind}")(), "utf-8")
+
+
 def runs_of_a_store(home: Path, size: int, meter: Meter) -> None:
     """A store with so many runs is opened, and they are listed."""
     elsewhere(_runs, home, size)
@@ -197,6 +210,8 @@ def page_of_nodes(home: Path, size: int, meter: Meter) -> None:
 JOBS: dict[str, tuple[Callable[[Path, int, Meter], None], int]] = {
     "a run of 50,000 nodes": (run_of_nodes, 50_000),
     "a module of 50,000 functions, read as a graph": (graph_file, 50_000),
+    "a JSON file of 50,000 nodes, read as a graph": (partial(graph_text, "json"), 50_000),
+    "a YAML file of 50,000 nodes, read as a graph": (partial(graph_text, "yaml"), 50_000),
     "a store with 1,000 runs, opened and listed": (runs_of_a_store, 1_000),
     "500 open proposals, a vote on each": (open_proposals, 500),
     "200 agents, who vote on one proposal": (many_agents, 200),

@@ -1,6 +1,8 @@
 """Beyond what a lab takes comes a quick refusal that says what to do."""
 
 import re
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -53,6 +55,34 @@ def test_a_large_graph_and_many_open_proposals(run, monkeypatch):
     run.propose(more(run), by="scout")
     with pytest.raises(hx.Refused, match="decide or withdraw some"):
         run.propose(more(run, "other"), by="scout")
+
+
+def test_the_items_of_inner_lists_count(monkeypatch):
+    monkeypatch.setattr(limits, "MOST_PARAM", 7)
+    hx.NodeSpec("load", load, params={"text": {"rows": [[1, 2], [3, 4]]}})
+    with pytest.raises(hx.DagError, match="a length of at least 8; the limit is 7"):
+        hx.NodeSpec("load", load, params={"text": {"rows": [[1, 2], [3, 4, 5]]}})
+
+
+def test_a_run_that_was_stored_before_there_was_a_limit_opens(url, monkeypatch):
+    with hx.Lab(pool="inline", store=url) as lab:
+        lab.start(hx.Dag.of(hx.NodeSpec("load", load, params={"text": "x" * 8})), run_id="old").wait(10)
+    monkeypatch.setattr(limits, "MOST_PARAM", 7)
+    with hx.Lab(pool="inline", store=url) as lab:
+        run = lab.attach("old")
+        assert (run.dag.nodes["load"].params, run.wait(10)) == ({"text": "x" * 8}, {"load": 8})
+
+
+def test_a_rate_is_that_of_the_last_minute_and_refused_calls_do_not_count():
+    rate = limits.RateLimit(2)
+    assert [rate.admit(now) for now in (0, 10, 20, 59.9, 60, 61, 70)] == [0, 0, 40, 1, 0, 9, 0]
+
+
+@pytest.mark.slow
+@pytest.mark.process
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux caps the memory of a process")
+def test_refusals_fit_under_a_cap_of_memory_and_time(tmp_path):
+    subprocess.run([sys.executable, Path(__file__).with_name("beyond_limits.py")], cwd=tmp_path, check=True)
 
 
 def test_the_manual_has_the_limits():

@@ -225,6 +225,13 @@ class TestOtherForms:
         assert again == dag
         assert again.nodes["report"].fn is render
 
+    @pytest.mark.parametrize("text", ["3.10", "two\nlines", "", "é 😀", "half a pair \udce9"])
+    def test_yaml_is_the_same_with_and_without_libyaml(self, text: str, monkeypatch: pytest.MonkeyPatch) -> None:
+        dag = Dag.of(NodeSpec("note", lambda text: text, params={"text": text}))
+        assert Dag.from_yaml(dag.to_yaml()) == dag
+        monkeypatch.setattr("yaml.__with_libyaml__", False)
+        assert Dag.from_yaml(dag.to_yaml()) == dag
+
     def test_yaml_may_be_written_by_hand(self) -> None:
         text = Dag.of(load, fit).to_yaml()
         by_hand = "# the graph of May\n" + text.replace("backoff: 1.5", "backoff: +1.50e+0  # seconds")

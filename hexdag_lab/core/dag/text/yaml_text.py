@@ -3,84 +3,90 @@
 Some features of YAML are dangerous in text from untrusted sources. So there are no tags, no references (ten lines of
 them can expand to gigabytes), no duplicate keys, and only the numbers of JSON. Values without quotes are read as
 `Written`, and the type of the parameter decides what they are.
+
+The data is built from the parser's events, because PyYAML's own tree takes many times the memory of the graph.
 """
 
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
+from contextlib import suppress
+from itertools import takewhile
 from typing import Any
 
 import yaml
 
-from ...base.canon import check_depth
-from ...base.encoding import text_of
 from ...base.errors import SchemaError
 from .untyped import FLOAT, Written, scalar
 
 MAX_DEPTH = 100  #: levels, of which a parameter's value may have 64
 _PREFIX = "tag:yaml.org,2002:"
+_UNTAGGED = (None, "!")
 
 
-def loads(text: str | bytes) -> Any:
+def loads(text: str) -> Any:
     """The data in a YAML text; raises `SchemaError` with its line."""
-    if not isinstance(text, str | bytes):
-        raise SchemaError(f"a graph is read from str or bytes, not from {type(text).__name__}")
+    if yaml.__with_libyaml__:  # much faster, but it refuses a few valid texts, and its errors do not quote the line
+        with suppress(yaml.YAMLError, UnicodeError):
+            return _document(yaml.parse(text, yaml.CSafeLoader))
     try:
-        node = yaml.compose(text_of(text), Loader=_Loader)
+        return _document(yaml.parse(text, yaml.SafeLoader))
     except SchemaError:
         raise
-    except (yaml.YAMLError, ValueError, RecursionError) as error:
+    except (yaml.YAMLError, ValueError, OverflowError) as error:
         raise SchemaError(f"invalid YAML: {' '.join(str(error).split())}") from error
-    return None if node is None else _data(node, 0)
 
 
-class _Loader(yaml.SafeLoader):
-    """Refuses references, and reads all values without quotes as "word"."""
-
-    def compose_node(self, parent: Any, index: Any) -> Any:
-        if self.check_event(yaml.AliasEvent):
-            event: Any = self.peek_event()  # type: ignore[no-untyped-call]  # PyYAML has no types
-            raise SchemaError(f"{_line(event)}: references (*{event.anchor}) are not supported; write the value itself")
-        return super().compose_node(parent, index)
+def _document(events: Iterator[Any]) -> Any:
+    starts = (event for event in events if isinstance(event, yaml.DocumentStartEvent))
+    data = _data(next(events), events, 0) if next(starts, None) else None
+    if second := next(starts, None):
+        raise SchemaError(f"invalid YAML: expected a single document, but another begins in {_line(second)}; remove it")
+    return data
 
 
-_Loader.yaml_implicit_resolvers = {None: [(_PREFIX + "word", re.compile(""))]}
+def _line(event: Any) -> str:
+    return f"line {event.start_mark.line + 1}"
 
 
-def _line(thing: Any) -> str:
-    return f"line {thing.start_mark.line + 1}"
-
-
-def _data(node: Any, depth: int) -> Any:
-    check_depth(depth, MAX_DEPTH)
-    if not isinstance(node, yaml.ScalarNode) and node.tag not in (_PREFIX + "seq", _PREFIX + "map"):
-        raise SchemaError(f"{_line(node)}: tags are not supported; remove {node.tag}")
-    if isinstance(node, yaml.SequenceNode):
-        return [_data(item, depth + 1) for item in node.value]
-    if not isinstance(node, yaml.MappingNode):
-        return _scalar(node)
+def _data(event: Any, events: Iterator[Any], depth: int) -> Any:
+    """The value that begins with `event`. Takes the rest of it from `events`."""
+    if depth > MAX_DEPTH:
+        raise SchemaError(f"invalid YAML: {_line(event)}: data is nested deeper than {MAX_DEPTH} levels; flatten it")
+    if isinstance(event, yaml.ScalarEvent):
+        return _scalar(event)
+    if isinstance(event, yaml.AliasEvent):
+        raise SchemaError(f"{_line(event)}: references (*{event.anchor}) are not supported; write the value itself")
+    if event.tag not in (*_UNTAGGED, _PREFIX + "seq", _PREFIX + "map"):
+        raise SchemaError(f"{_line(event)}: tags are not supported; remove {event.tag}")
+    inside = takewhile(lambda each: not isinstance(each, yaml.CollectionEndEvent), events)
+    if isinstance(event, yaml.SequenceStartEvent):
+        return [_data(item, events, depth + 1) for item in inside]
     found: dict[str, Any] = {}
-    for key_node, value in node.value:
-        key = _scalar(key_node) if isinstance(key_node, yaml.ScalarNode) else None
+    for item in inside:
+        key = _data(item, events, depth + 1)
         key = key.value if isinstance(key, Written) else key
         if not isinstance(key, str):
-            raise SchemaError(f"{_line(key_node)}: a key must be text, not {key_node.value!r}; put it in quotes")
+            written = repr(item.value) if isinstance(item, yaml.ScalarEvent) else "a list or an object"
+            raise SchemaError(f"{_line(item)}: a key must be text, not {written}; put it in quotes")
         if key in found:
-            raise SchemaError(f"{_line(key_node)}: an object has the key {key!r} twice; remove one")
-        found[key] = _data(value, depth + 1)
+            raise SchemaError(f"{_line(item)}: an object has the key {key!r} twice; remove one")
+        found[key] = _data(next(events), events, depth + 1)
     return found
 
 
-def _scalar(node: Any) -> Any:
+def _scalar(event: Any) -> Any:
     """A text in quotes, or a `Written` for a value without quotes."""
-    match node.tag.removeprefix(_PREFIX):
+    line = event.start_mark.line + 1
+    if event.tag in _UNTAGGED:
+        return event.value if event.style and not event.tag else scalar(event.value, line)
+    match event.tag.removeprefix(_PREFIX):
         case "str":
-            return node.value
-        case "word":
-            return scalar(node.value, node.start_mark.line + 1)
+            return event.value
         case "null" | "bool" | "int" | "float" | "timestamp":
-            return scalar(node.value, node.start_mark.line + 1).settled()
-    raise SchemaError(f"{_line(node)}: tags are not supported; remove {node.tag}")
+            return scalar(event.value, line).settled()
+    raise SchemaError(f"{_line(event)}: tags are not supported; remove {event.tag}")
 
 
 def dumps(data: Any) -> str:
