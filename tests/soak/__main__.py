@@ -94,6 +94,11 @@ def soak(options: argparse.Namespace, folder: Path) -> tuple[list[str], str]:
         teams = [Team(lab, number, options.seed, folder, check) for number in range(TEAMS)]
         watchers = Watchers(folder, store)
         faults = Faults(service, server, options.seed, options.every, folder / "faults.log")
+
+        def found() -> list[str]:
+            of_people = [text for team in teams for text in team.log.wrong]
+            return [*checked.findings, *faults.wrong, *of_people, *watchers.findings()]
+
         began = time.monotonic()
         for thread in (*teams, faults):
             thread.start()
@@ -109,7 +114,7 @@ def soak(options: argparse.Namespace, folder: Path) -> tuple[list[str], str]:
                     print(f"{past:.0f},{name},{taken / 2**20:.0f}", file=curve, flush=True)
                     if time.time() - process.create_time() > SETTLING:
                         memory[name].append(taken)
-            _tell(past, checked, faults)
+            _tell(past, checked, faults, found())
         faults.stop.set()
         faults.join(60)
         for team in teams:
@@ -117,8 +122,8 @@ def soak(options: argparse.Namespace, folder: Path) -> tuple[list[str], str]:
         for team in teams:
             team.join(240)
         findings = [f"{team.name} does not come to an end with {team.run_id}" for team in teams if team.is_alive()]
-        findings += checked.findings + faults.wrong + [text for team in teams for text in team.log.wrong]
-        findings += watchers.end()
+        watchers.end()
+        findings += found()
         lab.close()
         service.end()
     findings += left_behind(mark, temporary)
@@ -138,10 +143,10 @@ def soak(options: argparse.Namespace, folder: Path) -> tuple[list[str], str]:
     return findings, f"| {' | '.join(cells)} |"
 
 
-def _tell(past: float, checked: Checked, faults: Faults) -> None:
+def _tell(past: float, checked: Checked, faults: Faults, findings: list[str]) -> None:
     count = checked.count
     text = f"{past:5.0f} s: {faults.struck.total()} faults, {count['runs']} runs, {count['results']} results"
-    print(f"{text}, {len(checked.findings)} findings", file=sys.stderr, flush=True)
+    print(f"{text}, {len(findings)} findings", *findings[-1:], sep="; the last: ", file=sys.stderr, flush=True)
 
 
 if __name__ == "__main__":

@@ -23,8 +23,9 @@ def foreign(request: Any) -> None:
 
 
 def newer(page: Any, text: str, since: float) -> tuple[str, float]:
-    """What a page shows, and since when."""
-    now, at = page.inner_text("body"), time.monotonic()
+    """The table of runs on a page, and since when. The last column is left out: ages change without any news."""
+    lines = "".join(page.locator("table").all_inner_texts()).splitlines()
+    now, at = "\n".join(line.rpartition("\t")[0] for line in lines), time.monotonic()
     if now != text:
         return now, at
     if at - since > STALE:

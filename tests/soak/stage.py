@@ -135,8 +135,8 @@ class Watchers:
         found = {f"dashboard {number}": one.pid for number, one in enumerate(self._served, 1)}
         return found | {"notebook": self._kernel._manager.provisioner.pid}
 
-    def end(self) -> list[str]:
-        """Close all; what went wrong in pages and notebook."""
+    def end(self) -> None:
+        """Close all."""
         self._over.set()
         self._thread.join(60)
         self._kernel.run("lab.close()")
@@ -145,6 +145,9 @@ class Watchers:
             assert process.stdin is not None
             process.stdin.close()
             process.wait(60)
+
+    def findings(self) -> list[str]:
+        """What has gone wrong in pages and notebook so far."""
         return self.wrong + [line for line in self._log.read_text().splitlines() if line]
 
 
