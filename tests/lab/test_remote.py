@@ -8,6 +8,7 @@ import subprocess
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 from weakref import ref
@@ -335,6 +336,22 @@ def test_a_run_at_rest_stays_in_memory_while_somebody_holds_it(url: str, dag: hx
         until(lambda: gone(kept))
         cell.stop()
         assert other.open_run("run-1").wait(10) == lab.open_run("run-1").results()
+
+
+def test_a_refusal_that_was_handled_keeps_no_run_in_memory(url: str, dag: hx.Dag, monkeypatch: Any) -> None:
+    def refused(run: hx.Run) -> ref[Any]:
+        with suppress(hx.Refused):  # the error and its traceback are a cycle, which holds the run
+            run.pause()
+            pytest.fail("a run that rests cannot be paused")
+        return ref(run.feed)
+
+    with two_labs(url) as (lab, other), ExitStack() as after:
+        lab.start(dag).wait(10)
+        after.callback(gc.set_threshold, *gc.get_threshold())
+        gc.set_threshold(10**9)  # in a long-lived process, Python looks for old cycles a few times an hour
+        monkeypatch.setattr(followed_runs, "REMEMBERED", 0.2)
+        feed = refused(other.open_run("run-1"))
+        until(lambda: feed() is None)
 
 
 def test_a_lab_holds_its_runs_until_they_are_finished(url: str, dag: hx.Dag, monkeypatch: Any) -> None:

@@ -6,6 +6,7 @@ A run is read when somebody asks for it. Once it rests and nobody needs it any m
 from __future__ import annotations
 
 import asyncio
+import gc
 import logging
 import threading
 import time
@@ -69,21 +70,31 @@ class FollowedRuns:
         return feed
 
     async def _forget_often(self) -> None:
+        idle = set[str]()
         while True:
             await asyncio.sleep(REMEMBERED / 4)
+            with self._lock:
+                before, idle = idle, self._idle()
+            # A handled error and its traceback are a cycle that can hold a run, and Python collects old cycles rarely.
+            if idle - before:
+                await asyncio.to_thread(gc.collect)
             if self._forget():
                 await asyncio.to_thread(return_free_memory)
+
+    def _idle(self) -> set[str]:
+        """The runs at rest that nobody has asked for lately. Call it with the lock."""
+        since = time.monotonic() - REMEMBERED
+        states = {run: feed.state for run, feed in self._feeds.items() if self._asked[run] < since}
+        return {run for run, state in states.items() if state.resting and not self._busy(state)}
 
     def _forget(self) -> bool:
         """Forget the runs that nobody needs. Returns whether there were any."""
         with self._lock:
-            before = len(self._feeds)
-            for run, feed in list(self._feeds.items()):
-                idle = time.monotonic() - self._asked[run] > REMEMBERED
-                if idle and feed.state.resting and not feed.needed and not self._busy(feed.state):
-                    self._following.pop(run).cancel()
-                    del self._feeds[run], self._asked[run]
-            return len(self._feeds) < before
+            unneeded = [run for run in self._idle() if not self._feeds[run].needed]
+            for run in unneeded:
+                self._following.pop(run).cancel()
+                del self._feeds[run], self._asked[run]
+            return bool(unneeded)
 
     async def look(self, run: str) -> None:
         """Read a run again if its journal was damaged, because it may have been repaired."""
