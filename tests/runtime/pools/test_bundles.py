@@ -76,6 +76,12 @@ def _whole(lab: hx.Lab) -> None:
         known[kind] = known[kind]._replace(mean=0.001)
 
 
+def until_withdrawn(lab: hx.Lab, run: hx.Run, node: str) -> None:
+    pool = lab.doors._pool
+    until(lambda: (run.id, node, 1) not in pool._attempts.needed, "the pool has heard what is not to begin")
+    until(lambda: not pool._commands.under_way, "the workers have heard it")
+
+
 def events(run: hx.Run, kind: str, node: str) -> list[Any]:
     return [event for event in run.events() if event.kind == kind and event.node == node]
 
@@ -138,7 +144,7 @@ def test_a_change_takes_out_what_has_not_begun_and_leaves_the_rest_of_the_bundle
     until(lambda: set(executions(witness)) == {"n00", "n10"})
     change = hx.Changeset.on(run.dag).remove_node("n05").remove_node("n15")
     assert run.propose(change).wait(PATIENCE) == "APPLIED"
-    until(lambda: not lab.doors._pool._commands.under_way, "the workers have heard what is not to begin")
+    until_withdrawn(lab, run, "n05")
     open_gate(gate)
     run.wait(PATIENCE)
     assert executions(witness) == dict.fromkeys(run.dag, 1)
@@ -150,7 +156,7 @@ def test_what_a_run_that_is_cancelled_has_not_begun_does_not_begin(lab: hx.Lab, 
     run = lab.start(front(20, *held, witness=witness))
     until(lambda: set(executions(witness)) == {"n00", "n10"})
     run.cancel()
-    until(lambda: not lab.doors._pool._commands.under_way, "the workers have heard what is not to begin")
+    until_withdrawn(lab, run, "n05")
     open_gate(gate)
     until(lambda: [row.state for row in lab.workers()] == ["idle", "idle"])
     assert lab.start(front(4)).wait(PATIENCE)

@@ -24,6 +24,7 @@ from jupyter_client.manager import start_new_kernel
 
 import hexdag_lab as hx
 from tests.runtime.kit import PATIENCE, alive, open_gate, pass_gate, until
+from tests.runtime.pools.test_order import places
 
 pytestmark = pytest.mark.dask
 
@@ -241,6 +242,7 @@ def test_a_change_withdraws_what_it_touches_and_leaves_the_rest_of_the_cone(
     until(lambda: witness.executions["top"])
     change = hx.Changeset.on(run.dag).remove_node("old").add_node(node("new", works, "top"))
     assert run.propose(change.add_edge("new", "below")).wait(PATIENCE) == "APPLIED"
+    until(lambda: "old" not in places(lab), "the scheduler has heard what is not to begin")
     open_gate(gate)
     run.wait(PATIENCE)
     assert witness.executions == {"top": 1, "new": 1, "below": 1, "beside": 1, "end": 1}
@@ -249,6 +251,18 @@ def test_a_change_withdraws_what_it_touches_and_leaves_the_rest_of_the_cone(
     (below,) = [row for row in witness.rows() if row["node"] == "below"]
     assert set(below["given"]) == {"new"}
     committed_once(run, witness)
+
+
+def test_a_node_with_effects_does_not_wait_in_dask_where_a_change_could_come_too_late(
+    lab: hx.Lab, witness: Witness, gate: Path, node: Any
+) -> None:
+    run = lab.start(hx.Dag.of(node("top", held), node("mails", works, "top", effects=True)))
+    until(lambda: witness.executions["top"])
+    assert "mails" not in places(lab)
+    assert run.propose(hx.Changeset.on(run.dag).remove_node("mails")).wait(PATIENCE) == "APPLIED"
+    open_gate(gate)
+    run.wait(PATIENCE)
+    assert witness.executions == {"top": 1}
 
 
 # -- before anybody has heard of it
