@@ -45,7 +45,7 @@ def main() -> int:
     parser.add_argument("minutes", type=float, nargs="?", default=10)
     parser.add_argument("--store", default="sqlite", choices=("sqlite", "redis", "valkey", "etcd", "consul"))
     parser.add_argument("--seed", type=int, default=random.randrange(10**6), help="of the faults and the people")
-    parser.add_argument("--every", type=float, default=1.5, help="seconds from a fault to the next, on average")
+    parser.add_argument("--every", type=float, default=1.25, help="seconds from a fault to the next, on average")
     parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
     parser.add_argument("--keep", action="store_true", help="keep the lab and the notes of the witnesses")
     options = parser.parse_args()

@@ -112,6 +112,7 @@ class Watchers:
         self._kernel.run(
             f"import hexdag_lab as hx; lab = hx.Lab(store={store!r}, leader=False, owner='nora'); seen = ''"
         )
+        self._kernel.fails("lab.open_run('none')")  # IPython's first traceback takes 6 MB, whenever it comes
         self._over = threading.Event()
         self.wrong: list[str] = []
         self._thread = threading.Thread(target=self._look, daemon=True)
