@@ -142,7 +142,7 @@ class TestRefused:
             (lambda d: d["edges"].append(["load", "fit", 7]), "is not an edge; write"),
             (lambda d: d["edges"].append(["load", "fit", None]), "edge load -> fit is listed twice"),
             (lambda d: d["nodes"].append(d["nodes"][0]), "two nodes are named 'fit'"),
-            (lambda d: d["nodes"][0].pop("code"), "node 'fit' cannot be read"),
+            (lambda d: d["nodes"][0].pop("code"), "node 'fit' cannot be read: the field 'code' is missing"),
             (lambda d: d["nodes"][0]["code"].update(digest="xy"), "node 'fit' cannot be read"),
             (lambda d: d["nodes"][0]["code"].update(digest="ab"), "32 bytes"),
             (lambda d: d["nodes"][0]["code"].update(params=[["x"]]), "node 'fit' cannot be read"),

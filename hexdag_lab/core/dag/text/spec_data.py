@@ -90,7 +90,8 @@ def spec_from_data(data: Any, fit: Fit | None = None) -> NodeSpec:
         raise
     except (LookupError, TypeError, AttributeError, ValueError, ArithmeticError) as error:
         name = data.get("name", "?") if isinstance(data, Mapping) else data
-        raise SchemaError(f"node {name!r} cannot be read: {error!r}") from error
+        why = f"the field {error} is missing; add it" if isinstance(error, KeyError) else repr(error)
+        raise SchemaError(f"node {name!r} cannot be read: {why}") from error
 
 
 def _list(data: Mapping[str, Any], name: str) -> list[str]:
