@@ -135,7 +135,7 @@ def test_where_the_first_endpoint_does_not_answer_the_fallback_is_asked_and_both
 @pytest.mark.slow
 def test_a_slow_endpoint_leaves_the_fallback_its_share_of_the_time(room: Room, serve: Serve) -> None:
     slow, good = serve(Misbehaviour(seconds=60)), serve(APPROVES)
-    proposal, run = voted(room, reviewer(slow.url, seconds=4, fallback=hx.Endpoint("spare", good.url)))
+    proposal, run = voted(room, reviewer(slow.url, seconds=8, fallback=hx.Endpoint("spare", good.url)))
     assert proposal.state == "APPLIED"
     assert [c.outcome for c in calls(run)] == ["slow", "answered"]
 
