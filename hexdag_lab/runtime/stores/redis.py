@@ -17,6 +17,7 @@ votes, and reuse revisions and tokens. So do not use Sentinel, a cluster, or a s
 from __future__ import annotations
 
 import logging
+import re
 from collections.abc import Awaitable, Mapping, Sequence
 from typing import Any
 
@@ -96,6 +97,13 @@ ADVICE = (
 )
 
 
+def repairs_torn_writes(info: Mapping[str, Any]) -> bool:
+    """Whether a server is known to remove all of a half-written commit from its file when it starts.
+
+    The others remove only its last command. A later start then replays the rest as part of the next commit."""
+    return [int(part) for part in re.findall(r"\d+", str(info.get("valkey_version", "")))] >= [9, 1, 2]
+
+
 class RedisStore(ServerStore):
     """A store in one Redis or Valkey: "redis://user:password@host:6379/0?lab=name"; "rediss://" for TLS."""
 
@@ -142,11 +150,18 @@ class RedisStore(ServerStore):
                 self.where,
                 survives,
             )
+        if logged and settings.get("aof-load-truncated") == "yes" and not repairs_torn_writes(info):
+            _log.warning(
+                "the store %s can lose saved data after a crash during a write; start the server with "
+                "--aof-load-truncated no, and repair a file that it refuses with redis-check-aof --fix",
+                self.where,
+            )
 
     async def _settings(self) -> dict[str, Any]:
         """The server's settings, as far as it allows to read them."""
         try:
-            return {str(name): value for name, value in (await self._redis.config_get("appendfsync")).items()}
+            found = await self._redis.config_get("appendfsync", "aof-load-truncated")
+            return {str(name): value for name, value in found.items()}
         except (ConnectionError, TimeoutError) as error:
             raise Unclear(str(error)) from error
         except RedisError:
