@@ -275,7 +275,8 @@ def test_it_turns_dark_with_the_page(page: Any) -> None:
 
 
 def test_nothing_is_drawn_while_nothing_changes_and_only_what_has(page: Any) -> None:
-    page.wait_for_timeout(300)
+    for _ in range(3):  # it learns its size in one frame, and draws again in the next
+        page.evaluate("() => new Promise(requestAnimationFrame)")
     frames = page.evaluate("stats().frames")
     page.wait_for_timeout(300)
     assert page.evaluate("stats().frames") == frames

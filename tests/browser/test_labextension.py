@@ -113,6 +113,13 @@ def test_asking_for_changes_takes_a_reason_and_a_rejection_ends_it(start: Start,
 
 
 @pytest.mark.slow
+def saves_the_tab(response: Any) -> bool:
+    """Whether JupyterLab has saved a layout with the dashboard in its main area."""
+    if response.request.method != "PUT" or "/api/workspaces/" not in response.url:
+        return False
+    return "hexdag" in str(response.request.post_data_json["data"].get("layout-restorer:data", {}).get("main"))
+
+
 def test_the_dashboard_opens_in_a_tab_votes_as_the_owner_and_is_there_after_a_reload(
     start: Start, home: Path, jupyterlab: Any, pages: Pages
 ) -> None:
@@ -120,9 +127,9 @@ def test_the_dashboard_opens_in_a_tab_votes_as_the_owner_and_is_there_after_a_re
     page = jupyterlab()
     side = side_bar(page)
     side.get_by_role("button", name="Approve").wait_for(timeout=60_000)
-    side.get_by_role("button", name="Dashboard").click()
-    page.frame_locator("iframe").get_by_text("1 decision waits").wait_for(timeout=60_000)
-    page.wait_for_timeout(1500)  # JupyterLab saves its layout a moment after each change, and says nothing of it
+    with page.expect_response(saves_the_tab, timeout=60_000):
+        side.get_by_role("button", name="Dashboard").click()
+        page.frame_locator("iframe").get_by_text("1 decision waits").wait_for(timeout=60_000)
     page.goto(page.url.replace("reset", "").split("&token")[0])
     frame = page.frame_locator("iframe")
     frame.get_by_text("1 decision waits").wait_for(timeout=60_000)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import io
 from collections.abc import Iterator
+from contextlib import suppress
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -79,12 +81,15 @@ def test_it_looks_the_same_at_three_widths_and_decides(home: Path, server: Jupyt
 
 def run_first_cell(page: Any) -> None:
     """Until the kernel has it: a key that comes while the page is still loading may be lost."""
+    from playwright.sync_api import TimeoutError as PageTimeout
+
     page.add_locator_handler(page.get_by_role("button", name="Select", exact=True), lambda choice: choice.click())
     cell = page.locator(".jp-CodeCell").first
     while cell.get_by_text("[ ]:").count() or not cell.count():
         cell.locator(".cm-content").click(timeout=90_000)
         page.keyboard.press("Shift+Enter")
-        page.wait_for_timeout(3000)
+        with suppress(PageTimeout):
+            cell.get_by_text("[ ]:").first.wait_for(state="detached", timeout=3000)
     page.get_by_role("button", name="Approve").wait_for(timeout=90_000)
 
 
@@ -93,5 +98,7 @@ def picture(page: Any, width: int) -> Any:
     widget = page.locator("main.run")
     widget.evaluate(ALONE, width)
     widget.evaluate(TIMELESS)
-    page.wait_for_timeout(500)
-    return np.asarray(Image.open(io.BytesIO(widget.screenshot(animations="disabled"))).convert("RGB")).astype(int)
+    shots = (widget.screenshot(animations="disabled") for _ in range(20))
+    settled = next((shot for before, shot in pairwise(shots) if shot == before), None)
+    assert settled, "the widget keeps changing"
+    return np.asarray(Image.open(io.BytesIO(settled)).convert("RGB")).astype(int)
