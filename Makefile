@@ -49,7 +49,7 @@ soak: install ## people and agents at work while things break: MINUTES=60 STORE=
 test-stalled: install ## the tests while event loops stand still at random turns; SEED=… for those of an earlier run, ARGS=… for pytest
 	$(BIN)/python tests/stalls.py "$(SEED)" $(PYTEST) logical -m "not slow" $(ARGS)
 
-local-llm: install ## agents with a small real model: installs it (130 MB) and runs their tests
+local-llm: install ## agents with a small real model: downloads it (270 MB) and runs their tests
 	@sh .ci/local-llm
 	$(BIN)/python -m pytest -m local_llm
 
