@@ -277,7 +277,7 @@ def test_who_follows_a_run_goes_on_from_where_the_store_went_away(url: str, slow
         led = lab.start(slow_dag)
         gates.reached("held")
         run, seen = other.attach("run-1"), list[int]()
-        until(lambda: run.nodes["fit"].state == "SUCCEEDED")
+        until(lambda: (run.nodes["fit"].state, run.nodes["held"].state) == ("SUCCEEDED", "RUNNING"))
         known = run.view.state.seq
         run.observe(lambda event: seen.append(event.seq))
         store.away = True
@@ -319,6 +319,7 @@ def gone(weak: Any) -> bool:
     return weak() is None
 
 
+@pytest.mark.slow
 def test_a_run_at_rest_stays_in_memory_while_somebody_holds_it(url: str, dag: hx.Dag, monkeypatch: Any) -> None:
     monkeypatch.setattr(followed_runs, "REMEMBERED", 0.02)
     returned = []  # memory, to the system
@@ -354,6 +355,7 @@ def test_a_refusal_that_was_handled_keeps_no_run_in_memory(url: str, dag: hx.Dag
         until(lambda: feed() is None)
 
 
+@pytest.mark.slow
 def test_a_lab_holds_its_runs_until_they_are_finished(url: str, dag: hx.Dag, monkeypatch: Any) -> None:
     monkeypatch.setattr(followed_runs, "REMEMBERED", 0.02)
     monkeypatch.setattr(runs, "KEPT_FOR", 0.0)

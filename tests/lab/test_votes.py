@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import time
 from typing import Any
 
 import pytest
@@ -63,9 +64,10 @@ def test_the_weights_decide_and_not_the_heads(lab: hx.Lab, slow_dag: hx.Dag) -> 
 def test_the_deadline_settles_what_is_pending(lab: hx.Lab, slow_dag: hx.Dag) -> None:
     for otherwise, state in (("reject", "EXPIRED"), ("accept", "APPLIED")):
         run = started(lab, slow_dag, hx.Supermajority(2 / 3) & hx.Deadline(0.15, otherwise=otherwise), marie=1.0)
+        began = time.time()
         p = proposed(run)
-        assert p.state == "OPEN"
         assert p.wait(5) == state
+        assert time.time() - began >= 0.15, "it was open until the deadline"
         assert "the deadline passed" in p.why
         with pytest.raises(hx.AlreadyDecided):
             p.vote("marie", "approve")
