@@ -109,7 +109,7 @@ def without(samples: int) -> list[float]:
     with (
         # beside a busy cell, a look at all disks can take longer than the time to the next: it would never answer
         dask.config.set({"distributed.admin.system-monitor.disk": False}),
-        LocalCluster(n_workers=WORKERS, threads_per_worker=THREADS, dashboard_address=None) as local,
+        LocalCluster(n_workers=WORKERS, threads_per_worker=THREADS, dashboard_address="127.0.0.1:0") as local,
         Client(local, set_as_default=False) as client,
     ):
         for number in range(WARM):

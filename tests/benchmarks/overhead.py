@@ -218,7 +218,7 @@ class Bed:
     @cached_property
     def theirs(self) -> Client:
         """Raw Dask on a cluster as it comes."""
-        bare = LocalCluster(n_workers=WORKERS, threads_per_worker=1, dashboard_address=":0")
+        bare = LocalCluster(n_workers=WORKERS, threads_per_worker=1, dashboard_address="127.0.0.1:0")
         client = self._stack.enter_context(Client(self._stack.enter_context(bare)))
         one_graph(client, wide(200))(-1)
         return client

@@ -35,7 +35,8 @@ import time
 from distributed import Client, LocalCluster
 if __name__ == "__main__":
     began = time.perf_counter()
-    with LocalCluster(n_workers=2, threads_per_worker=1, dashboard_address=None) as cluster, Client(cluster) as client:
+    cluster = LocalCluster(n_workers=2, threads_per_worker=1, dashboard_address="127.0.0.1:0")
+    with cluster, Client(cluster) as client:
         client.submit(lambda: 1).result(60)
         print(time.perf_counter() - began)
 """

@@ -253,7 +253,7 @@ def test_the_cluster_ends_within_five_seconds_of_its_killed_owner(how: str, tmp_
 
 @pytest.mark.slow
 def test_the_users_own_dask_code_goes_on_using_the_users_own_client() -> None:
-    with LocalCluster(n_workers=1, processes=False, dashboard_address=":0") as local:
+    with LocalCluster(n_workers=1, processes=False, dashboard_address="127.0.0.1:0") as local:
         client = Client(local)  # as in a notebook
         try:
             with hx.Lab(pool="dask", store="memory://", workers=1) as lab:
@@ -438,7 +438,9 @@ def test_a_scheduler_that_goes_and_comes_back_at_its_address_is_found_again(
 @pytest.mark.parametrize("workers", [1, 2])
 def test_a_client_of_the_user_is_used_and_left_open(workers: int, caplog: pytest.LogCaptureFixture) -> None:
     with (
-        LocalCluster(n_workers=workers, threads_per_worker=2, processes=False, dashboard_address=":0") as local,
+        LocalCluster(
+            n_workers=workers, threads_per_worker=2, processes=False, dashboard_address="127.0.0.1:0"
+        ) as local,
         Client(local) as client,
     ):
         with hx.Lab(pool=client, store="memory://") as lab:
@@ -453,7 +455,7 @@ def test_a_client_of_the_user_is_used_and_left_open(workers: int, caplog: pytest
 
 def test_a_cluster_that_grows_with_its_work_grows_from_nothing() -> None:
     with (
-        LocalCluster(n_workers=0, threads_per_worker=1, processes=False, dashboard_address=":0") as local,
+        LocalCluster(n_workers=0, threads_per_worker=1, processes=False, dashboard_address="127.0.0.1:0") as local,
         Client(local) as client,
     ):
         local.adapt(minimum=0, maximum=1, interval="100ms")

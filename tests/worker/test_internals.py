@@ -51,7 +51,7 @@ def test_what_a_release_lacks_is_named_with_a_warning_that_comes_once(caplog: py
 @pytest.mark.usefixtures("changed")
 def test_a_lab_runs_on_a_dask_without_them() -> None:
     with (
-        LocalCluster(n_workers=1, threads_per_worker=1, processes=False, dashboard_address=None) as cluster,
+        LocalCluster(n_workers=1, threads_per_worker=1, processes=False, dashboard_address="127.0.0.1:0") as cluster,
         hx.Lab(pool=cluster.scheduler_address, store="memory://") as lab,
     ):
         chain = [hx.NodeSpec(f"n{i}", lambda **ups: 1).after(*([f"n{i - 1}"] if i else [])) for i in range(3)]
