@@ -2,7 +2,6 @@
 # up to requirements.lock and pyproject.toml; where it is, the network is not asked.
 BIN := .venv/bin
 PYTEST := $(BIN)/python -m pytest --dist worksteal -n
-REST := lint docs pythons notebooks
 # The cells of a notebook are tests that need each other, so a notebook stays in one process.
 NOTEBOOKS := $(BIN)/python -m pytest -p nbval.plugin --nbval --nbval-current-env -n logical --dist loadfile notebooks
 # What may differ from one Python to the next: digests, the identity of code, types, pickles.
@@ -22,16 +21,21 @@ install: ## .venv with the locked packages and this checkout
 demo: install ## the demo
 	$(BIN)/hexdag-lab demo
 
-# The quick tests often wait for a process or a server. The rest runs meanwhile, and is printed when it is done.
-test: install ## what each change has to pass: lint, the documentation, the quick tests, the notebooks, the other Pythons
-	@sh .ci/packages
-	@mkdir -p build
-	@{ $(MAKE) --no-print-directory $(REST) >build/rest.log 2>&1; end=$$?; cat build/rest.log; exit $$end; } & rest=$$!; \
-		$(PYTEST) logical -m "not slow"; tests=$$?; wait $$rest && exit $$tests
+# $(call beside,TARGETS,MARKS): tests often wait for a process or a server. The targets use that time,
+# and are printed when they are done.
+define beside
+@mkdir -p build
+@{ $(MAKE) --no-print-directory $(1) >build/$@.log 2>&1; end=$$?; cat build/$@.log; exit $$end; } & rest=$$!; \
+	$(PYTEST) logical -m "$(2)"; tests=$$?; wait $$rest && exit $$tests
+endef
 
-test-slow: install ## the tests marked slow: browsers, the pages of the documentation, what takes a while
+test: install ## what each change has to pass: lint, the quick tests, the notebooks
+	@sh .ci/packages
+	$(call beside,lint notebooks,not slow)
+
+test-slow: install ## the tests marked slow, such as those with a browser; the documentation; the other Pythons
 	@sh .ci/packages & a=$$!; sh .ci/ipykernel-6 & b=$$!; sh .ci/jupyter-ai & c=$$!; wait $$a && wait $$b && wait $$c
-	$(PYTEST) logical -m "slow and not alone and not local_llm"
+	$(call beside,docs pythons,slow and not alone and not local_llm)
 	$(BIN)/python -m pytest -m "slow and alone"
 
 test-deep: export HEXDAG_DEPTH := deep
