@@ -2,6 +2,7 @@
 # up to requirements.lock and pyproject.toml; where it is, the network is not asked.
 BIN := .venv/bin
 PYTEST := $(BIN)/python -m pytest --dist worksteal -n
+CORES := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
 # The cells of a notebook are tests that need each other, so a notebook stays in one process.
 NOTEBOOKS := $(BIN)/python -m pytest -p nbval.plugin --nbval --nbval-current-env -n logical --dist loadfile notebooks
 # What may differ from one Python to the next: digests, the identity of code, types, pickles.
@@ -21,21 +22,22 @@ install: ## .venv with the locked packages and this checkout
 demo: install ## the demo
 	$(BIN)/hexdag-lab demo
 
-# $(call beside,TARGETS,MARKS): tests often wait for a process or a server. The targets use that time,
+# $(call beside,TARGETS,PROCESSES,MARKS): tests often wait for a process or a server. The targets use that time,
 # and are printed when they are done.
 define beside
 @mkdir -p build
 @{ $(MAKE) --no-print-directory $(1) >build/$@.log 2>&1; end=$$?; cat build/$@.log; exit $$end; } & rest=$$!; \
-	$(PYTEST) logical -m "$(2)"; tests=$$?; wait $$rest && exit $$tests
+	$(PYTEST) $(2) -m "$(3)"; tests=$$?; wait $$rest && exit $$tests
 endef
 
-test: install ## what each change has to pass: lint, the quick tests, the notebooks
+test: install ## what each change has to pass: lint and the quick tests
 	@sh .ci/packages
-	$(call beside,lint notebooks,not slow)
+	$(call beside,lint,$$(($(CORES) + 1)),not slow)
 
-test-slow: install ## the tests marked slow, such as those with a browser; the documentation; the other Pythons
+test-slow: install ## the tests marked slow, such as those with a browser; the notebooks; the documentation; the other Pythons
 	@sh .ci/packages & a=$$!; sh .ci/ipykernel-6 & b=$$!; sh .ci/jupyter-ai & c=$$!; wait $$a && wait $$b && wait $$c
-	$(call beside,docs pythons,slow and not alone and not local_llm)
+	$(NOTEBOOKS)
+	$(call beside,docs pythons,logical,slow and not alone and not local_llm)
 	$(BIN)/python -m pytest -m "slow and alone"
 
 test-deep: export HEXDAG_DEPTH := deep

@@ -1,6 +1,6 @@
 """Tutorials say the same to a reader who takes her time: between two cells, all that can go on by itself has ended.
 
-`make test` runs them without any pause, and compares the same outputs.
+`make notebooks` runs them without any pause, and compares the same outputs.
 """
 
 import json
