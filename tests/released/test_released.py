@@ -1,7 +1,7 @@
 """What was released goes on: programs that were written for a release do what they did, and its stores open whole.
 
-A folder has the programs and stores of one commit. Nothing in it is ever remade with later code: if a test fails here,
-mend the code.
+A folder has the programs, stores and interface of one commit. Nothing in it is ever remade with later code: if a test
+fails here, fix the code.
 """
 
 import runpy
@@ -17,6 +17,7 @@ pytestmark = [
 ]
 RELEASES = sorted(path for path in Path(__file__).parent.iterdir() if (path / "programs").is_dir())
 PROGRAMS = [program for release in RELEASES for program in sorted((release / "programs").glob("*.py"))]
+SURFACES = [surface for release in RELEASES for surface in sorted(release.glob("surface*.json"))]
 
 
 @pytest.mark.parametrize("program", PROGRAMS, ids=lambda program: f"{program.parents[1].name}-{program.stem}")
@@ -27,5 +28,14 @@ def test_a_program_prints_what_it_printed(program):
 
 @pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
 def test_what_was_stored_opens_whole_and_goes_on(release):
-    done = subprocess.run([sys.executable, release / "check_stores.py"], capture_output=True, text=True, check=False)
+    check(release / "check_stores.py")
+
+
+@pytest.mark.parametrize("surface", SURFACES, ids=lambda surface: f"{surface.parent.name}-{surface.stem}")
+def test_every_released_name_argument_command_route_and_tool_is_still_there(surface):
+    check(surface.with_name("check_surface.py"), surface)
+
+
+def check(*command):
+    done = subprocess.run([sys.executable, *command], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
