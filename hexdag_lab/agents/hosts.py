@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from ..core.base.errors import HexdagError
+from ..core.base.urls import hide_passwords, without_password
 
 Settings = dict[str, Any]
 
@@ -63,10 +64,13 @@ class SettingsEdit(NamedTuple):
             aside.unlink(missing_ok=True)
 
     def __str__(self) -> str:
+        if self.before == self.after:
+            return f"{self.path}: no change"
         lines = unified_diff(self.before.splitlines(), self.after.splitlines(), lineterm="", n=2)
-        return (
-            "\n".join([f"{self.path}:", *list(lines)[2:]]) if self.before != self.after else f"{self.path}: no change"
-        )
+        return hide_passwords("\n".join([f"{self.path}:", *list(lines)[2:]]))  # earlier releases wrote them there
+
+    def __repr__(self) -> str:
+        return f"<SettingsEdit of {self.path}>"
 
 
 def added(host: str, folder: Path, agent: str, command: Sequence[str], store: str) -> SettingsEdit:
@@ -99,8 +103,11 @@ _FAULTS = (ValueError, TypeError, KeyError, AttributeError, RecursionError)
 
 
 def _mine(names: dict[str, list[str]], agent: str, store: str) -> list[str]:
-    """The servers of an agent in this lab; another lab in the same folder has its own."""
-    return [name for name, args in names.items() if store in args and agent in args and "hexdag_lab" in args]
+    """The servers of an agent in this lab; another lab in the same folder has its own.
+
+    The entries of earlier releases have the store's password, which may have changed since."""
+    ours = {name: args for name, args in names.items() if agent in args and "hexdag_lab" in args}
+    return [name for name, args in ours.items() if without_password(store) in map(without_password, args)]
 
 
 def _free(name: str, taken: dict[str, list[str]]) -> str:

@@ -68,6 +68,20 @@ def test_two_labs_in_one_folder_have_an_entry_each(host, tmp_path):
     assert hosts.HOSTS[host].listed(path.read_text()) == {"hexdag-claude-2": command(OTHER)[1:]}
 
 
+def test_an_entry_of_an_earlier_release_is_recognised_and_its_password_is_not_shown(host, tmp_path):
+    old, now, shown = 'redis://:old "pw@db:6379?lab=a', "redis://:new-pw@db:6379?lab=a", "redis://db:6379?lab=a"
+    hosts.added(host, tmp_path, "claude", command(old), old).write()
+    edit, gone = (
+        hosts.added(host, tmp_path, "claude", command(shown), now),
+        hosts.removed(host, tmp_path, "claude", now),
+    )
+    assert hosts.HOSTS[host].listed(edit.after) == {"hexdag-claude": command(shown)[1:]}
+    assert hosts.HOSTS[host].listed(gone.after) == {}
+    assert "pw" not in f"{edit} {edit!r} {gone} {gone!r}".replace(str(tmp_path), "")
+    other = "redis://:new-pw@db:6379?lab=b"
+    assert hosts.removed(host, tmp_path, "claude", other).after == edit.before
+
+
 DAMAGED = [
     b'{"mcpServers": ',
     b"[1, 2]",

@@ -14,6 +14,7 @@ import hexdag_lab as hx
 from hexdag_lab.agents.toolbox import Toolbox
 from hexdag_lab.core.votes.trust import SAME_MODEL, STRANGERS, expected
 from hexdag_lab.lab.agents.invitation import Guest
+from tests import servers
 from tests.agents.test_mcp import Client
 from tests.cli.conftest import Shell
 
@@ -84,6 +85,39 @@ def test_it_outlives_the_lab_and_ends_when_its_seat_is_taken_away(tmp_path, caps
                 assert "taken back by marie" in (await claude.call("runs"))["error"]
 
     asyncio.run(chat())
+
+
+@pytest.mark.slow
+@pytest.mark.server
+def test_it_reaches_a_store_whose_password_is_only_in_a_private_file(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    settings = tmp_path / ".jupyter" / "mcp_settings.json"
+    server = servers.redis(servers.redis_program(), tmp_path / "redis", "--requirepass", "S3cretPw")
+
+    async def runs():
+        async with started(settings) as claude:
+            return await claude.call("runs")
+
+    try:
+        with hx.Lab(pool="inline", store=server.url.replace("://", "://:S3cretPw@"), owner="marie") as lab:
+            invitation = lab.invite("claude")
+            failed(lab)
+            command, entry = invitation.command, settings.read_text()
+            assert "S3cretPw" not in f"{invitation!r} {command} {entry}"
+            (private,) = tmp_path.glob(".hexdag/keys/*.store")
+            assert private.stat().st_mode & 0o777 == 0o600
+            assert "run-1" in str(asyncio.run(runs()))
+
+            private.rename(aside := tmp_path / "aside")  # as an earlier release has left it
+            settings.write_text(entry.replace(server.url, lab.address))
+            assert "run-1" in str(asyncio.run(runs()))
+
+            aside.rename(private)
+            invitation.withdraw()
+            assert "S3cretPw" not in private.read_text() + settings.read_text()
+            assert "the invitation of claude was taken back" in Shell(tmp_path)(*command[3:], code=2)
+    finally:
+        server.kill()
 
 
 def test_by_default_it_proposes_within_its_limits_and_does_not_vote(tmp_path):

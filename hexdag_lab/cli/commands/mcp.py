@@ -11,7 +11,7 @@ from pathlib import Path
 
 from ...agents import hosts
 from ...core.base.errors import Refused
-from ...lab.agents.invitation import Guest, command_of, invite, withdraw
+from ...lab.agents.invitation import Guest, command_of, invite, with_password, withdraw
 from ...lab.connection.paths import address_of
 from ..loading import load
 from ..parser import Commands, watched
@@ -60,7 +60,7 @@ def _mcp(options: argparse.Namespace) -> int:
     if options.directory is not None:
         os.chdir(options.directory)
     catalog = load(options.catalog, Catalog, "catalog") if options.catalog else None
-    with watched(options.store) as lab:
+    with watched(with_password(options.store, agents[0])) as lab:
         lab.catalog = catalog or lab.catalog
         if not options.http:
             guest = Guest.of(lab, agents[0])

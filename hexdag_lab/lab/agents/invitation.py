@@ -2,7 +2,8 @@
 
 The invitation is in the lab's store, so it outlives kernels and labs. The program with the agent starts `hexdag-lab
 mcp` for it. That process reads the token from a file beside the lab's key, and checks before each call whether the
-invitation is still valid.
+invitation is still valid. If the store has a password, its URL is in a second private file, because people commit
+settings files, and everybody can read a command line.
 """
 
 from __future__ import annotations
@@ -21,11 +22,13 @@ from ...core.base.codec import record
 from ...core.base.errors import HexdagError, NotAllowed, Refused
 from ...core.base.frozen import FrozenDict
 from ...core.base.serial import dumps, loads
+from ...core.base.urls import without_password
 from ...core.machine import messages as ms
 from ...core.votes.agent import Caps
 from ...ports import CommitRefused, Store
 from ...runtime.journal import store_schema
 from ...runtime.journal.hmac_key import make_secret, secret_of
+from ..connection.paths import home_of
 from ..run_index import checked_id
 from .seats import EXECUTOR, seat_of
 
@@ -69,7 +72,7 @@ class Invitation:
             hosts.removed(host, folder, self.agent, self._lab.address).write()
 
     def __repr__(self) -> str:
-        return f"<Invitation of {self.agent} to {self._lab.address}>"
+        return f"<Invitation of {self.agent} to {without_password(self._lab.address)}>"
 
 
 def invite(lab: Any, agent: str, role: str, caps: Caps | None, rows: bool) -> None:
@@ -82,6 +85,7 @@ def invite(lab: Any, agent: str, role: str, caps: Caps | None, rows: bool) -> No
         make_secret(path, f"the token of {agent}")
     made = Invited(agent, role, _digest(path, agent), lab.owner.id, time.time(), caps or LIMITS, rows)
     made.seat  # noqa: B018  # raises for a role that there is not
+    _keep_password(lab, agent, lab.address)
     lab.in_store(lambda store: _changed(store, lab.shipping.key, lambda found: {**found, agent: made}))
 
 
@@ -96,6 +100,7 @@ def withdraw(lab: Any, agent: str) -> None:
 
     lab.in_store(lambda store: _changed(store, lab.shipping.key, without))
     _token_file(lab, agent).unlink(missing_ok=True)
+    _keep_password(lab, agent, "")
 
 
 def invited(lab: Any) -> dict[str, Invited]:
@@ -106,8 +111,22 @@ def invited(lab: Any) -> dict[str, Invited]:
 
 def command_of(lab: Any, agent: str) -> list[str]:
     """The command that starts the MCP server of an invited agent, from any directory."""
-    return [sys.executable, "-m", "hexdag_lab", "--store", lab.address, "mcp", "--agent", agent,
+    return [sys.executable, "-m", "hexdag_lab", "--store", without_password(lab.address), "mcp", "--agent", agent,
             "--directory", str(_token_file(lab, agent).parents[2])]  # fmt: skip
+
+
+def with_password(store: str, agent: str) -> str:
+    """Return the full URL of the store in an agent's command. Call it in the directory that the command names.
+
+    Raises:
+        NotAllowed: If the invitation was taken back, and the password with it.
+    """
+    if store.startswith("memory:") or not (file := _password_file(home_of(store)[0] / "keys", store, agent)).exists():
+        return store
+    if url := file.read_text("utf-8"):
+        return url
+    text = f"the invitation of {agent} was taken back"
+    raise NotAllowed(text, rule="not-invited", fix=f"lab.invite({agent!r}) gives a new one")
 
 
 class Guest:
@@ -169,6 +188,23 @@ def _token_file(lab: Any, agent: str) -> Path:
         raise Refused(text, rule="in-memory", fix='hx.Lab(store="sqlite:///…"), or serve it while the lab is open: '
                       f"hexdag_lab.agents.mcp.served(lab, {agent!r})")  # fmt: skip
     return key.with_suffix(".token")
+
+
+def _password_file(keys: Path, store: str, agent: str) -> Path:
+    """One file for each store and agent, because all labs on servers share the folder."""
+    return keys / f"{sha256(f'{agent} {store}'.encode()).hexdigest()[:16]}.store"
+
+
+def _keep_password(lab: Any, agent: str, url: str) -> None:
+    """Write the URL for `with_password`, or "" for an invitation that is taken back."""
+    shown = without_password(lab.address)
+    file = _password_file(_token_file(lab, agent).parent, shown, agent)
+    if shown == lab.address:
+        file.unlink(missing_ok=True)
+    elif url or file.exists():
+        file.touch(0o600)
+        file.chmod(0o600)
+        file.write_text(url, "utf-8")
 
 
 def _digest(path: Path, agent: str) -> str:

@@ -17,6 +17,7 @@ from threading import Lock
 
 from ...core.base.errors import SchemaError, StoreUnavailable
 from ...core.base.limits import MOST_CHANGE
+from ...core.base.urls import without_password
 from ...ports import Limits, Store
 from ..process_ids import owner_id, process_gone
 
@@ -55,12 +56,13 @@ def store_of(url: str | Store) -> Store:
         return SqliteStore(_sqlite_path(url, rest))
     if mark and scheme in SERVERS:
         return _behind_a_server(url, *SERVERS[scheme])
-    raise ValueError(f"there is no store for {url!r}; use one of: {'; '.join(KNOWN)}")
+    raise ValueError(f"there is no store for {without_password(url)!r}; use one of: {'; '.join(KNOWN)}")
 
 
 def where(url: str) -> str:
     """A URL to show and to compare: with the port of a server, and without the password."""
-    return str(getattr(store_of(url), "where", url)) if url.partition("://")[0] in SERVERS else url
+    shown = without_password(url)
+    return str(getattr(store_of(url), "where", shown)) if url.partition("://")[0] in SERVERS else shown
 
 
 def _behind_a_server(url: str, extra: str, name: str) -> Store:
@@ -78,7 +80,9 @@ def _behind_a_server(url: str, extra: str, name: str) -> Store:
 
 def _sqlite_path(url: str, rest: str) -> str:
     if not rest.startswith("/"):
-        raise ValueError(f"{url!r} has too few slashes; write sqlite:///{rest or 'relative.db'}")
+        shown = without_password(url) if "@" in rest or "?" in rest else url
+        path = shown.removeprefix("sqlite://") or "relative.db"
+        raise ValueError(f"{shown!r} has too few slashes; write sqlite:///{path}")
     path = rest[1:]
     if not path or path.startswith(":memory:"):
         raise ValueError(f"{url!r} names no file; write sqlite:///relative.db, or memory:// for a temporary store")

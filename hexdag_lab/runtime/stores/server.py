@@ -24,9 +24,10 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Mappi
 from contextlib import aclosing
 from itertools import count, takewhile
 from typing import NamedTuple, TypeVar, TypeVarTuple
-from urllib.parse import SplitResult, parse_qs, unquote, urlsplit
+from urllib.parse import parse_qs, unquote, urlsplit
 
 from ...core.base.errors import StoreUnavailable
+from ...core.base.urls import HOSTS, without_password
 from ...ports import SHARED, CommitRefused, Durability, Lease, Limits, Row, StoreAway, Value
 from . import check_sizes, process_gone
 
@@ -72,18 +73,28 @@ class Address(NamedTuple):
     @classmethod
     def of(cls, url: str, port: int) -> Address:
         """Parse a URL; `port` is the default port. Raises `ValueError`."""
-        parts: SplitResult = urlsplit(url)
+        scheme = url.partition("://")[0]
+        invalid = ValueError(
+            f"{without_password(url)} is not valid; write {scheme}://host:{port}, with ?lab=NAME for a second lab. "
+            f"A password goes before the host, percent-encoded: {scheme}://user:password@host:{port}"
+        )
+        try:
+            parts = urlsplit(url)
+        except ValueError:
+            raise invalid from None  # its message quotes the password
         login, _, hosts = parts.netloc.rpartition("@")
         user, _, password = login.partition(":")
         options = parse_qs(parts.query)
         lab = options.pop("lab", [LAB])[-1]
-        if options or not hosts or not lab.strip("/") or lab == ALL:
-            shown = f"{parts.scheme}://{hosts}"
-            raise ValueError(
-                f"{shown} is not valid; write {parts.scheme}://host:{port}, with ?lab=NAME for a second lab"
-            )
+        # "/", "?" or "#" in a password ends the hosts early, and its first half would be shown as one
+        cut = "@" in parts.path + parts.fragment or parts.query.count("@") > lab.count("@")
+        if options or cut or not HOSTS.fullmatch(hosts) or not lab.strip("/") or lab == ALL:
+            raise invalid
         named = tuple(host if host.rpartition(":")[2].isdecimal() else f"{host}:{port}" for host in hosts.split(","))
         return cls(parts.scheme, named, unquote(user), unquote(password), parts.path.strip("/"), lab)
+
+    def __repr__(self) -> str:
+        return f"<Address {self.scheme}://{','.join(self.hosts)}>"
 
 
 class ServerStore(ABC):
