@@ -2,6 +2,13 @@
 
 from __future__ import annotations
 
+import email
+import email.policy
+import json
+import re
+from pathlib import Path
+from unittest import mock
+
 import pytest
 
 import hexdag_lab as hx
@@ -95,6 +102,7 @@ def test_a_run_neither_waits_for_a_service_that_is_down_nor_fails_by_it(lab):
     ("arguments", "error", "text"),
     [
         (("nonsense://x",), SchemaError, "'nonsense' is not a service that apprise supports"),
+        (("marie:a-secret@example.org",), SchemaError, "^'marie' is not a service"),
         (("",), SchemaError, "is not a service that apprise supports"),
     ],
 )
@@ -131,3 +139,70 @@ def test_what_a_proposer_writes_is_quoted():
     title, text = as_message({**body, "reason": "click here", "effect": "keeps 3"})
     assert title == "marie: run r needs you soon"
     assert text == "bot proposes: +1 node\n“click here”\nkeeps 3"
+
+
+def test_a_notice_without_a_link_or_a_reason_is_sent(lab):
+    with hooks() as server:
+        notifier = lab.notify(address(server))
+        lab.start(hx.Dag.of(hx.NodeSpec("fine", lambda: 1)), run_id="good").wait(20)
+        until(lambda: notifier.sent)
+        assert said(server) == [("dana: run good is SUCCEEDED",) * 2]
+
+
+def test_a_reason_has_no_escape_codes_and_cannot_add_a_line():
+    body = {"kind": "add_node", "run": "r", "person": "ma\u202erie", "type": "needed", "summary": "+1", "by": "bot"}
+    title, text = as_message({**body, "reason": "\x1b[31mfine\x07”\r\nkeeps all 👩\u200d🔬"})
+    assert (title, text) == ("marie: run r needs you", "bot proposes: +1\n“fine” keeps all 👩\u200d🔬”")
+
+
+MARKUP = r'x<y <a href="https://other.example/">Open</a> <!channel> <https://other.example/|\d> [Open](other) *b* <!--'
+LINK = "https://lab.example.org/?run=run_1&for=marie"
+MARKED_UP = Notice("1", {
+    "kind": "add_node", "run": "r", "person": "[marie](other)", "type": "needed", "summary": "+1 node", "by": "bot",
+    "reason": MARKUP, "link": LINK,
+})  # fmt: skip
+
+
+def posted(url):
+    """The JSON that a service gets for `MARKED_UP`. Nothing leaves the process."""
+    import requests
+
+    answer = requests.Response()
+    answer.status_code, answer._content = 200, b"ok" if url.startswith("slack") else b'{"ok": true}'
+    with mock.patch.object(requests.Session, "request", return_value=answer) as request:
+        Messenger(url).deliver(MARKED_UP)
+    return json.loads(request.call_args.kwargs["data"])
+
+
+def test_a_reason_is_text_in_a_mail():
+    with mock.patch("smtplib.SMTP") as smtp:
+        smtp.return_value.sendmail.return_value = {}
+        Messenger("mailto://127.0.0.1?from=lab@example.org&to=marie@example.org").deliver(MARKED_UP)
+    mail = email.message_from_string(smtp.return_value.sendmail.call_args.args[2], policy=email.policy.default)
+    assert mail.get_content_type() == "text/plain"
+    assert mail.get_content().splitlines() == ["bot proposes: +1 node", f"“{MARKUP}”", LINK]
+
+
+def test_a_reason_is_text_in_slack_and_telegram():
+    escaped = MARKUP.replace("<", "&lt;").replace(">", "&gt;")
+    slack = posted("slack://T1JJ3T3L2/A1BRTD4JD/TIiajkdnlazkcOXrIdevi7FQ/#ledger")
+    assert slack["mrkdwn"] is False
+    assert escaped in slack["attachments"][0]["text"]
+    telegram = posted("tgram://123456789:abcdefg_hijklmnop/12345")
+    assert re.findall("<[^>]*>?", telegram["text"]) == ["<b>", "</b>"]  # around the title
+    assert "x&lt;y" in telegram["text"]
+
+
+def test_in_teams_the_only_markup_is_the_link_to_the_dashboard():
+    from markdown_it import MarkdownIt
+
+    *_, title, text = posted("workflows://host.example/3d9f4a/signature")["attachments"][0]["content"]["body"]
+    shown = MarkdownIt().render(f"{title['text']}\n\n{text['text']}")
+    assert set(re.findall("<[^>]*>", shown)) == {"<p>", "</p>", f'<a href="{LINK.replace("&", "&amp;")}">', "</a>"}
+    assert "[Open](other) *b*" in shown
+
+
+def test_apprise_knows_the_services_of_the_manual():
+    page = (Path(__file__).parents[2] / "docs" / "approve.md").read_text()
+    urls = re.findall(r'\| `lab\.notify\("([^"]+)"', page)
+    assert [Messenger(url).host for url in urls] == ["mailtos", "slack", "workflows"]

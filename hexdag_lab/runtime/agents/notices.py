@@ -9,6 +9,7 @@ from math import inf
 from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, urlencode, urlsplit, urlunsplit
 
+from ...core.base.safe_text import safe_line
 from ...core.machine.questions.questions import may_answer, unanswered
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState, RunStatus
@@ -148,12 +149,17 @@ def linked(notice: Notice, address: str) -> Notice:
 
 
 def as_message(body: dict[str, Any]) -> tuple[str, str]:
-    """A notice as a title and a text. Texts that others have written are quoted."""
+    """A notice as a title and a text. Texts that others have written are quoted, and kept to one line each."""
+    title, lines = _wording(body)
+    return safe_line(title), "\n".join(safe_line(line) for line in (*lines, body.get("link")) if line)
+
+
+def _wording(body: dict[str, Any]) -> tuple[str, list[str]]:
     person, run, about = body["person"], body["run"], body["summary"]
     if body["type"] not in DECISIONS:
-        return f"{person}: {about}", "\n".join(filter(None, (body["reason"], body.get("link"))))
+        return f"{person}: {about}", [body["reason"]]
     what = "asks" if body["kind"] == "question" else "proposes"
     title = f"{person}: run {run} needs you" + (" soon" if body["type"] == NoticeKind.REMINDER else "")
     lines = [f"{body['by']} {what}: {body.get('action', about)}", f"“{body['reason']}”" if body.get("reason") else ""]
     lines += [f"Answers: {', '.join(body['options'])}" if body.get("options") else "", body.get("effect") or ""]
-    return title, "\n".join(filter(None, (*lines, body.get("link"))))
+    return title, lines
