@@ -17,6 +17,7 @@ from typing import Any
 from urllib.error import HTTPError, URLError
 from urllib.request import urlopen
 
+import psutil
 import pytest
 from tornado.httpclient import AsyncHTTPClient
 from tornado.httpserver import HTTPServer
@@ -25,6 +26,7 @@ from tornado.web import Application, RequestHandler
 
 import hexdag_lab as hx
 from hexdag_lab.lab.agents.invitation import invited
+from tests import servers
 from tests.runtime.kit import until
 
 pytestmark = pytest.mark.process
@@ -255,6 +257,30 @@ def test_an_agent_of_the_chat_is_invited_by_the_owner_who_has_seen_what_that_cha
     with leads(tmp_path) as lab:
         asyncio.run(scenario(live_labs()[0]))
         assert "claude" in invited(lab)
+
+
+@pytest.mark.slow
+@pytest.mark.server
+def test_the_password_of_a_store_reaches_neither_the_browser_nor_a_command_line(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def work(clients: Clients) -> str:
+        (lab,) = live_labs()
+        client = await clients.client(lab.id, "")
+        state = await client.ask("/api/state")
+        change = await client.invite("claude", str(tmp_path), True)
+        commands = [child.cmdline() for child in psutil.Process().children() if "redis" not in child.name()]
+        assert any("serve" in command for command in commands)
+        return f"{lab!r} {state} {clients.seen_by('')} {change} {commands}"
+
+    monkeypatch.chdir(tmp_path)
+    server = servers.redis(servers.redis_program(), tmp_path / "redis", "--requirepass", "S3cretPw")
+    try:
+        with hx.Lab(pool="inline", store=server.url.replace("://", "://:S3cretPw@"), owner="dana") as lab:
+            assert "S3cretPw" not in through(work)
+            assert "claude" in invited(lab)
+    finally:
+        server.kill()
 
 
 def test_a_user_who_may_only_read_on_the_jupyter_server_cannot_vote() -> None:

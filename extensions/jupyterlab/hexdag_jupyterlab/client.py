@@ -63,10 +63,10 @@ class Client:
             self._http.close()
 
     async def _open(self) -> None:
-        command = [self.lab.python, "-m", "hexdag_lab", "--store", self.lab.store, "serve", "--json", "--port", "0"]
+        command = [self.lab.python, "-m", "hexdag_lab", "serve", "--json", "--port", "0", "--agent", self.agent]
         pipe = asyncio.subprocess.PIPE
         self._process = await asyncio.create_subprocess_exec(
-            *command, "--agent", self.agent, cwd=self.lab.directory, stdin=pipe, stdout=pipe, stderr=pipe
+            *command, cwd=self.lab.directory, env=self.lab.environment, stdin=pipe, stdout=pipe, stderr=pipe
         )
         assert self._process.stdout is not None
         assert self._process.stderr is not None
@@ -121,11 +121,16 @@ class Client:
             raise ClientError(
                 403, f"only {self.lab.owner}, whose lab it is, can invite agents", f"ask {self.lab.owner}"
             )
-        command = [self.lab.python, "-m", "hexdag_lab", "--store", self.lab.store, "mcp", "--install", "jupyter-ai"]
+        command = [self.lab.python, "-m", "hexdag_lab", "mcp", "--install", "jupyter-ai"]
         command += [f"--agent={agent}", f"--directory={folder}", *(["--yes"] if write else [])]
-        pipe = asyncio.subprocess.PIPE
+        pipe, nothing = asyncio.subprocess.PIPE, asyncio.subprocess.DEVNULL
         process = await asyncio.create_subprocess_exec(
-            *command, cwd=self.lab.directory, stdin=asyncio.subprocess.DEVNULL, stdout=pipe, stderr=pipe
+            *command,
+            cwd=self.lab.directory,
+            env=self.lab.environment,
+            stdin=nothing,
+            stdout=pipe,
+            stderr=pipe,
         )
         change, error = await asyncio.wait_for(process.communicate(), START_TIMEOUT)
         if process.returncode and (write or not change):

@@ -27,10 +27,18 @@ class LiveLab(NamedTuple):
     python: str
     directory: str
 
+    def __repr__(self) -> str:
+        return f"<LiveLab {self.where} in {self.directory}>"
+
+    @property
+    def environment(self) -> dict[str, str]:
+        """The environment for a command of this lab. It has the store, because everybody can read arguments."""
+        return {**os.environ, "HEXDAG_STORE": self.store}
+
     @property
     def id(self) -> str:
         """An id that does not depend on the process that leads the lab."""
-        return hashlib.sha256(f"{self.store}\n{self.directory}".encode()).hexdigest()[:12]
+        return hashlib.sha256(f"{self.where}\n{self.directory}".encode()).hexdigest()[:12]
 
     @property
     def name(self) -> str:
