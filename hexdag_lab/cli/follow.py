@@ -153,7 +153,7 @@ def _lines(run: Any, console: Console, watch: _Watch, seen: int) -> None:
         for event in run.events(after=seen):
             seen = event.seq
             if not isinstance(event, SILENT) and (text := _line(seen_by(event, "", run.view.state))):
-                console.print(f"{seen:>5}  {text}", markup=False, highlight=False, soft_wrap=True)
+                console.print(f"{seen:>5}  {text}", soft_wrap=True)
         if over or watch.gone():
             return
         time.sleep(FRAME)

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 
 from ..core.base.errors import HexdagError, RunFailed
 from .commands import audit, decisions, doctor, mcp, new, results, run, service, storage, watch, worker
+from .output import safe_output
 from .parser import Commands
 
 MODULES = (new, run, results, service, worker, watch, decisions, mcp, audit, storage, doctor)
@@ -26,7 +27,11 @@ def parser() -> argparse.ArgumentParser:
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run a command. Returns the exit code."""
-    options = parser().parse_args(arguments)
+    with safe_output(sys.argv[1:] if arguments is None else arguments):
+        return _execute(parser().parse_args(arguments))
+
+
+def _execute(options: argparse.Namespace) -> int:
     if threading.current_thread() is threading.main_thread():  # clean up after `kill` as after Ctrl-C
         signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:

@@ -14,6 +14,7 @@ from typing import Any
 from .. import __version__
 from ..lab import Lab
 from ..lab.lab import DEFAULT_STORE
+from .output import screen as screen
 
 STORE = f"the lab's store; default: the environment variable HEXDAG_STORE, else {DEFAULT_STORE}"
 #: what the positional arguments mean that several commands have
@@ -59,13 +60,6 @@ class Commands:
         command.add_argument("--store", default=argparse.SUPPRESS, help=STORE)
         command.set_defaults(command=function)
         return command
-
-
-def screen() -> Any:
-    """A rich console. Imported here, because many commands do not need it."""
-    from rich.console import Console
-
-    return Console()
 
 
 def pair(text: str, what: str = "--input") -> tuple[str, str]:

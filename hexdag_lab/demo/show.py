@@ -35,8 +35,8 @@ def finish(run: Any, console: Console, seed: int, seconds: float) -> None:
     mine = digits.reached(scores(run.events(), run.view.results()), static["score"])
     ours = "did not reach it" if mine is None else f"had it after {mine}"
     told = f"best score of the grid: {static['score']:.4f} after {static['reached']} fits; this run {ours}"
-    console.print(told, highlight=False)
+    console.print(told)
     for agent, usage in sorted(run.view.state.calls.items()):
-        console.print(f"{agent}: {usage}, {usage.last.model if usage.last else ''}", highlight=False)
+        console.print(f"{agent}: {usage}, {usage.last.model if usage.last else ''}")
     made = len(run.proposals)
-    console.print(f"{len(run.versions)} versions, {made} proposals, {seconds:.1f} s", highlight=False)
+    console.print(f"{len(run.versions)} versions, {made} proposals, {seconds:.1f} s")

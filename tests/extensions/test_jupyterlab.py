@@ -17,7 +17,6 @@ from typing import Any
 from urllib.error import HTTPError, URLError
 from urllib.request import urlopen
 
-import psutil
 import pytest
 from tornado.httpclient import AsyncHTTPClient
 from tornado.httpserver import HTTPServer
@@ -27,6 +26,7 @@ from tornado.web import Application, RequestHandler
 import hexdag_lab as hx
 from hexdag_lab.lab.agents.invitation import invited
 from tests import servers
+from tests.cli.test_passwords import command_lines
 from tests.runtime.kit import until
 
 pytestmark = pytest.mark.process
@@ -269,8 +269,8 @@ def test_the_password_of_a_store_reaches_neither_the_browser_nor_a_command_line(
         client = await clients.client(lab.id, "")
         state = await client.ask("/api/state")
         change = await client.invite("claude", str(tmp_path), True)
-        commands = [child.cmdline() for child in psutil.Process().children() if "redis" not in child.name()]
-        assert any("serve" in command for command in commands)
+        commands = command_lines()
+        assert "serve --json" in commands
         return f"{lab!r} {state} {clients.seen_by('')} {change} {commands}"
 
     monkeypatch.chdir(tmp_path)

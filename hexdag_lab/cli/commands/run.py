@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import os
 import subprocess
 import sys
 import threading
@@ -19,6 +20,7 @@ from ...core.dag.code_change import with_current_code
 from ...lab import Lab
 from ...lab.inputs import read_inputs
 from ...lab.run_index import GOING_ON
+from ...runtime.stores import where
 from ..loading import load
 from ..parser import Commands, must_exist, pair, screen, watched
 
@@ -109,8 +111,9 @@ def _models(options: argparse.Namespace) -> Any:
 @contextlib.contextmanager
 def _dashboard(store: str, agent: str) -> Iterator[None]:
     """Run `hexdag-lab serve` in another process while the context is active."""
-    command = [sys.executable, "-m", "hexdag_lab", "--store", store, "serve", "--port", "0", "--agent", agent]
-    served = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
+    command = [sys.executable, "-m", "hexdag_lab", "serve", "--port", "0", "--agent", agent]
+    environment = {**os.environ, "HEXDAG_STORE": store}  # everybody can read the arguments of a process
+    served = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
     assert served.stdout is not None
     try:
         for line in served.stdout:
@@ -147,7 +150,7 @@ def _run(options: argparse.Namespace) -> int:
         console.print(terminal.versions(run.view.state, console.width))
         _traces(run)
         for name, value in run.wait().items():
-            console.print(f"{name} = {value!r}"[:200], markup=False, highlight=False, soft_wrap=True)
+            console.print(f"{name} = {value!r}"[:200], soft_wrap=True)
     return 0
 
 
@@ -176,7 +179,7 @@ def _has_ended(options: argparse.Namespace, id_: str, console: Any) -> bool:
         run = lab.open_run(id_)
         _traces(run)
         run.wait()
-        console.print(f"run {id_} has succeeded already", markup=False, highlight=False, soft_wrap=True)
+        console.print(f"run {id_} has succeeded already", soft_wrap=True)
         return True
 
 
@@ -192,8 +195,8 @@ def _continued(lab: Lab, id_: str, dag: Any, retry: bool) -> Any:
 
 def _started(options: argparse.Namespace, run: Any, console: Any) -> None:
     options.started = run.id
-    text = f"run {run.id} in {options.store}; to continue it after a crash: hexdag-lab attach {run.id}"
-    console.print(text, markup=False, highlight=False, soft_wrap=True)
+    text = f"run {run.id} in {where(options.store)}; to continue it after a crash: hexdag-lab attach {run.id}"
+    console.print(text, soft_wrap=True)
 
 
 def _traces(run: Any) -> None:
@@ -213,12 +216,12 @@ def _attach(options: argparse.Namespace) -> int:
         run = lab.attach(options.run)
         over = run.status not in GOING_ON
         what = "showing" if over else "continuing" if lab.leads else "watching"
-        console.print(f"{what} {run.id}", highlight=False)
+        console.print(f"{what} {run.id}")
         options.started = run.id
         follow(run, console, lab.owner.id if sys.stdin.isatty() else None, gone=lambda: not lab.led)
         console.print(terminal.versions(run.view.state, console.width))
         _traces(run)
         if run.status in GOING_ON:
             raise HexdagError(f"the process that led {run.id} has ended; continue with hexdag-lab attach {run.id}")
-        console.print(f"run {run.id} is {run.status}", highlight=False)
+        console.print(f"run {run.id} is {run.status}")
         return 0 if run.status == "SUCCEEDED" else 1

@@ -13,6 +13,7 @@ import time
 
 from ...lab import Lab
 from ...lab.run_index import GOING_ON
+from ...runtime.stores import where
 from ..parser import Commands, screen, version, watched
 
 
@@ -63,7 +64,7 @@ def _runs(options: argparse.Namespace) -> int:
         orphaned = row.status in GOING_ON and not row.led
         status = f"{row.status} (orphaned: hexdag-lab attach {row.id})" if orphaned else row.status
         table.add_row(row.id, status, f"v{row.version}", f"{row.done}/{row.nodes}", str(row.open), row.by)
-    screen().print(table if rows else f"no runs in {options.store}")
+    screen().print(table if rows else f"no runs in {where(options.store)}")
     screen().print(f"saved data survives {survives}", style="dim")
     return 0
 
@@ -84,7 +85,7 @@ def _serve(options: argparse.Namespace) -> int:
             print(json.dumps(addresses), flush=True)
             threading.Thread(target=_until_input_ends, daemon=True).start()
         else:
-            print(f"the dashboard of {options.store}; each address votes as the agent before it:")
+            print(f"the dashboard of {where(options.store)}; each address votes as the agent before it:")
             print(*(f"  {agent}: {address}" for agent, address in addresses.items()), sep="\n", flush=True)
             if prefix := access.hub_prefix():
                 print("over JupyterHub, at the address of your hub:")
@@ -132,7 +133,7 @@ def _inbox(options: argparse.Namespace) -> int:
             console.print(terminal.card(state, state.proposals[proposal.id], time.time(), console.width, lab.owner.id))
             if words := card_model.whole(state, state.proposals[proposal.id], lab.owner.id):
                 text = words if options.full else "the text is shortened; hexdag-lab inbox --full shows all of it"
-                console.print(text, markup=False, highlight=False, soft_wrap=True)
+                console.print(text, soft_wrap=True)
             console.print(f"hexdag-lab vote {proposal.id} approve|reject|abstain|request_changes", style="dim")
     if not found:
         console.print("no open proposals or questions")
@@ -157,7 +158,7 @@ def _replay(options: argparse.Namespace) -> int:
             return 0
         for event in run.events():
             when = time.strftime("%H:%M:%S", time.localtime(event.at))
-            console.print(f"{event.seq:5}  {when}  {sentence(event)}", markup=False, highlight=False, soft_wrap=True)
+            console.print(f"{event.seq:5}  {when}  {sentence(event)}", soft_wrap=True)
     return 0
 
 

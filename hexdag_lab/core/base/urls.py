@@ -31,11 +31,15 @@ def without_password(url: str) -> str:
     return f"{scheme}{host[1] if host else ''}…"
 
 
+def has_password(url: str) -> bool:
+    """Whether a URL of any kind has a login, or an option such as "token=…"."""
+    return bool(_SECRET.search(url)) and without_password(url) != url
+
+
 def hide_passwords(text: str) -> str:
     """Return a text in which "***" stands for the password of each URL."""
 
     def hidden(url: re.Match[str]) -> str:
-        shown = without_password(url[0])
-        return shown.replace("://", "://***@", 1) if shown != url[0] and _SECRET.search(url[0]) else url[0]
+        return without_password(url[0]).replace("://", "://***@", 1) if has_password(url[0]) else url[0]
 
     return _IN_TEXT.sub(hidden, text)

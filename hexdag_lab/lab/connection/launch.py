@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError, PoolUnavailable
+from ...core.base.urls import without_password
 from ...ports import Store
 from ...runtime.pools import pool_text
 from ...runtime.pools.local.processes import child_environment
@@ -32,6 +33,9 @@ class Launch(NamedTuple):
     store: str
     pool: str
     options: tuple[str, ...]
+
+    def __repr__(self) -> str:
+        return f"<Launch of {without_password(self.store)}>"
 
     @classmethod
     def of(

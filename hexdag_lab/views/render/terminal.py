@@ -8,13 +8,16 @@ from __future__ import annotations
 
 import io
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from typing import Any, TextIO
 
-from rich.console import Console, Group
+from rich.console import Console, ConsoleOptions, Group, RenderableType
 from rich.panel import Panel
+from rich.segment import Segment
 from rich.table import Table
 from rich.text import Text
 
+from ...core.base.safe_text import UNSAFE, safe, safe_line
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
 from ...core.votes.proposal import Proposal
@@ -37,6 +40,22 @@ RANK = {NodeState.FAILED: 0, NodeState.RUNNING: 1, NodeState.SUSPENDED: 1, NodeS
 
 NodeNotes = Mapping[str, str]
 """Node -> a note to show beside it, in place of its duration."""
+
+
+class SafeConsole(Console):
+    """A console that shows text as text: "[/data/may.csv]" is not markup, and escape codes do not get through."""
+
+    def __init__(self, file: TextIO | None = None) -> None:
+        super().__init__(file=file, markup=False, emoji=False, highlight=False)
+
+    def render_str(self, text: str, **options: Any) -> Text:
+        """Convert a string without its escape codes."""
+        return super().render_str(safe(text), **options)
+
+    def render(self, renderable: RenderableType, options: ConsoleOptions | None = None) -> Iterable[Segment]:
+        """Render anything without control characters. They have no width, so the layout stays."""
+        for segment in super().render(renderable, options):
+            yield segment if segment.control else Segment(UNSAFE.sub("", segment.text), segment.style)
 
 
 def run(
@@ -62,7 +81,7 @@ def run(
     return Group(header(state), history(state, width), *graph, *below)
 
 
-_MEASURE = Console(file=io.StringIO(), width=100)
+_MEASURE = SafeConsole(io.StringIO())
 
 
 def _waiting(state: RunState, proposal: Proposal, now: float) -> Text:
@@ -167,11 +186,11 @@ def card(state: RunState, proposal: Proposal, now: float, width: int = 100, view
     table.add_column(style="dim")
     table.add_column(overflow="fold")
     for line in c.standing:
-        table.add_row("now", line)
-    table.add_row("effect", c.effect)
-    table.add_row("estimate", c.estimate)
+        table.add_row("now", Text(safe_line(line)))
+    table.add_row("effect", Text(c.effect))
+    table.add_row("estimate", Text(c.estimate))
     if c.outlook and width >= NARROW:
-        table.add_row("outlook", c.outlook)
+        table.add_row("outlook", Text(c.outlook))
     table.add_row("checks", _checks(c.checks))
     votes = Text("; ".join(c.votes) or "none yet").append(f"  →  {c.tally}", "bold")
     table.add_row("votes", votes)
@@ -189,7 +208,7 @@ def question(state: RunState, id_: str, now: float, viewer: str = "") -> Group:
     lines = [Text(card.text, "bold"), Text(f"{card.node} asks {', '.join(card.to) or 'nobody in this run'}", "dim")]
     lines += [Text(line, "dim") for line in (card.countdown(now), *card.notes) if line]
     value = "|".join(card.options) or (f"'{card.example}'" if card.example else "TEXT")
-    return Group(*lines, Text(f"hexdag-lab answer {card.id} {value}", "dim"))
+    return Group(*lines, Text(f"hexdag-lab answer {card.id} {safe_line(value)}", "dim"))
 
 
 def _checks(checks: tuple[tuple[bool, str], ...]) -> Text:
