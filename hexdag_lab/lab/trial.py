@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ..core.base.errors import RunFailed
+from ..core.base.safe_text import safe_line
 from ..core.machine.state import RunState
 from ..core.runs.run import NodeState
 from ..core.runs.trial import Trial, Tried
@@ -91,4 +92,4 @@ class TrialHandle(Mapping[str, Any]):
 
     def __repr__(self) -> str:
         states = ", ".join(f"{name} {tried.state.value}" for name, tried in self.nodes.items())
-        return f"<Trial of {self._proposal} by {self.by}: {states}>"
+        return f"<Trial of {self._proposal} by {safe_line(self.by)}: {states}>"

@@ -32,11 +32,16 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from .safe_text import safe
+
 
 class HexdagError(Exception):
     """Base of every error that hexdag_lab raises on purpose.
 
     Catch it to catch them all."""
+
+    def __str__(self) -> str:
+        return safe(super().__str__())  # a message may quote a node or an agent
 
 
 class DagError(HexdagError, ValueError):

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from ..base.codec import enum, record
 from ..base.fast_replace import wide
 from ..base.frozen import FrozenDict
+from ..base.safe_text import safe
 from .reuse import UNUSED, Reuse
 from .value import Kept
 
@@ -91,7 +92,7 @@ class Failure:
     retry_after: float | None = None
 
     def __str__(self) -> str:
-        return f"{self.kind}: {self.message}" if self.message else self.kind
+        return safe(f"{self.kind}: {self.message}" if self.message else self.kind)
 
 
 @wide

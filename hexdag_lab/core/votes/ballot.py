@@ -8,6 +8,7 @@ from fractions import Fraction
 from math import inf
 
 from ..base.codec import enum, record
+from ..base.safe_text import safe_line
 from .signed import Proof
 
 
@@ -83,8 +84,8 @@ def ceiling(value: object, what: str, choice: Choice) -> float | None:
 def which_counts(who: str, choice: Choice, old: Ballot) -> str:
     """The message to a voter who votes again. While a vote is open, the last ballot counts."""
     if old.choice == choice:
-        return f"{who} has already voted {choice}; it counts once"
-    return f"{who}: {choice} replaces the earlier {old.choice}"
+        return f"{safe_line(who)} has already voted {choice}; it counts once"
+    return f"{safe_line(who)}: {choice} replaces the earlier {old.choice}"
 
 
 def plain_word(value: object) -> object:

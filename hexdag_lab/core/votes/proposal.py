@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from ..base.canon import hash_of
 from ..base.codec import enum, record
+from ..base.safe_text import safe_line
 from ..dag.changeset import Changeset
 from ..dag.conflict import Conflict
 from .ballot import Ballot, Choice
@@ -81,7 +82,7 @@ class Check:
 
     def __str__(self) -> str:
         mark = "ok" if self.ok else "no"
-        return f"{mark}  {self.message or self.rule}" + (f"; {self.fix}" if self.fix and not self.ok else "")
+        return safe_line(f"{mark}  {self.message or self.rule}" + (f"; {self.fix}" if self.fix and not self.ok else ""))
 
 
 ENVELOPE = 1.25  #: an approval covers up to this many times the work, cost (P90) and lost work that voters were shown
@@ -190,7 +191,7 @@ class Tally(NamedTuple):
         return self.opinion.needs
 
     def __str__(self) -> str:
-        return self.text
+        return safe_line(self.text)
 
 
 class Request(NamedTuple):
@@ -212,7 +213,7 @@ class Judgement:
 
     def __str__(self) -> str:
         said = f"{self.by} calls it {'good' if self.good else 'bad'}"
-        return said + (f": {self.reason}" if self.reason else "")
+        return safe_line(said + (f": {self.reason}" if self.reason else ""))
 
 
 @record

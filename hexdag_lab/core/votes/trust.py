@@ -26,6 +26,7 @@ from typing import NamedTuple
 
 from ..base.codec import record
 from ..base.frozen import FrozenDict
+from ..base.safe_text import safe_line
 from .agent import Seat
 from .ballot import Ballot, Choice
 
@@ -180,10 +181,10 @@ class Standing(NamedTuple):
     def __str__(self) -> str:
         number = len(self.evidence)
         if not number:
-            return f"{self.agent} 0.50: no decided votes yet"
+            return safe_line(f"{self.agent} 0.50: no decided votes yet")
         lines = [f"{self.agent} {self.chance:.2f} from {number} ballot{'s' * (number != 1)}"]
         lines += [f"  errs like {name}: {share:.2f}" for name, share in self.alike if share > STRANGERS / 1000]
-        return "\n".join([*lines, *(f"  {point}" for point in self.evidence)])
+        return "\n".join(map(safe_line, [*lines, *(f"  {point}" for point in self.evidence)]))
 
 
 def standing(lessons: Iterable[Lesson], seat: Seat, others: Iterable[Seat] = ()) -> Standing:

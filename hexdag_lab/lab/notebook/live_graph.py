@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from ...core.base.errors import DagError, HexdagError, Refused
+from ...core.base.safe_text import safe
 from ...core.dag.node import Node, NodeSpec
 from ...core.runs.run import NodeState
 from ...core.votes.proposal import ProposalState
@@ -192,7 +193,7 @@ class LiveGraph:
         """Print something unless it was the last thing that was printed. Returns whether it was."""
         new = bool(text) and text != self._told
         if new:
-            print(text)
+            print(safe(text))
         self._told = text
         return new
 
@@ -224,7 +225,7 @@ class LiveGraph:
             now = {name: self._line(name) for name in lines}
             if now != lines:
                 lines.update(now)
-                handle.update({"text/plain": "\n".join(lines.values())}, raw=True)
+                handle.update({"text/plain": safe("\n".join(lines.values()))}, raw=True)
 
         self._lab.feed(self._run.id).observe(changed)  # to ask the run itself would update the graph at once
 

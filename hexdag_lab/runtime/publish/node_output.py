@@ -18,6 +18,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError
+from ...core.base.safe_text import safe
 from ...ports import CommitRefused, Lease, Store
 from ..journal import store_schema
 
@@ -46,7 +47,7 @@ class Line(NamedTuple):
     metric: list[Any] | None = None
 
     def __str__(self) -> str:
-        return f"{self.node} | {self.text}"
+        return safe(f"{self.node} | {self.text}")
 
 
 class Log:

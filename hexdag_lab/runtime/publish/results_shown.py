@@ -7,6 +7,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ...core.base.errors import HexdagError, SchemaError
+from ...core.base.safe_text import safe
 from ...core.dag.diff import Diff, diff
 from ...core.runs.metrics import best, leading
 from ...core.runs.run import SETTLED, NodeRecord, NodeState
@@ -94,7 +95,7 @@ class Comparison(NamedTuple):
         told = {change.node for change in self.metrics}
         lines += [f"  {n}: {a.text} -> {b.text}" for n, (a, b) in self.previews.items() if n not in told]
         graph = str(self.graph)
-        return "\n".join([*lines, *(f"  {line}" for line in graph.splitlines())]) if graph else "\n".join(lines)
+        return safe("\n".join([*lines, *(f"  {line}" for line in graph.splitlines())]))
 
     def __repr__(self) -> str:
         return str(self)

@@ -8,6 +8,7 @@ from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from ...core.base.errors import NotFinished, UnknownNode
+from ...core.base.safe_text import safe_line
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff, diff
@@ -229,7 +230,7 @@ class ProposalView:
         return self._proposal.terminal
 
     def __repr__(self) -> str:
-        return f"<Proposal {self.id} by {self.by}: {self.state}, {self.summary}>"
+        return safe_line(f"<Proposal {self.id} by {self.by}: {self.state}, {self.summary}>")
 
 
 class RunView:

@@ -5,7 +5,8 @@ characters, shortened with "…". Escaping for HTML happens in `render`.
 from __future__ import annotations
 
 import math
-import re
+
+from ...core.base.safe_text import ANSI
 
 
 def clock(seconds: float) -> str:
@@ -68,6 +69,3 @@ def printed(text: str, most: int) -> str:
     """A line of terminal output without its colour codes."""
     line = plain(ANSI.sub("", text))
     return line if len(line) <= most else line[: most - 1] + "…"
-
-
-ANSI = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]")

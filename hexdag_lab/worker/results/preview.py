@@ -14,6 +14,7 @@ from io import BytesIO
 from math import isfinite
 from typing import Any, NamedTuple
 
+from ...core.base.safe_text import safe
 from ..timeout import call_with_timeout
 
 ROWS, COLUMNS, CELL, TEXT = 10, 30, 60, 1000  #: at most so many rows, columns, characters of a cell and of a text
@@ -35,7 +36,7 @@ class Preview(NamedTuple):
     curves: Mapping[str, Any] = {}
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
-        bundle: dict[str, Any] = {"text/plain": self.text or "(nothing to see)"}
+        bundle: dict[str, Any] = {"text/plain": safe(self.text) or "(nothing to see)"}
         if self.kind == "image":
             bundle[self.data["type"]] = self.data["base64"]
         elif self.kind == "table":

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import Any
 
+from ...base.safe_text import safe_line
 from .. import events as ev
 from ..state import RunState
 
@@ -39,12 +40,12 @@ def _codes(events: Iterable[Any], node: str) -> dict[int, str]:
 
 
 def sentence(event: Any, node: str | None = None) -> str:
-    """An event in words; with `node`, empty unless it concerns that node. Empty where nothing happened to see."""
+    """An event in one line; with `node`, empty unless it concerns that node. Empty where nothing happened to see."""
     if node is not None and not _concerns(event, node):
         return ""
     if event.node is not None:
-        return _about_node(event)
-    return _about_proposal(event) if event.proposal is not None else _about_run(event, node)
+        return safe_line(_about_node(event))
+    return safe_line(_about_proposal(event) if event.proposal is not None else _about_run(event, node))
 
 
 def seen_by(event: Any, viewer: str, state: RunState) -> Any:

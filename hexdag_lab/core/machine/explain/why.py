@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from itertools import islice
 
+from ...base.safe_text import safe
 from ...dag.node import NodeSpec
 from ...runs.region import LABEL, regions_of
 from ...runs.run import SETTLED, NodeRecord, NodeState, RunStatus
@@ -27,6 +28,11 @@ ENDED = frozenset({NodeState.FAILED, NodeState.BLOCKED, NodeState.CANCELLED, Nod
 def why(state: RunState, node: str) -> str | None:
     """Why a node does not move; None while it moves or is done. Of a result that its code has not made in this run:
     where it is from."""
+    text = _why(state, node)
+    return text and safe(text)
+
+
+def _why(state: RunState, node: str) -> str | None:
     rec = state.nodes.get(node)
     if rec is None:
         return state.gone[node].why if node in state.gone else f"there is no node {node!r} in v{state.version}"
