@@ -199,7 +199,7 @@ class RunChanges:
         if not change.empty:
             return self.propose(change, by=by, reason=reason or f"new code for {', '.join(change.changed)}")
         again = run_again(state, nodes_of(state.dag, fn), bool(rerun))
-        return self.proposed(by, again, reason or "once more")
+        return self.proposed(by, self._lab.shipping.restoring(state.dag, fn, again), reason or "once more")
 
     def rewrite(
         self, node: Any, source: str, by: Agent | str | None = None, reason: str = "", *, after: Iterable[Any] = (),

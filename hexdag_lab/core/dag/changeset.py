@@ -310,7 +310,7 @@ class Changeset:
         for name, node in self.nodes.items():
             entry = onto.entries.get(name)
             now = None if entry is None else entry.spec.digest
-            if now == node.after:
+            if now == node.after != node.old:  # with an equal hash, a change replaces only the stored code
                 continue
             if now != node.old:
                 return _node_conflict(name, node, entry)

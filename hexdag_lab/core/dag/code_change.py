@@ -39,16 +39,20 @@ def reloaded(dag: Dag, fn: Any, rerun: bool = False) -> Changeset:
     Running nodes finish with the old code. Finished results stay, unless `rerun` is true. A plain function changes the
     code only, a `@node` also the options. A `NodeSpec` only replaces the node with its name. Raises `UnknownNode`,
     `UnboundParameter`."""
-    new = current(spec_of(fn))
     change = Changeset.on(dag)
-    for name in nodes_of(dag, fn):
-        renewed = _renewed(dag.nodes[name], new, fn)
-        change = change.replace_node(name, renewed, running="finish_old", finished="rerun" if rerun else "keep")
+    for name, spec in renewed(dag, fn).items():
+        change = change.replace_node(name, spec, running="finish_old", finished="rerun" if rerun else "keep")
         _check_contract(dag, change, name)
     if change.target is dag:
         known = ", ".join(sorted(dag)[:5])
-        raise UnknownNode(f"cannot reload {new.name!r}: the graph has no such node; it has {known}")
+        raise UnknownNode(f"cannot reload {spec_of(fn).name!r}: the graph has no such node; it has {known}")
     return change
+
+
+def renewed(dag: Dag, fn: Any) -> dict[str, NodeSpec]:
+    """The nodes that use a function, each with the function's current code."""
+    new = current(spec_of(fn))
+    return {name: _renewed(dag.nodes[name], new, fn) for name in nodes_of(dag, fn)}
 
 
 def nodes_of(dag: Dag, fn: Any) -> list[str]:

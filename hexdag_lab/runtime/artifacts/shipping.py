@@ -11,10 +11,12 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from ...core.base.errors import HexdagError, Refused, SchemaError
+from ...core.base.errors import HexdagError, Refused, SchemaError, StoreUnavailable
+from ...core.base.frozen import FrozenDict
 from ...core.base.limits import check_params
-from ...core.dag.changeset import Changeset, NodeChange
+from ...core.dag.changeset import Changeset, Handling, NodeChange
 from ...core.dag.code.params import objects_in
+from ...core.dag.code_change import renewed
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec, all_current, current
 from ...core.runs.attempt import Task
@@ -69,6 +71,30 @@ class Shipping:
                 while len(self._known) > FUNCTIONS:
                     self._known.popitem(last=False)
         return spec.shipped(reference)
+
+    def restoring(self, dag: Dag, fn: Any, change: Changeset) -> Changeset:
+        """Extend a change so that it restores the lost or damaged code of a function's nodes.
+
+        The function must be equal to the one in the graph. Its pickle can still differ, for example by the name of
+        its file, so the nodes get a new reference.
+        """
+        nodes = {}
+        for name, spec in renewed(dag, fn).items():
+            old = dag.nodes[name]
+            if old.blob and not self._is_stored(old.blob):
+                if self.at_hand(old.blob):  # earlier versions of the graph need these very bytes
+                    self.accept(self.code(old.blob))
+                self._known.clear()
+                nodes[name] = NodeChange(old.digest, self.spec(spec))
+        handling = FrozenDict(dict.fromkeys(nodes, Handling("finish_old", "keep")))
+        return replace(change, nodes=FrozenDict(nodes), handling=handling, target=None) if nodes else change
+
+    def _is_stored(self, reference: str) -> bool:
+        try:
+            self.blobs.get(reference.partition(".")[0])
+        except StoreUnavailable:
+            return False
+        return True
 
     def _with_classes(self, spec: NodeSpec) -> NodeSpec:
         """A spec whose code was already stored, with the classes of parameters that were added since."""

@@ -100,7 +100,8 @@ def _made_stale(dag: Dag, e: ev.VersionCommitted, reopened: set[str]) -> dict[st
             found |= dict.fromkeys(sorted(dag.dependents(name)), f"its input {name} {verb}")
     rewired = sorted({down for up, down in change.edges if up in dag and down in dag})
     found |= dict.fromkeys(rewired, f"its inputs were changed in v{e.version}")
-    found |= dict.fromkeys(change.changed, f"it was changed in v{e.version}")
+    changed = [name for name in change.changed if change.nodes[name].old != change.nodes[name].after]
+    found |= dict.fromkeys(changed, f"it was changed in v{e.version}")
     return {name: why for name, why in found.items() if name not in reopened and name not in change.results}
 
 
