@@ -167,7 +167,9 @@ def test_blobs_of_another_lab_in_the_same_folder_stay(tmp_path: Path) -> None:
     assert gc(tmp_path, name="second").gone == ()
     assert aged(tmp_path) == before
     (tmp_path / "second.db").unlink()
-    assert len(gc(tmp_path).gone) > 0, "that lab was removed"
+    with pytest.raises(StoreUnavailable, match=r"second\.db.*no such file.*--forget"):
+        gc(tmp_path)
+    assert aged(tmp_path) == before
 
 
 @pytest.mark.slow

@@ -15,7 +15,9 @@ def add(commands: Commands) -> None:
     audit = commands.add("audit", _audit, "check that a run's journal is unchanged, and list who approved what", "run")
     audit.add_argument("--head", default=None, metavar="FILE", help="compare it with a head that was saved before")
     audit.add_argument("--save", default=None, metavar="FILE", help="save the head; keep it in another place")
-    audit.add_argument("--blobs", default=None, metavar="URL", help="where older rows are; default: next to the store")
+    audit.add_argument(
+        "--blobs", default=None, metavar="URL", help="where the blobs are; default: where the store says"
+    )
     audit.add_argument("--json", action="store_true", help="print the whole report as JSON")
 
 

@@ -18,7 +18,8 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError
 from ...ports import Store
-from ...runtime.journal import store_schema
+from ...runtime.journal import missing_blobs, store_schema
+from ...runtime.journal.journal import rows_of
 from ...runtime.stores import store_of, where
 from ..parser import Commands, screen
 
@@ -47,10 +48,10 @@ def add(commands: Commands) -> None:
 
 
 def _doctor(options: argparse.Namespace) -> int:
-    from rich.table import Table
+    from rich.table import Column, Table
     from rich.text import Text
 
-    table, problems = Table.grid("", "", "", padding=(0, 2)), 0
+    table, problems = Table.grid("", "", Column(overflow="fold"), padding=(0, 2)), 0  # never cut a hash or a path
     for what, found, fix in findings(options.store, options.pool, options.port):
         table.add_row(Text("error", "bold red") if fix else Text("ok", "green"), what, Text(found))
         if fix:
@@ -140,7 +141,7 @@ def _loopback(port: int) -> CheckResult:
 
 
 def _stored(url: str) -> Iterator[CheckResult]:
-    """The store, its disk and its key."""
+    """The store, its disk, its key and its blobs."""
     try:
         store = store_of(url)
     except (HexdagError, ValueError) as error:
@@ -154,8 +155,10 @@ def _stored(url: str) -> Iterator[CheckResult]:
         if not file.exists():
             yield CheckResult("store", f"there is no lab in {url} yet; the first run creates it")
             return
-    yield asyncio.run(_opened(store, where(url)))
-    yield _key(folder / "key")
+    yield (opened := asyncio.run(_opened(store, where(url))))
+    yield (key := _key(folder / "key"))
+    if not opened.fix and not key.fix:  # reading the key would change its mode
+        yield from asyncio.run(_blobs(url))
 
 
 def _disk(directory: Path) -> CheckResult:
@@ -177,6 +180,31 @@ async def _opened(store: Store, name: str) -> CheckResult:
         return CheckResult("store", f"{name}: {error}", "start its server or correct the address; no runs are lost")
     led = f"led by {leader}" if leader else "no process leads it now"
     return CheckResult("store", f"{name}, {led}; saved data survives {store.durability.words}")
+
+
+async def _blobs(url: str) -> list[CheckResult]:
+    """One result for each run that lacks blobs, or a single one if there is no such run."""
+    from ...lab.tools.storage_admin import depot_of
+
+    problems = []
+    try:
+        async with depot_of(url) as depot:
+            if depot.unknown_place:
+                return [CheckResult("blobs", f"not checked: {depot.unknown_place}")]
+            for run in [row.data.decode() for row in await rows_of(depot.store, store_schema.RUNS)]:
+                try:
+                    missing = missing_blobs.missing_blobs(await depot.journal.rows(run), depot.blobs)
+                except HexdagError as error:
+                    problems.append(CheckResult("blobs", f"run {run}: {error}", "restore it from a copy"))
+                    continue
+                if missing:
+                    text = f"run {run}: missing in {depot.blobs!r}: {missing_blobs.listed(missing)}"
+                    problems.append(
+                        CheckResult("blobs", text, f"{missing_blobs.FIX}; hexdag-lab audit {run} lists all")
+                    )
+            return problems or [CheckResult("blobs", f"{depot.blobs!r} has all that the runs need")]
+    except (HexdagError, OSError, ValueError) as error:
+        return [CheckResult("blobs", str(error), "check access to the store and its blobs")]
 
 
 def _key(file: Path) -> CheckResult:

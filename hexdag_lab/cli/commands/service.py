@@ -58,7 +58,7 @@ def add(commands: Commands) -> None:
             help="additional workers that replace failed ones",
         )
         command.add_argument(
-            "--blobs", default=None, metavar="URL", help="where large results are stored; default: next to the store"
+            "--blobs", default=None, metavar="URL", help="move the lab's blobs here; default: where the store says"
         )
         command.add_argument(
             "--no-grouping", dest="grouping", action="store_false", help="run each short node in a Dask task of its own"

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import tempfile
-import warnings
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -18,7 +17,7 @@ from ...core.machine.decide import decide
 from ...core.machine.effects import Reply
 from ...core.machine.messages import DECISIONS
 from ...core.machine.state import RunState
-from ...ports import Blobs, CommitRefused, ListedBlobs, Store
+from ...ports import Blobs, Store
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.follower import Remote
 from ...runtime.journal import store_schema
@@ -29,7 +28,8 @@ from ...runtime.leader.leader_lease import led
 from ...runtime.pools import pool_of
 from ...runtime.stores import owner_id, store_of
 from ...runtime.temporary_folders import remove_abandoned
-from ...worker.results.blobs import FileBlobs, blobs_of
+from .blob_place import BlobPlace
+from .gitignore import ignore_keys
 from .launch import Launch
 from .paths import home_of, key_of
 
@@ -44,7 +44,7 @@ class Entrance(NamedTuple):
     ttl        seconds that its lease outlives it; None: as is usual
     launch     how the process that leads is started, if it is not this one
     grouping   whether short nodes may share a task of a Dask pool's;  capabilities  what its own workers have
-    place      the store's URL, where that means the same to other processes
+    place      finds `blobs` from the store
     home       the folder of its key, and by default of its blobs;  temporary  the same, if it goes with this process
     """
 
@@ -57,7 +57,7 @@ class Entrance(NamedTuple):
     threads: int
     standby: int
     may_lead: bool
-    place: str
+    place: BlobPlace
     home: Path
     temporary: tempfile.TemporaryDirectory[str] | None = None
     region: str = ""
@@ -75,10 +75,12 @@ class Entrance(NamedTuple):
         """As `Lab` is given them. Raises `ValueError` for a store or blobs that there are not."""
         opened = store_of(store)
         home, temporary = home_of(store)
-        kept = blobs_of(blobs if blobs is not None else f"file://{home / 'blobs'}")
-        shipping = Shipping(kept, Seal() if temporary else Seal.of_file(home / "key"))
+        if temporary is None:
+            ignore_keys(home)
+        seal = Seal() if temporary else Seal.of_file(home / "key")
+        place = BlobPlace(opened, "" if temporary else key_of(store), home, seal, blobs)
+        kept, shipping = place.blobs, Shipping(place.blobs, seal)
         keys = Keys(None if temporary else home / "keys")
-        place = key_of(store) if isinstance(store, str) and temporary is None else ""
         return cls(
             opened, kept, shipping, keys, pool, workers, threads, standby, may_lead, place, home, temporary, **more
         )
@@ -104,7 +106,7 @@ class Entrance(NamedTuple):
             raise LabInUse(f"another process leads this lab ({holder}); end it, or open the lab with leader=False")
         if controller is not None:
             return controller
-        await self._find_blobs()
+        await self.place.join()
         return Remote(self.store, self.shipping, self.keys, owner_id(), asyncio.get_running_loop())
 
     async def lead(self, insist: bool = False, wait_for_pool: bool | None = None) -> Controller | None:
@@ -113,10 +115,7 @@ class Entrance(NamedTuple):
             return None
         if not insist and await self.store.holder(store_schema.STANDBY) is not None:
             return None
-        await self._check_key()
-        await self._name_blobs()
-        if self.place and isinstance(self.blobs, ListedBlobs):  # so that this store keeps its blobs from deletion
-            await asyncio.to_thread(self.blobs.use_for, self.place)
+        await self._claim()
         remove_abandoned()
         url = getattr(self.blobs, "url", None)
         made = pool_of(
@@ -130,48 +129,25 @@ class Entrance(NamedTuple):
         wait = "dask" not in pools if wait_for_pool is None else wait_for_pool
         return controller if await controller.open(wait_for_pool=wait) else None
 
+    async def _claim(self) -> None:
+        """Prepare the store for a leader with this key and these blobs."""
+        if self.temporary is not None:
+            return await self.place.claim()
+        await self._check_key()
+        await self.place.claim()
+        if await self.store.get(store_schema.LAB) is None:
+            await self.store.commit({store_schema.LAB: 0}, {store_schema.LAB: self.shipping.key.fingerprint})
+        return await self._check_key()  # another process may have been faster
+
     async def _check_key(self) -> None:
         """Check that this process has the lab's key. Two labs of the same name would refuse each other's results and
         commands."""
-        if self.temporary is not None:
-            return
-        print_ = self.shipping.key.mac("lab", "key").encode()
         known = await self.store.get(store_schema.LAB)
-        if known is None and isinstance(
-            await self.store.commit({store_schema.LAB: 0}, {store_schema.LAB: print_}), CommitRefused
-        ):
-            known = await self.store.get(store_schema.LAB)
-        if known is not None and known.data != print_:
+        if known is not None and known.data != self.shipping.key.fingerprint:
             raise LabInUse(
                 f"{getattr(self.store, 'where', self.store)} holds a lab with another key than the one in"
                 f" {self.home / 'key'}: copy that lab's key there, or give this lab a name of its own, ?lab=NAME"
             )
-
-    @property
-    def _beside(self) -> bool:
-        """Whether large values go to their default place."""
-        return getattr(self.blobs, "url", None) == FileBlobs(f"file://{self.home / 'blobs'}").url
-
-    async def _name_blobs(self) -> None:
-        """Tell other processes where the leader keeps large values, since it has to find theirs there."""
-        url = getattr(self.blobs, "url", None)
-        said = f"{self.shipping.key.mac('blobs', url)} {url}".encode() if url and not self._beside else None
-        known = await self.store.get(store_schema.BLOBS) if self.place else None
-        if self.place and said != (known and known.data):
-            await self.store.commit(puts={store_schema.BLOBS: said})
-
-    async def _find_blobs(self) -> None:
-        """Keep large values where the leader does, unless this process was told of another place."""
-        known = await self.store.get(store_schema.BLOBS) if self.place else None
-        mac, _, url = ("" if known is None else known.data.decode()).partition(" ")
-        if not url or not self.shipping.key.good(mac, "blobs", url) or url == getattr(self.blobs, "url", None):
-            return
-        if isinstance(self.blobs, FileBlobs) and self._beside:
-            self.blobs.turn_to(url)
-        else:
-            text = f"the process that leads this lab keeps large values at {url}, and this one at {self.blobs!r}"
-            fix = "unless that is the same place, runs fail; without blobs= the leader's place is used"
-            warnings.warn(f"{text}: {fix}", stacklevel=2)
 
     async def led(self) -> bool:
         """Whether any process leads, or waits to do so in a moment."""
@@ -186,6 +162,7 @@ class Entrance(NamedTuple):
         """Start a process that leads, if none does."""
         assert self.launch is not None
         if not await self.led():
+            await self._claim()  # the new process takes the place of the blobs from the store
             await self.launch.until(self.led)
         if not await self.served():
             holder = await self.store.holder(store_schema.LEADER)

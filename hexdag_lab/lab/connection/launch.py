@@ -1,6 +1,7 @@
 """Starts `hexdag-lab up` as a separate service, which outlives this process.
 
-It gets the store's URL by its environment, because lists of processes would show a password in its arguments.
+It gets the store's URL by its environment, and the place of the blobs from the store, because lists of processes would
+show a password in its arguments.
 """
 
 from __future__ import annotations
@@ -57,7 +58,6 @@ class Launch(NamedTuple):
         options += ["--workers", str(workers)] if workers else []
         options += [] if grouping else ["--no-grouping"]
         options += [f"--can={capability}" for capability in capabilities]
-        options += ["--blobs", os.fspath(url)] if url is not None else []
         options += ["--region", region] if region else []
         return cls(store, pool_text(pool), tuple(options))
 

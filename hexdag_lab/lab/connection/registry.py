@@ -14,6 +14,7 @@ from inspect import signature
 from typing import TYPE_CHECKING, Any
 
 from ...core.machine.state import RunState
+from ...worker.results.blobs import without_secrets
 
 if TYPE_CHECKING:
     from ..lab import Lab
@@ -52,10 +53,14 @@ def warn_of_ignored(given: Mapping[str, Any], opened: Mapping[str, Any], functio
     """Warn the caller of `function` of arguments that an open lab cannot take, because it was opened with others.
     Arguments with their default values are ignored."""
     usual = signature(function).parameters
-    ignored = [f"{name}={value!r}" for name, value in given.items() if value not in (usual[name].default, opened[name])]
+    ignored = [_shown(name, value) for name, value in given.items() if value not in (usual[name].default, opened[name])]
     if ignored:
         text = f"this lab is open in this process, and stays as it was opened: {', '.join(ignored)} is ignored"
         warnings.warn(f"{text}; lab.close() first, then hx.Lab(…) opens it so", stacklevel=3)
+
+
+def _shown(name: str, value: object) -> str:
+    return without_secrets(f"{name}={value!r}", str(value))
 
 
 def reloadable() -> dict[str, RunState]:

@@ -64,6 +64,8 @@ class Session:
             self._end()
             raise
         announced.made(self.leads)
+        if not self.leads:
+            self.thread.submit(entrance.place.follow())
         self.outlook = Outlook(entrance.store, entrance.region) if entrance.region else None
         self._later: StoreRetry | Outlook = self.outlook or StoreRetry(entrance.store)
 
@@ -220,6 +222,7 @@ class Session:
 
     def _end(self) -> None:
         self.thread.stop()
+        self._entrance.place.release()
         if self._entrance.temporary is not None:
             remove(self._entrance.temporary)
 

@@ -20,7 +20,7 @@ def audit(store: Any, run: str, head: Path | str | None = None, blobs: Any = Non
     """Whether a run's journal is as it was written, and who approved what.
 
     head   a file that `save_head` has written, kept where whoever can write the store cannot
-    blobs  where older rows are, as given to `Lab`; default: beside the store
+    blobs  where the blobs are; default: where the store says
 
     Raises `Refused` if there is no such run, `SchemaError` if the file holds no head, `StoreUnavailable`.
     """
@@ -31,12 +31,17 @@ def audit(store: Any, run: str, head: Path | str | None = None, blobs: Any = Non
 async def _audit(store: Any, run: str, saved: Proof | None, blobs: Any) -> Report:
     async with depot_of(store, blobs) as depot:
         lab_key = None if depot.seal is None else public_half(depot.seal.signer)
-        return await audited(depot.store, run, lab_key, saved, depot.blobs)
+        report = await audited(depot.store, run, lab_key, saved, depot.blobs)
+    if depot.unknown_place and report.missing:  # they may well exist where the lab has them
+        findings = tuple(finding for finding in report.findings if finding not in report.missing)
+        note = f"the blobs were not checked: {depot.unknown_place}"
+        return report._replace(findings=findings, missing=(), notes=(*report.notes, note))
+    return report
 
 
 def save_head(report: Report, path: Path | str) -> None:
     """Write a report's head to a file. Raises `SchemaError` if the journal is not as it was written, or has no head."""
-    if report.findings or report.head is None:
+    if set(report.findings) - set(report.missing) or report.head is None:
         raise SchemaError(f"the head of {report.run} is not saved: its journal was changed, or has no hash chain")
     Path(path).write_text(json.dumps(packed_head(report.head), indent=1) + "\n", "utf-8")
 

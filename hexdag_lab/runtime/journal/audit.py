@@ -7,6 +7,7 @@ them. Each error is a `Finding` with its row. If something cannot be checked, th
 
 from __future__ import annotations
 
+import asyncio
 import json
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -31,6 +32,7 @@ from . import hash_chain
 from .agent_keys import good
 from .hash_chain import Link
 from .journal import Journal
+from .missing_blobs import missing_blobs
 from .run_summary import summary
 
 UNSIGNED = "the seat has no key"
@@ -72,7 +74,7 @@ class ProposalOutcome(NamedTuple):
 
 class Report(NamedTuple):
     """The result of an audit. `chained`: the first row that the hash chain covers, or 0; `head`: the signed head in the
-    store; `outcomes`: by proposal."""
+    store; `outcomes`: by proposal; `missing`: those of the findings that are missing blobs, not changes."""
 
     run: str
     rows: int
@@ -83,13 +85,14 @@ class Report(NamedTuple):
     outcomes: dict[str, ProposalOutcome]
     findings: tuple[Finding, ...]
     notes: tuple[str, ...]
+    missing: tuple[Finding, ...] = ()
 
 
 async def audited(
     store: Store, run: str, lab_key: str | None = None, saved: Proof | None = None, blobs: Blobs | None = None
 ) -> Report:
     """Audit a run. `lab_key`: the public half of the key that must have signed the head; `saved`: a head that was saved
-    elsewhere; `blobs`: the blob store with archived rows.
+    elsewhere; `blobs`: the blob store, which has archived rows and is checked for missing blobs.
 
     Raises `Refused` if the run does not exist and there is no saved head, and `StoreUnavailable` if it cannot be
     read."""
@@ -104,7 +107,9 @@ async def audited(
         audit.since(saved, links, head)
     audit.notes += audit.unchained(links)
     chained = links[0].after + 1 if links else 0
-    findings = tuple(sorted(set(audit.findings)))
+    lost = [] if blobs is None else await asyncio.to_thread(missing_blobs, rows, blobs)
+    missing = tuple(Finding(blob.seq, f"{blob} is missing") for blob in lost)
+    findings = tuple(sorted({*audit.findings, *missing}))
     outcomes = {
         p.id: ProposalOutcome(p.changeset.summary, p.state.value, p.decided_by, p.version)
         for p in audit.state.proposals.values()
@@ -113,7 +118,8 @@ async def audited(
         q.id: ProposalOutcome("question", "ANSWERED" if q.by else "OPEN", q.by, None)
         for q in audit.state.questions.values()
     }
-    return Report(run, len(rows), len(links), chained, head, tuple(audit.votes), outcomes, findings, tuple(audit.notes))
+    votes, notes = tuple(audit.votes), tuple(audit.notes)
+    return Report(run, len(rows), len(links), chained, head, votes, outcomes, findings, notes, missing)
 
 
 class _Audit:

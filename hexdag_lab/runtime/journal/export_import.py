@@ -11,17 +11,18 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import json
+import os
 import zipfile
 import zlib
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ...core.base.errors import Refused, SchemaError
+from ...core.base.errors import Refused, SchemaError, StoreUnavailable
 from ...core.machine.state import RunState
 from ...ports import Blobs, CommitRefused, Row, Store
 from ..stores.segments import packed, unpacked
-from . import store_schema
+from . import missing_blobs, store_schema
 from .blob_collection import names_of
 from .journal import Journal, folded
 
@@ -33,11 +34,12 @@ FIX = "use another copy of the file, or export the run again: hexdag-lab export 
 
 
 class Moved(NamedTuple):
-    """The number of exported or imported rows and blobs."""
+    """The number of exported or imported rows and blobs, and the blobs that the run needs but lacks."""
 
     run: str
     rows: int
     blobs: int
+    missing: tuple[missing_blobs.Reference, ...] = ()
 
 
 class Package(NamedTuple):
@@ -55,9 +57,15 @@ class Package(NamedTuple):
 # -- export
 
 
-async def exported(store: Store, journal: Journal, blobs: Blobs, run: str, path: Path) -> Moved:
-    """Write a run to a file. If this fails, no file is left. Raises `Refused` if the run does not exist, and
-    `StoreUnavailable` if it cannot be read."""
+async def exported(
+    store: Store, journal: Journal, blobs: Blobs, run: str, path: Path, *, allow_missing: bool = False
+) -> Moved:
+    """Write a run to a file. If this fails, no file is left, and an existing one stays as it is.
+
+    Raises:
+        Refused: If the run does not exist.
+        StoreUnavailable: If it cannot be read, or if it lacks blobs and `allow_missing` is false.
+    """
     whole = await journal.whole(run)
     if whole.summary is None:
         raise Refused(f"there is no run {run!r} in this store", rule="unknown-run", fix="hexdag-lab runs")
@@ -67,8 +75,14 @@ async def exported(store: Store, journal: Journal, blobs: Blobs, run: str, path:
     if lessons is not None:
         parts["lessons"] = lessons.data
     named = await asyncio.to_thread(lambda: sorted(name for name in names_of(rows) if blobs.has(name)))
+    missing = await asyncio.to_thread(missing_blobs.missing_blobs, whole.rows, blobs)
+    if missing and not allow_missing:
+        raise StoreUnavailable(
+            f"run {run} is not exported, because blobs are missing in {blobs!r}: {missing_blobs.listed(missing)};"
+            f" {missing_blobs.FIX}. If they are elsewhere, pass --blobs; to export the rest, pass --allow-missing"
+        )
     await asyncio.to_thread(_write, path, run, parts, named, blobs)
-    return Moved(run, len(rows), len(named))
+    return Moved(run, len(rows), len(named), tuple(missing))
 
 
 def _write(path: Path, run: str, parts: dict[str, bytes], named: Sequence[str], blobs: Blobs) -> None:
@@ -84,6 +98,8 @@ def _write(path: Path, run: str, parts: dict[str, bytes], named: Sequence[str], 
                 _add(archive, name, data)
             for name in named:
                 _add(archive, f"blobs/{name}", blobs.get(name))
+        with aside.open("rb+") as file:  # a power cut must not replace an older backup with an empty file
+            os.fsync(file.fileno())
         aside.replace(path)
     finally:
         aside.unlink(missing_ok=True)
@@ -150,7 +166,8 @@ async def imported(store: Store, blobs: Blobs, path: Path) -> Moved:
     Raises `SchemaError` if the file cannot be used or has rows that are too large for this store, and `Refused` if the
     run already exists. The store is then unchanged."""
     package = await asyncio.to_thread(opened, path)
-    folded(package.run, RunState(), [Row(seq, data) for seq, data in enumerate(package.rows, 1)])
+    rows = [Row(seq, data) for seq, data in enumerate(package.rows, 1)]
+    folded(package.run, RunState(), rows)
     _check_fits(store, package)
     value = await store.get(store_schema.importing(package.run))
     if await store.get(store_schema.summary(package.run)) is not None:
@@ -162,7 +179,8 @@ async def imported(store: Store, blobs: Blobs, path: Path) -> Moved:
         raise Refused(text, rule="run-exists", fix="finish that import first, or import this run into another store")
     await asyncio.to_thread(_put_blobs, path, package, blobs)
     await _journal(store, package, 0 if value is None else value.rev)
-    return Moved(package.run, len(package.rows), len(package.blobs))
+    missing = await asyncio.to_thread(missing_blobs.missing_blobs, rows, blobs)
+    return Moved(package.run, len(package.rows), len(package.blobs), tuple(missing))
 
 
 def _check_fits(store: Store, package: Package) -> None:

@@ -36,6 +36,11 @@ class Seal:
         """The secret half of the Ed25519 key with which the lab signs the heads of journals: 32 bytes."""
         return bytes.fromhex(self.mac("ed25519", "journal"))
 
+    @property
+    def fingerprint(self) -> bytes:
+        """Identifies this key without revealing it."""
+        return self.mac("lab", "key").encode()
+
     def mac(self, what: str, data: bytes | str) -> str:
         """The HMAC-SHA256 of some data in hexadecimal; `what` separates its different uses."""
         body = data.encode() if isinstance(data, str) else data

@@ -13,7 +13,7 @@ import re
 import secrets
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from datetime import datetime
 from pathlib import Path
 from typing import Any
@@ -22,6 +22,16 @@ from ...core.base.errors import StoreUnavailable
 from ...ports import Blobs, ListedBlob
 
 _NAME = re.compile("[0-9a-f]{64}")
+_SECRET = re.compile(r"://[^/:@]*:(.*)@|\?(.+)")  # a password, or a query such as a signed link has
+_STORES, _LABS = "used-by", "labs"  # folders with one file for each user of the blobs
+
+
+def without_secrets(text: str, url: str) -> str:
+    """Return a text with the password and the query of a URL masked."""
+    for match in _SECRET.finditer(url):
+        if secret := match[1] or match[2]:
+            text = text.replace(f":{secret}@", ":***@").replace(f"?{secret}", "?***")
+    return text
 
 
 def blobs_of(url: str | os.PathLike[str] | Blobs) -> Blobs:
@@ -41,11 +51,12 @@ class FileBlobs:
         try:
             fs, root = url_to_fs(self.url, use_listings_cache=False)
         except ImportError as error:
-            raise StoreUnavailable(f"a package for blobs at {self.url} is not installed: {error}") from error
+            raise StoreUnavailable(f"a package for blobs at {self.where} is not installed: {error}") from error
         except ValueError as error:
-            raise ValueError(
-                f"invalid URL for blobs {self.url!r}: {error}; use file:///path, memory://name or s3://bucket/path"
-            ) from error
+            text = f"invalid URL for blobs {self.url!r}: {error}; use file:///path, memory://name or s3://bucket/path"
+            raise ValueError(without_secrets(text, self.url)) from None
+        except Exception as error:  # some file systems connect at once
+            raise self._unavailable("cannot reach the blobs", error, "check access, then retry") from None
         self._fs: Any = fs
         self._root = root.rstrip("/")
         self._local = isinstance(fs, LocalFileSystem)
@@ -53,12 +64,27 @@ class FileBlobs:
         if self._local:
             self.url = fs.unstrip_protocol(root)
 
+    @property
+    def where(self) -> str:
+        """The URL without secrets, for messages."""
+        return without_secrets(self.url, self.url)
+
+    @property
+    def folder(self) -> Path | None:
+        """The folder on a local or mounted disk, or None for any other place."""
+        return Path(self._root) if self._local else None
+
+    def exists(self) -> bool:
+        """Return whether the place exists."""
+        with self._failing("cannot reach the blobs"):
+            return bool(self._fs.exists(self._root))
+
     def turn_to(self, url: str) -> None:
         """Switch this object to another URL, for everything that uses it."""
         vars(self).update(vars(FileBlobs(url)))
 
     def __repr__(self) -> str:
-        return f"FileBlobs({self.url!r})"
+        return f"FileBlobs({self.where!r})"
 
     def __reduce__(self) -> tuple[type[FileBlobs], tuple[str]]:
         return FileBlobs, (self.url,)
@@ -67,50 +93,44 @@ class FileBlobs:
         """Store bytes and return their SHA-256. A damaged blob with that hash is replaced."""
         sha256 = hashlib.sha256(data).hexdigest()
         path = self._path(sha256)
-        with suppress(OSError):  # it does not exist, or cannot be read: then write it
+        with suppress(Exception):  # it does not exist, or cannot be read: then write it
             if self._read(path) == data:
                 self._touch(path)
                 return sha256
-        try:
+        with self._failing(f"cannot write {len(data):,} bytes", "free some space, or make it writable", "to"):
             self._write(path, data)
-        except OSError as error:
-            raise StoreUnavailable(
-                f"cannot write {len(data):,} bytes to {self.url}: {error}; free some space, or make it writable"
-            ) from error
         return sha256
 
     def get(self, sha256: str) -> bytes:
         """The bytes of a blob, after a check of their hash."""
         if not _NAME.fullmatch(sha256):
             raise StoreUnavailable(f"{sha256!r} is not the name of a blob, which is a SHA-256 in hexadecimal")
-        try:
-            data = self._read(self._path(sha256))
-        except FileNotFoundError as error:
-            raise StoreUnavailable(
-                f"blob {sha256} is missing at {self.url}; restore it from a copy, or run its node again"
-            ) from error
-        except OSError as error:
-            raise StoreUnavailable(
-                f"cannot read blob {sha256} at {self.url}: {error}; check access, then retry"
-            ) from error
+        with self._failing(f"cannot read blob {sha256}"):
+            try:
+                data = self._read(self._path(sha256))
+            except FileNotFoundError:
+                raise StoreUnavailable(
+                    f"blob {sha256} is missing at {self.where}; restore it from a copy, or run its node again;"
+                    " run.reload(function) restores lost code"
+                ) from None
         found = hashlib.sha256(data).hexdigest()
         if found != sha256:
             raise StoreUnavailable(
-                f"blob {sha256} at {self.url} is damaged: it has {len(data):,} bytes with the SHA-256 {found};"
+                f"blob {sha256} at {self.where} is damaged: it has {len(data):,} bytes with the SHA-256 {found};"
                 " restore it from a copy, or run its node again, which writes it again"
             )
         return data
 
     def has(self, sha256: str) -> bool:
         """Whether a blob exists. Only `get` checks that it is intact."""
-        return bool(_NAME.fullmatch(sha256) and self._fs.exists(self._path(sha256)))
+        with self._failing(f"cannot look for blob {sha256}"):
+            return bool(_NAME.fullmatch(sha256) and self._fs.exists(self._path(sha256)))
 
     def listed(self) -> Iterator[ListedBlob]:
         """All blobs, with the modification times of their files."""
-        try:
+        found = {}
+        with self._failing("cannot list the blobs"), suppress(FileNotFoundError):
             found = self._fs.find(self._root, detail=True)
-        except FileNotFoundError:
-            return
         for path, info in sorted(found.items()):
             name = path.rpartition("/")[2]
             if _NAME.fullmatch(name) and path == self._path(name):
@@ -126,48 +146,89 @@ class FileBlobs:
 
     def remove(self, sha256: str) -> None:
         """Delete a blob if it exists. Raises `StoreUnavailable` if that is not permitted."""
-        try:
-            with suppress(FileNotFoundError):
-                self._fs.rm_file(self._path(sha256))
-        except OSError as error:
-            raise StoreUnavailable(f"cannot delete blob {sha256} at {self.url}: {error}; check access") from error
+        with self._failing(f"cannot delete blob {sha256}"), suppress(FileNotFoundError):
+            self._fs.rm_file(self._path(sha256))
+
+    # -- the labs that use these blobs: see `lab.connection.blob_users`
 
     def use_for(self, store: str) -> None:
-        """Register a store whose labs keep blobs here: a file in `used-by`, named by the hash of the store's URL.
+        """Register the URL of a store whose labs keep blobs here. Raises `StoreUnavailable` if that fails."""
+        self._add_entry(_STORES, store)
 
-        A damaged file is replaced. Raises `StoreUnavailable` if nothing can be written."""
-        data = store.encode()
-        path = f"{self._root}/used-by/{hashlib.sha256(data).hexdigest()}"
-        try:
+    def used_by(self, *, strict: bool = True) -> tuple[str, ...]:
+        """Return the URLs of the registered stores, sorted.
+
+        Args:
+            strict: Whether a damaged entry is an error. Otherwise it is skipped.
+
+        Raises:
+            StoreUnavailable: If an entry cannot be read, so that it is not known which blobs are in use.
+        """
+        return self._entries(_STORES, strict)
+
+    def remove_store(self, store: str) -> None:
+        """Undo `use_for`."""
+        self._remove_entry(_STORES, store)
+
+    def add_lab(self, entry: str) -> None:
+        """Register a lab by an entry that tells it apart from other labs with the same URL."""
+        self._add_entry(_LABS, entry)
+
+    def labs(self, *, strict: bool = True) -> tuple[str, ...]:
+        """Return the entries of the registered labs, sorted. Damaged entries are treated as in `used_by`."""
+        return self._entries(_LABS, strict)
+
+    def remove_lab(self, entry: str) -> None:
+        """Undo `add_lab`."""
+        self._remove_entry(_LABS, entry)
+
+    def _entry_path(self, folder: str, text: str) -> str:
+        return f"{self._root}/{folder}/{hashlib.sha256(text.encode()).hexdigest()}"
+
+    def _add_entry(self, folder: str, text: str) -> None:
+        path = self._entry_path(folder, text)
+        with self._failing("cannot register this lab as a user of the blobs", "make that place writable"):
             with suppress(FileNotFoundError):
-                if self._read(path) == data:
+                if self._read(path) == text.encode():
                     return
-            self._write(path, data)
-        except OSError as error:
-            raise StoreUnavailable(
-                f"cannot register {store} as a user of the blobs at {self.url}: {error}; make that place writable"
-            ) from error
+            self._write(path, text.encode())
 
-    def used_by(self) -> tuple[str, ...]:
-        """The stores whose labs keep blobs here, sorted. Raises `StoreUnavailable` if one of the files cannot be read,
-        because then it is not known which blobs are in use."""
-        folder = f"{self._root}/used-by"
+    def _remove_entry(self, folder: str, text: str) -> None:
+        with self._failing("cannot unregister a user of the blobs"), suppress(FileNotFoundError):
+            self._fs.rm_file(self._entry_path(folder, text))
+
+    def _entries(self, folder: str, strict: bool) -> tuple[str, ...]:
+        found, root = list[str](), f"{self._root}/{folder}"
+        with self._failing("cannot read which stores use the blobs"):
+            for path in self._fs.ls(root, detail=False) if self._fs.exists(root) else ():
+                name = path.rpartition("/")[2]
+                if not _NAME.fullmatch(name):
+                    continue
+                text = self._read(path).decode(errors="replace")
+                if self._entry_path(folder, text).endswith(name):
+                    found.append(text)
+                elif strict:
+                    raise StoreUnavailable(
+                        f"{path} is damaged; it registers a store whose labs keep blobs here. Open each of these labs"
+                        " once to repair it. If it is still damaged then, its lab no longer exists, and you can delete"
+                        " the file"
+                    )
+        return tuple(sorted(found))
+
+    # -- files
+
+    @contextmanager
+    def _failing(self, what: str, fix: str = "check access, then retry", word: str = "at") -> Iterator[None]:
+        """Turn any error of the file system into `StoreUnavailable`. Remote ones raise more than `OSError`."""
         try:
-            files = self._fs.ls(folder, detail=False) if self._fs.exists(folder) else []
-            return tuple(sorted(self._user(file) for file in files if _NAME.fullmatch(file.rpartition("/")[2])))
-        except OSError as error:
-            raise StoreUnavailable(
-                f"cannot read which stores use the blobs at {self.url}: {error}; check access, then retry"
-            ) from error
+            yield
+        except StoreUnavailable:
+            raise
+        except Exception as error:
+            raise self._unavailable(what, error, fix, word) from (error if self.where == self.url else None)
 
-    def _user(self, path: str) -> str:
-        url = self._read(path).decode(errors="replace")
-        if hashlib.sha256(url.encode()).hexdigest() != path.rpartition("/")[2]:
-            raise StoreUnavailable(
-                f"{path} is damaged; it registers a store whose labs keep blobs here. Open each of these labs once to"
-                " repair it. If it is still damaged then, its lab no longer exists, and you can delete the file"
-            )
-        return url
+    def _unavailable(self, what: str, error: Exception, fix: str, word: str = "at") -> StoreUnavailable:
+        return StoreUnavailable(without_secrets(f"{what} {word} {self.url}: {error}; {fix}", self.url))
 
     def _touch(self, path: str) -> None:
         """Set the time of an old blob that is about to be used again, so that a blob collection does not delete it."""

@@ -1,0 +1,70 @@
+"""Finds the blobs that a run needs but that do not exist.
+
+`blob_collection` errs on the safe side and counts every hash as a name. This module counts only real references: stored
+code, and values that are marked as blobs.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, NamedTuple
+
+from ...ports import Blobs, Row
+
+FIX = "restore the files from a copy; or run.reload(function) restores code, and run.rerun(node) a result"
+SHOWN = 5  #: blobs that a message names
+_CODE = re.compile(r"([0-9a-f]{64})\.[0-9a-f]{64}")
+_MAY_REFER = re.compile(rb'"blob"|[0-9a-f]\.[0-9a-f]{64}"')
+_CODE_FIELDS = ("blob", "code", "runs")  # of a node, a custom policy and a seat
+
+
+class Reference(NamedTuple):
+    """A blob, what it contains, and the first row of the journal that refers to it."""
+
+    sha256: str
+    what: str
+    seq: int
+
+    def __str__(self) -> str:
+        return f"{self.what} (blob {self.sha256})"
+
+
+def missing_blobs(rows: Iterable[Row], blobs: Blobs) -> list[Reference]:
+    """Return the blobs that these rows of a journal refer to, and that do not exist."""
+    found: dict[str, Reference] = {}
+    for row in rows:
+        if _MAY_REFER.search(row.data):
+            try:
+                for sha256, what in _references(json.loads(row.data), ""):
+                    found.setdefault(sha256, Reference(sha256, what, row.seq))
+            except (ValueError, RecursionError):
+                continue  # the audit reports damaged rows
+    return [reference for reference in found.values() if not blobs.has(reference.sha256)]
+
+
+def listed(missing: Sequence[Reference]) -> str:
+    """Return the first few missing blobs as text."""
+    more = f" and {len(missing) - SHOWN} more" if len(missing) > SHOWN else ""
+    return ", ".join(map(str, missing[:SHOWN])) + more
+
+
+def _references(data: Any, owner: str) -> Iterator[tuple[str, str]]:
+    """The name and a description of each blob in an encoded event. `owner` is the nearest node, input or agent."""
+    match data:
+        case {"!": "Kept", "v": [_, _, str(sha256), _, _, "blob"]}:
+            yield sha256, f"a value of {owner!r}" if owner else "a value"
+        case list():
+            for item in data:
+                yield from _references(item, owner)
+        case {"!": _} | {"name": str(), "code": dict()}:  # a record or a node
+            owner = next((data[key] for key in ("node", "name", "id") if isinstance(data.get(key), str)), owner)
+            for key, item in data.items():
+                if key in _CODE_FIELDS and isinstance(item, str) and (code := _CODE.fullmatch(item)):
+                    yield code[1], f"the code of {owner!r}"
+                elif key != "params":  # users' data
+                    yield from _references(item, owner)
+        case dict():  # by node or input
+            for key, item in data.items():
+                yield from _references(item, key)
