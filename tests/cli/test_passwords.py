@@ -124,3 +124,10 @@ def test_no_command_repeats_a_password_that_is_wrong_or_misplaced(shell, store, 
 def test_an_error_about_the_arguments_does_not_repeat_a_password(shell, words):
     url = f"redis://:{PASSWORD}\\ {PASSWORD}@127.0.0.1"
     assert PASSWORD not in shell(*(word.replace("URL", url) for word in words.split()), code=2)
+
+
+@pytest.mark.parametrize("argument", ["pool", "blobs"])
+def test_a_store_that_is_given_as_another_argument_is_refused_without_its_password(argument):
+    with pytest.raises(ValueError, match=r"nosuch://(:\*\*\*@)?127\.0\.0\.1") as error:
+        hx.Lab(**{"pool": "inline", "store": "memory://", argument: f"nosuch://:{PASSWORD}@127.0.0.1"})
+    assert PASSWORD not in str(error.value)

@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from functools import partial
 from typing import Any
 
+from ...core.base.urls import has_password, without_password
 from ...ports import Pool
 
 _REGION = re.compile(r"[\w.-]+")
@@ -39,6 +40,8 @@ def pool_of(
 
         if pool == "dask":
             return DaskPool(OwnCluster(workers, threads, capabilities, standby), blobs, grouping)
+        if has_password(pool):
+            raise ValueError(f"{without_password(pool)} is not a pool; for a store, write hx.Lab(store=…) or --store")
         if "://" in pool:
             return DaskPool(pool, blobs, grouping)
         raise ValueError(f'pool is "dask", "inline", a scheduler address ("tcp://…") or a Dask Client, not {pool!r}')
