@@ -11,6 +11,7 @@ import asyncio
 import logging
 import os
 import warnings
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
@@ -31,6 +32,11 @@ NAME_IT = "name their place with hx.Lab(blobs=…) or --blobs"
 _log = logging.getLogger(__name__)
 
 
+def initial_blobs(given: str | os.PathLike[str] | Blobs | None, home: Path) -> Blobs:
+    """Return the blobs that the user has named, or else those in the lab's folder."""
+    return blobs_of(home / "blobs" if given is None else given)
+
+
 class BlobPlace:
     """The blobs of one lab.
 
@@ -39,17 +45,14 @@ class BlobPlace:
         url: The store's URL without a password, or "" if no other process can open it.
         home: The folder with the lab's key.
         seal: The lab's key, if this process has it.
-        given: The blobs that the user has named, if any.
+        blobs: The result of `initial_blobs`. Unless `explicit`, this object is switched to the store's place.
+        explicit: Whether the user has named the blobs.
     """
 
-    def __init__(
-        self, store: Store, url: str, home: Path, seal: Seal | None, given: str | os.PathLike[str] | Blobs | None
-    ) -> None:
+    def __init__(self, store: Store, url: str, home: Path, seal: Seal | None, blobs: Blobs, *, explicit: bool) -> None:
         self._store, self._url, self._home, self._seal = store, url, home, seal
-        self._explicit = given is not None
+        self.blobs, self._explicit = blobs, explicit
         self._default = FileBlobs(home / "blobs")
-        self._private: BlobUser | None = None
-        self.blobs: Blobs = FileBlobs(self._default.url) if given is None else blobs_of(given)
 
     # -- readers
 
@@ -81,10 +84,12 @@ class BlobPlace:
             with suppress(StoreUnavailable):  # the store may be read-only
                 await register(self._store, self._url, self.blobs)
 
-    async def follow(self) -> None:
-        """Switch to the new place whenever a leader changes it. Runs until it is cancelled."""
+    async def follow(self, leads: Callable[[], bool]) -> None:
+        """Switch to the new place whenever another leader changes it, until this process `leads`."""
         while self._url and not self._explicit:
             await asyncio.sleep(POLL_INTERVAL)
+            if leads():
+                return
             with suppress(HexdagError):  # the reader of the journal reports a store that does not answer
                 await self.find()
 
@@ -104,9 +109,8 @@ class BlobPlace:
         """
         if not self._url:
             if self._explicit and isinstance(self.blobs, FileBlobs):
-                self._private = BlobUser("", f"{owner_id()}:{id(self):x}")
                 with suppress(StoreUnavailable):  # reported when the first blob is written
-                    await asyncio.to_thread(self.blobs.add_lab, self._private.dumps())
+                    await asyncio.to_thread(self.blobs.add_lab, self._private_user().dumps())
             return None
         if self._explicit:
             if (old := await self._old_place()) is not None:
@@ -144,9 +148,12 @@ class BlobPlace:
 
     def release(self) -> None:
         """Unregister a lab that ends with this process."""
-        if self._private is not None and isinstance(self.blobs, FileBlobs):
+        if not self._url and self._explicit and isinstance(self.blobs, FileBlobs):
             with suppress(StoreUnavailable):
-                forget(self.blobs, self._private)
+                self.blobs.remove_lab(self._private_user().dumps())
+
+    def _private_user(self) -> BlobUser:
+        return BlobUser("", f"{owner_id()}:{self._home.name}")  # each such lab has a temporary folder of its own
 
     def _check_reachable(self, recorded: FileBlobs) -> None:
         folder = recorded.folder

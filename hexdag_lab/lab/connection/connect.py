@@ -28,7 +28,7 @@ from ...runtime.leader.leader_lease import led
 from ...runtime.pools import pool_of
 from ...runtime.stores import owner_id, store_of
 from ...runtime.temporary_folders import remove_abandoned
-from .blob_place import BlobPlace
+from .blob_place import BlobPlace, initial_blobs
 from .gitignore import ignore_keys
 from .launch import Launch
 from .paths import home_of, key_of
@@ -44,7 +44,8 @@ class Entrance(NamedTuple):
     ttl        seconds that its lease outlives it; None: as is usual
     launch     how the process that leads is started, if it is not this one
     grouping   whether short nodes may share a task of a Dask pool's;  capabilities  what its own workers have
-    place      finds `blobs` from the store
+    url        the store's URL, where that means the same to other processes
+    explicit_blobs  whether the user has named `blobs`
     home       the folder of its key, and by default of its blobs;  temporary  the same, if it goes with this process
     """
 
@@ -57,7 +58,7 @@ class Entrance(NamedTuple):
     threads: int
     standby: int
     may_lead: bool
-    place: BlobPlace
+    url: str
     home: Path
     temporary: tempfile.TemporaryDirectory[str] | None = None
     region: str = ""
@@ -66,6 +67,7 @@ class Entrance(NamedTuple):
     launch: Launch | None = None
     grouping: bool = True
     capabilities: tuple[str, ...] = ()
+    explicit_blobs: bool = False
 
     @classmethod
     def of(
@@ -77,13 +79,17 @@ class Entrance(NamedTuple):
         home, temporary = home_of(store)
         if temporary is None:
             ignore_keys(home)
-        seal = Seal() if temporary else Seal.of_file(home / "key")
-        place = BlobPlace(opened, "" if temporary else key_of(store), home, seal, blobs)
-        kept, shipping = place.blobs, Shipping(place.blobs, seal)
+        kept = initial_blobs(blobs, home)
+        shipping = Shipping(kept, Seal() if temporary else Seal.of_file(home / "key"))
         keys = Keys(None if temporary else home / "keys")
-        return cls(
-            opened, kept, shipping, keys, pool, workers, threads, standby, may_lead, place, home, temporary, **more
-        )
+        url = "" if temporary else key_of(store)
+        made = cls(opened, kept, shipping, keys, pool, workers, threads, standby, may_lead, url, home, temporary)
+        return made._replace(explicit_blobs=blobs is not None, **more)
+
+    @property
+    def place(self) -> BlobPlace:
+        """Finds and records the place of `blobs`."""
+        return BlobPlace(self.store, self.url, self.home, self.shipping.key, self.blobs, explicit=self.explicit_blobs)
 
     @property
     def keeps(self) -> bool:

@@ -12,17 +12,16 @@ import os
 import signal
 import socket
 import time
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from collections.abc import Callable
 from typing import Any
 
 from ...core.base.errors import HexdagError, LabInUse
 from ...core.machine.state import RunState
-from ...ports import Store, StoreAway
+from ...ports import StoreAway
 from ...runtime.journal import store_schema
 from ...runtime.leader.controller import Controller
 from ...runtime.leader.leader_lease import SERVICE_SECONDS, holding
-from ...runtime.stores import store_of
+from ...runtime.stores import open_store
 from ..run_index import GOING_ON, run_rows
 from ..waiting import told_left
 from .connect import Entrance
@@ -188,7 +187,7 @@ class Service:
 
 async def leader_of(store: str) -> str | None:
     """The leader of the lab in a store: "host:pid:…", or None."""
-    async with _opened(store) as found:
+    async with open_store(store) as found:
         return await found.holder(store_schema.LEADER)
 
 
@@ -198,19 +197,9 @@ async def end(store: str, holder: str) -> None:
     if host != socket.gethostname():
         raise HexdagError(f"the service is process {pid} on {host}: end it there")
     os.kill(int(pid), signal.SIGTERM)
-    async with _opened(store) as found:
+    async with open_store(store) as found:
         for _ in range(int(TIMEOUT / POLL_INTERVAL)):
             if await found.holder(store_schema.LEADER) != holder:
                 return
             await asyncio.sleep(POLL_INTERVAL)
     raise HexdagError(f"process {pid} has been told to end, and still leads after {TIMEOUT:g} s")
-
-
-@asynccontextmanager
-async def _opened(store: str) -> AsyncIterator[Store]:
-    found = store_of(store)
-    await found.open()
-    try:
-        yield found
-    finally:
-        await found.close()

@@ -65,7 +65,7 @@ class Session:
             raise
         announced.made(self.leads)
         if not self.leads:
-            self.thread.submit(entrance.place.follow())
+            self.thread.submit(entrance.place.follow(lambda: self.leads))
         self.outlook = Outlook(entrance.store, entrance.region) if entrance.region else None
         self._later: StoreRetry | Outlook = self.outlook or StoreRetry(entrance.store)
 

@@ -16,10 +16,10 @@ from ...runtime.journal import store_schema
 from ...runtime.journal.hmac_key import Seal
 from ...runtime.journal.journal import Journal
 from ...runtime.process_ids import process_gone
-from ...runtime.stores import store_of
+from ...runtime.stores import open_store
 from ...worker.results.blobs import FileBlobs
 from ..connection import blob_users
-from ..connection.blob_place import BlobPlace
+from ..connection.blob_place import BlobPlace, initial_blobs
 from ..connection.blob_users import BlobUser, file_id, sqlite_path, user_of, users_of
 from ..connection.paths import home_of, key_of
 
@@ -67,9 +67,10 @@ async def depot_of(store: Any, blobs: Any = None) -> AsyncIterator[Depot]:
     async with AsyncExitStack() as stack:
         if temporary is not None:
             stack.callback(temporary.cleanup)
-        opened = await stack.enter_async_context(_opened(store))
+        opened = await stack.enter_async_context(open_store(store))
         seal, unknown = await _seal(opened, home), ""
-        place = BlobPlace(opened, "" if temporary else key_of(store), home, seal, blobs)
+        url = "" if temporary else key_of(store)
+        place = BlobPlace(opened, url, home, seal, initial_blobs(blobs, home), explicit=blobs is not None)
         try:
             await place.find()
         except StoreAway:
@@ -182,21 +183,11 @@ async def _sharing(url: str, first: Depot) -> AsyncIterator[Depot]:
     """Open another lab that uses the same blobs. A missing SQLite file is not created."""
     if (path := sqlite_path(url)) is not None and not await asyncio.to_thread(os.path.isfile, path):
         raise StoreUnavailable("there is no such file on this host")
-    async with _opened(url) as store:
+    async with open_store(url) as store:
         known = await store.get(store_schema.LAB) or await user_of(store) or await store.read(store_schema.RUNS, 0, 1)
         if not known:
             raise StoreUnavailable("it is empty")
         yield first._replace(store=store, seal=None)
-
-
-@asynccontextmanager
-async def _opened(url: str | Store) -> AsyncIterator[Store]:
-    store = store_of(url)
-    await store.open()
-    try:
-        yield store
-    finally:
-        await store.close()
 
 
 async def _seal(store: Store, home: Path) -> Seal | None:

@@ -9,8 +9,8 @@ from __future__ import annotations
 import asyncio
 import sys
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
+from contextlib import asynccontextmanager, contextmanager, suppress
 from importlib import import_module
 from pathlib import Path
 from threading import Lock
@@ -57,6 +57,17 @@ def store_of(url: str | Store) -> Store:
     if mark and scheme in SERVERS:
         return _behind_a_server(url, *SERVERS[scheme])
     raise ValueError(f"there is no store for {without_password(url)!r}; use one of: {'; '.join(KNOWN)}")
+
+
+@asynccontextmanager
+async def open_store(url: str | Store) -> AsyncIterator[Store]:
+    """Open a store, and close it when the context ends."""
+    store = store_of(url)
+    await store.open()
+    try:
+        yield store
+    finally:
+        await store.close()
 
 
 def where(url: str) -> str:
