@@ -7,17 +7,22 @@ CORES := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
 NOTEBOOKS := $(BIN)/python -m pytest -p nbval.plugin --nbval --nbval-current-env -n logical --dist loadfile notebooks
 # What may differ from one Python to the next: digests, the identity of code, types, pickles.
 PYTHONS := tests/pythons tests/core/dag/test_code.py tests/core/dag/test_types.py tests/worker/test_ship.py
+# Node.js is a wheel in the lock. The front end's tools are in extensions/package.json.
+NODE := PATH="$(CURDIR)/$(BIN):$$PATH" node
 # The tests start hundreds of processes. Where Python must not keep what it has compiled, each compiles all of it again.
 export PYTHONDONTWRITEBYTECODE :=
 
 .PHONY: help install demo test test-slow test-deep test-stalled local-llm lint docs format notebooks pythons bench soak \
-	screenshots lock clean
+	screenshots lock clean node-modules bundles extension-check
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' Makefile
 
 install: ## .venv with the locked packages and this checkout
 	@sh .ci/bootstrap
+
+node-modules: install
+	@sh .ci/node-modules
 
 demo: install ## the demo
 	$(BIN)/hexdag-lab demo
@@ -34,10 +39,10 @@ test: install ## what each change has to pass: lint and the quick tests
 	@sh .ci/packages
 	$(call beside,lint,$$(($(CORES) + 1)),not slow)
 
-test-slow: install ## the tests marked slow, such as those with a browser; the notebooks; the documentation; the other Pythons
+test-slow: node-modules ## the tests marked slow, such as those with a browser; the notebooks; the documentation; the other Pythons
 	@sh .ci/packages & a=$$!; sh .ci/ipykernel-6 & b=$$!; sh .ci/jupyter-ai & c=$$!; wait $$a && wait $$b && wait $$c
 	$(NOTEBOOKS)
-	$(call beside,docs pythons,logical,slow and not alone and not local_llm)
+	$(call beside,extension-check docs pythons,logical,slow and not alone and not local_llm)
 	$(BIN)/python -m pytest -m "slow and alone"
 
 test-deep: export HEXDAG_DEPTH := deep
@@ -59,19 +64,29 @@ local-llm: install ## agents with a small real model: downloads it (270 MB) and 
 	@sh .ci/local-llm
 	$(BIN)/python -m pytest -m local_llm
 
-lint: install ## style, types and the arrows between the parts
+lint: node-modules ## style, types, the arrows between the parts, and that the bundles are up to date
 	$(BIN)/ruff check
 	$(BIN)/ruff format --check
 	$(BIN)/mypy
 	$(BIN)/lint-imports --no-logo
+	$(NODE) extensions/tools/bundles.ts --check
+	$(NODE) extensions/tools/lint.ts
+
+bundles: node-modules ## after a change of hexdag_lab/views/static or of the messages: rebuild what is committed
+	$(NODE) extensions/tools/bundles.ts
+	$(NODE) extensions/tools/extension.ts
+
+extension-check: node-modules
+	$(NODE) extensions/tools/extension.ts --check
 
 docs: install ## the documentation as a site, in build/docs; a broken link or an unknown name is an error
 	$(BIN)/python -m sphinx -q -W --keep-going -j auto -d build/doctrees -c docs . build/docs
 	@echo "the documentation: build/docs/index.html"
 
-format: install ## what lint can put right by itself
+format: node-modules ## what lint can put right by itself
 	$(BIN)/ruff check --fix
 	$(BIN)/ruff format
+	$(NODE) extensions/tools/lint.ts --fix
 
 notebooks: install ## only the notebooks, whose cells are tests
 	$(NOTEBOOKS)
@@ -104,4 +119,5 @@ lock: ## remake requirements.lock from pyproject.toml (newer releases: make lock
 	@sh .ci/lock $(ARGS)
 
 clean: ## remove the environments and what the tools left
-	rm -rf .venv .venv-* .mypy_cache .pytest_cache .ruff_cache .import_linter_cache .hypothesis build dist
+	rm -rf .venv .venv-* .mypy_cache .pytest_cache .ruff_cache .import_linter_cache .hypothesis build dist \
+		extensions/node_modules extensions/jupyterlab/build

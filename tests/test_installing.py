@@ -47,6 +47,11 @@ def test_the_wheel_has_every_file_of_the_package(wheel: Path) -> None:
     assert set(tracked.stdout.split()) <= set(ZipFile(wheel).namelist())
 
 
+def test_the_wheel_declares_the_licences_of_the_bundled_code(wheel: Path) -> None:
+    declared = [Path(name).name for name in ZipFile(wheel).namelist() if ".dist-info/licenses/" in name]
+    assert sorted(declared) == ["LICENSE", "third-party-licenses.txt"]
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
 def test_a_clone_and_a_wheel_run_the_demo_in_an_empty_environment(wheel: Path, tmp_path: Path) -> None:

@@ -24,6 +24,7 @@ import hexdag_lab as hx
 from hexdag_lab.views.session.workbench import PAGES
 from tests.runtime.kit import until
 from tests.runtime.pools.cluster_of_others import free_port
+from tests.views.protocol import only_declared_messages
 
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser")
 PHONE: dict[str, Any] = {"viewport": {"width": 390, "height": 844}, "has_touch": True, "is_mobile": True}
@@ -76,8 +77,9 @@ class Pages:
 @pytest.fixture
 def pages(browser: Any) -> Iterator[Pages]:
     found = Pages(browser)
-    yield found
-    found.close()
+    with only_declared_messages():
+        yield found
+        found.close()
 
 
 def packed(package: str, file: str, home: Path) -> str:

@@ -1,4 +1,4 @@
-"""The JupyterLab extension as a package: what is committed is what its sources make, and what labs it finds."""
+"""The JupyterLab extension as a package: what its wheel holds, and what labs it finds."""
 
 from __future__ import annotations
 
@@ -52,13 +52,6 @@ def leads(tmp_path: Path) -> hx.Lab:
 # -- what is committed
 
 
-def test_what_is_committed_is_what_the_sources_make() -> None:
-    done = subprocess.run(
-        [sys.executable, EXTENSION / "build.py", "--check"], capture_output=True, text=True, check=False
-    )
-    assert done.returncode == 0, done.stderr
-
-
 @pytest.mark.slow
 def test_a_wheel_has_all_that_jupyter_looks_for(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "pip", "wheel", "-qq", "--no-deps", "--no-build-isolation", "-w", str(tmp_path)]
@@ -68,6 +61,7 @@ def test_a_wheel_has_all_that_jupyter_looks_for(tmp_path: Path) -> None:
         data = {name.partition(".data/data/")[2]: name for name in archive.namelist()}
         package = json.loads(archive.read(data["share/jupyter/labextensions/hexdag-lab/package.json"]))
         assert f"share/jupyter/labextensions/hexdag-lab/{package['jupyterlab']['_build']['load']}" in data
+        assert "share/jupyter/labextensions/hexdag-lab/static/third-party-licenses.json" in data
         config = json.loads(archive.read(data["etc/jupyter/jupyter_server_config.d/hexdag_jupyterlab.json"]))
     assert config == {"ServerApp": {"jpserver_extensions": {"hexdag_jupyterlab": True}}}
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 from html import escape
-from pathlib import Path
 from typing import Any
 
 from ...core.machine.evolve import evolve
@@ -19,16 +18,14 @@ from ..model import wording
 from ..model.graph import Stream
 from ..model.spans import spans_of
 from . import html, lists
-from .module import graph_module
+from .module import STATIC, report_script
 from .timeline import timeline
 from .versions import side_by_side, versions
 
 MOST_FRAMES = 1500  #: steps of the slider
 MOST_PAIRS = 50  #: pairs of versions that are compared, the latest ones
-_HOME = Path(__file__).parents[1] / "static"
-_SCRIPT = (_HOME / "report.js").read_text("utf-8")
 _POLICY = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data: blob:"
-_STYLE = (_HOME / "report.css").read_text("utf-8")
+_STYLE = (STATIC / "report.css").read_text("utf-8")
 
 
 def report(events: Sequence[Any], lines: Sequence[Any], standings: Mapping[str, Any], viewer: str = "") -> str:
@@ -93,7 +90,6 @@ def _pairs(state: RunState) -> str:
 
 def _page(title: str, data: Mapping[str, Any], parts: Mapping[str, str]) -> str:
     text = json.dumps(data, ensure_ascii=False, separators=(",", ":")).replace("<", "\\u003c")
-    module = graph_module().replace("export default { render };", "")
     return f"""<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <meta http-equiv="Content-Security-Policy" content="{_POLICY}">
@@ -107,7 +103,5 @@ def _page(title: str, data: Mapping[str, Any], parts: Mapping[str, str]) -> str:
 <div class="hx"><pre class="log" id="events" tabindex="0"></pre></div></section></main>
 <h2>Versions</h2>{parts["versions"]}<h2>Agents</h2>{parts["agents"]}<h2>Workers</h2>{parts["workers"]}
 <script type="application/json" id="data">{text}</script>
-<script type="module">{module}
-{{
-{_SCRIPT}}}</script></body></html>
+<script type="module">{report_script()}</script></body></html>
 """

@@ -1,5 +1,7 @@
 // The script of a report: it sends the messages that views/render/report.py has recorded to the graph component.
 
+import { render } from "./graph/graph.js";
+
 const data = JSON.parse(document.getElementById("data").textContent);
 const { frames, events, lines } = data;
 const byId = (id) => document.getElementById(id);

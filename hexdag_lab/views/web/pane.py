@@ -40,7 +40,7 @@ class WorkbenchPane(AnyWidgetComponent):
         for message in event.new["latest"]:
             if message["number"] > self._received:
                 self._received = message["number"]
-                self.receive(message)
+                self.receive({key: value for key, value in message.items() if key != "number"})
 
     def put(self, page: Page, message: dict[str, Any]) -> None:
         """Send a message from another thread, and return when it is on its way. Raises `Gone` if the page is closed."""

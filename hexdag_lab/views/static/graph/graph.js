@@ -3,7 +3,6 @@
 // The host sends messages (see views/model/graph.py): {t: "graph", seq, head, names, codes, …} has everything, {t: "delta",
 // seq, head, nodes: [[number, code, began, seconds], …]} only the changes. At its start, and after a gap in seq, the view
 // sends {t: "hello"} and gets everything. Changes are drawn at most once per animation frame.
-// views/render/module.py joins the files of this folder to one module.
 
 import { Controls } from "./controls.js";
 import { element, RUNNING } from "./theme.js";

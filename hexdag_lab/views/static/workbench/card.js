@@ -1,7 +1,8 @@
 // The card of a proposal: what would be done, why, what it costs and loses, and the buttons that decide. The dashboard, a
 // notebook's cell and JupyterLab's side bar use the same one.
 
-import { html, useState } from "../vendor/preact.js";
+import { html } from "htm/preact";
+import { useState } from "preact/hooks";
 import { ago, countdown, duration, now } from "./format.js";
 import { Markup, useClock } from "./parts.js";
 

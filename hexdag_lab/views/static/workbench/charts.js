@@ -1,6 +1,7 @@
 // What a node returned, as its worker has pictured it: numbers, tables, pictures, charts and texts.
 
-import { html, useEffect, useRef } from "../vendor/preact.js";
+import { html } from "htm/preact";
+import { useEffect, useRef } from "preact/hooks";
 import { short } from "./format.js";
 import { Empty } from "./parts.js";
 

@@ -1,6 +1,7 @@
 // The panel of a selected node, its result first; and that of a group of nodes with one function.
 
-import { html, useState } from "../vendor/preact.js";
+import { html } from "htm/preact";
+import { useState } from "preact/hooks";
 import { Bars, Preview } from "./charts.js";
 import { duration, now, short } from "./format.js";
 import { Empty, Failure, Lines, STATE_SIGNS, STATE_WORDS, StateChip, Tabs, Twice, useClock } from "./parts.js";

@@ -1,6 +1,7 @@
 // The pages of the whole lab.
 
-import { html, useState } from "../vendor/preact.js";
+import { html } from "htm/preact";
+import { useState } from "preact/hooks";
 import { Card, Changes, Question } from "./card.js";
 import { Preview } from "./charts.js";
 import { ago, short } from "./format.js";

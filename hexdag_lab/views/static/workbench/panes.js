@@ -1,6 +1,7 @@
 // The panes below the graph: log, results and history.
 
-import { html, useState } from "../vendor/preact.js";
+import { html } from "htm/preact";
+import { useState } from "preact/hooks";
 import { clock, short } from "./format.js";
 import { Empty, Failure, Lines, Markup, STATE_SIGNS, STATE_WORDS, Twice } from "./parts.js";
 import { Timeline } from "./timeline.js";

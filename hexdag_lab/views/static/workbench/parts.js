@@ -1,6 +1,7 @@
 // Small parts that all screens use. Text is never parsed as markup; `Markup` is for what the server has escaped.
 
-import { html, useEffect, useRef, useState } from "../vendor/preact.js";
+import { html } from "htm/preact";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { now } from "./format.js";
 
 export const STATE_WORDS = {

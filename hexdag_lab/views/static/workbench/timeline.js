@@ -1,6 +1,7 @@
 // The attempts of all nodes as bars in the rows of their workers, and below them the time, in which one can look back.
 
-import { html, useEffect, useRef, useState } from "../vendor/preact.js";
+import { html } from "htm/preact";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { clock, duration, now } from "./format.js";
 import { timeMarks } from "../graph/paint.js";
 import { Empty } from "./parts.js";

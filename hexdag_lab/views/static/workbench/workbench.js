@@ -1,8 +1,11 @@
 // The workbench: six pages in one frame, or one run in a notebook's cell. The server's side is views/session/workbench.py, which
 // also has the messages. Everything stands in a shadow root, so that no style of the page around it gets in.
 
-import { html, render as paint, useEffect, useRef, useState } from "../vendor/preact.js";
+import { html, render as paint } from "htm/preact";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { render as graphWidget } from "../graph/graph.js";
+import { isDark } from "../graph/theme.js";
+import MARKUP_STYLE from "../style.css";
 import { Card, Question } from "./card.js";
 import { duration } from "./format.js";
 import { GroupPanel, NodePanel } from "./node.js";
@@ -10,6 +13,7 @@ import { Agents, Compare, Decide, Drafts, Runs, Workers } from "./pages.js";
 import { Pane } from "./panes.js";
 import { Chip, Empty, NoRuns, Tabs, Twice } from "./parts.js";
 import { Moments } from "./timeline.js";
+import STYLE from "./workbench.css";
 
 const ICONS = { Decide: "✓", Run: "◫", Runs: "≣", Compare: "⇄", Agents: "◎", Workers: "▤", Drafts: "✎" };
 const SEARCH_AFTER = 250; // milliseconds after the last key until the server searches as well
@@ -201,7 +205,7 @@ export function render({ model, el }) {
   // VS Code puts a white background below all widgets, whatever its theme. This style is outside of the shadow root.
   el.classList.add("hexdag-workbench");
   el.append(Object.assign(document.createElement("style"), { textContent: ".cell-output-ipywidget-background:has(.hexdag-workbench) { background: transparent !important }" }));
-  root.replaceChildren(Object.assign(document.createElement("style"), { textContent: STYLE }), box);
+  root.replaceChildren(Object.assign(document.createElement("style"), { textContent: STYLE + MARKUP_STYLE }), box);
   const receive = (message) => bench.receive(message);
   const theme = () => box.classList.toggle("dark", isDark(el));
   const themes = new MutationObserver(theme), system = matchMedia("(prefers-color-scheme: dark)");

@@ -1,10 +1,21 @@
 /* The plugin: a side bar with a badge, toasts for new proposals, an item in the status bar, and a command, a launcher tile and
  * a palette entry that open a lab's dashboard in a tab. All data comes from the Jupyter server, see client.js. */
 
+import * as application from '@jupyterlab/application';
+import * as apputils from '@jupyterlab/apputils';
+import * as coreutils from '@jupyterlab/coreutils';
+import * as launcher from '@jupyterlab/launcher';
+import * as notebook from '@jupyterlab/notebook';
+import * as services from '@jupyterlab/services';
+import * as statusbar from '@jupyterlab/statusbar';
+import * as ui from '@jupyterlab/ui-components';
+import { Widget } from '@lumino/widgets';
+import cardStyle from '!../../../hexdag_lab/views/static/workbench/workbench.css?url';
 import { Client } from './client.js';
 import { el } from './dom.js';
 import { showPictures } from './pictures.js';
 import { sidebar } from './sidebar.js';
+import './style.css';
 
 const SIDEBAR = 'hexdag-lab:sidebar';
 const BADGE = 'hexdag-waiting'; // data attribute of the side bar's tab; style.css shows it as a badge
@@ -14,13 +25,9 @@ const ICON = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 24 24" width=
   0 4.2 2.1 2.1 0 0 1 0-4.2zM8.4 12.9a2.1 2.1 0 1 1 0 4.2 2.1 2.1 0 0 1 0-4.2zM15.6 12.9a2.1 2.1 0 1 1 0 4.2 2.1 2.1 0 0 1 0-4.2z"
   /></svg>`;
 
-export async function plugin(shared, style) {
-  const names = ['application', 'apputils', 'coreutils', 'launcher', 'notebook', 'services', 'statusbar', 'ui-components'];
-  const modules = await Promise.all(names.map(name => shared(`@jupyterlab/${name}`)));
-  const [application, apputils, coreutils, launcher, notebook, services, statusbar, ui] = modules;
-  const { Widget } = await shared('@lumino/widgets');
-  document.head.append(Object.assign(document.createElement('link'), { rel: 'stylesheet', href: style }));
+export default plugin();
 
+function plugin() {
   return {
     id: 'hexdag-lab:plugin',
     description: 'Runs and pending approvals of the labs on this machine.',
@@ -36,7 +43,7 @@ export async function plugin(shared, style) {
         vote: (...ballot) => client.vote(...ballot),
         dashboard: lab => app.commands.execute(DASHBOARD, { lab }),
         invite: lab => invite(apputils, Widget, client, lab)
-      }, new URL('workbench/workbench.css', import.meta.url).href);
+      }, cardStyle);
 
       const side = new Widget({ node: view.node });
       side.id = SIDEBAR;

@@ -1,7 +1,7 @@
 /* The side bar: the runs and the open proposals of each lab on this machine. The cards are those of the dashboard. */
 
-import { Card } from './workbench/card.js';
-import { html, render } from './vendor/preact.js';
+import { html, render } from 'htm/preact';
+import { Card } from '../../../hexdag_lab/views/static/workbench/card.js';
 import { el, Kept, place } from './dom.js';
 
 const SHAPES = { RUNNING: '▶', PAUSED: '⏸', SUCCEEDED: '✓', FAILED: '✕', CANCELLED: '∅' };

@@ -1,0 +1,288 @@
+"""The messages between a page and its server. This is their only declaration.
+
+`make bundles` generates static/messages.d.ts from it. `make lint` checks the server against these types with mypy, and
+the page's sources against the generated ones. The browser tests validate the messages that are really sent.
+"""
+
+# No `from __future__ import annotations`: TypedDict does not see `NotRequired` in a string.
+from typing import Any, Literal, NotRequired
+
+from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
+
+# -- from the page
+
+
+class HelloMessage(TypedDict):
+    """A screen is new, and needs everything. `known` is the key of the first messages, if its page had them."""
+
+    t: Literal["hello"]
+    known: NotRequired[str]
+
+
+class GraphRequest(TypedDict):
+    """The screen's graph is new or has missed a message, and needs the whole graph."""
+
+    t: Literal["graph"]
+
+
+class GoMessage(TypedDict):
+    """Show something else. `past` is a moment in Unix seconds, or null for the present."""
+
+    t: Literal["go"]
+    page: NotRequired[str]
+    run: NotRequired[str]
+    node: NotRequired[str]
+    group: NotRequired[list[str]]
+    tab: NotRequired[str]
+    pane: NotRequired[str]
+    search: NotRequired[str]
+    past: NotRequired[float | None]
+    compared: NotRequired[tuple[int, int]]
+    sides: NotRequired[tuple[str, str]]
+
+
+class ByeMessage(TypedDict):
+    """A screen is gone, for example because its cell ran again."""
+
+    t: Literal["bye"]
+
+
+class _Do(TypedDict):
+    t: Literal["do"]
+    n: int  # the answer is a `DoneMessage` with this number
+
+
+class DoVote(_Do):
+    """Vote on a proposal in the state `seen`. `most_lost` limits the seconds of work that an approval may discard."""
+
+    act: Literal["vote"]
+    proposal: str
+    choice: Literal["approve", "reject", "request_changes", "abstain"]
+    reason: NotRequired[str]
+    seen: NotRequired[str]
+    most_lost: NotRequired[str | float]
+
+
+class DoVoteAll(_Do):
+    """Approve several proposals, each given as its id and the state that was seen."""
+
+    act: Literal["vote_all"]
+    proposals: list[tuple[str, str]]
+
+
+class DoTry(_Do):
+    """Run the proposed nodes once before the vote."""
+
+    act: Literal["try"]
+    proposal: str
+    seen: NotRequired[str]
+
+
+class DoAnswer(_Do):
+    """Answer the question of a node."""
+
+    act: Literal["answer"]
+    question: str
+    value: str
+    seen: int
+
+
+class DoEdit(_Do):
+    """Replace a proposal by one with only the nodes `kept`, and with `values` as node, parameter and text."""
+
+    act: Literal["edit"]
+    proposal: str
+    kept: list[str]
+    values: list[tuple[str, str, str]]
+    reason: NotRequired[str]
+
+
+class DoAgain(_Do):
+    """Propose a rejected, expired or withdrawn proposal again."""
+
+    act: Literal["again"]
+    proposal: str
+
+
+class DoSteer(_Do):
+    """Pause, resume, cancel or finish the run."""
+
+    act: Literal["steer"]
+    verb: Literal["pause", "resume", "cancel", "finish"]
+
+
+class DoRetry(_Do):
+    """Retry a failed node, or all of them."""
+
+    act: Literal["retry"]
+    node: NotRequired[str]
+
+
+class DoRerun(_Do):
+    """Rerun a finished node."""
+
+    act: Literal["rerun"]
+    node: str
+
+
+class DoStale(_Do):
+    """Rerun the stale nodes."""
+
+    act: Literal["stale"]
+
+
+class DoRevert(_Do):
+    """Go back to a version."""
+
+    act: Literal["revert"]
+    to: int
+
+
+class DoSet(_Do):
+    """Set the result of a node to a Python literal."""
+
+    act: Literal["set"]
+    node: str
+    value: str
+    reason: NotRequired[str]
+
+
+class DoChange(_Do):
+    """Set the parameters of a node to Python literals."""
+
+    act: Literal["change"]
+    node: str
+    params: dict[str, str]
+    reason: NotRequired[str]
+
+
+class DoDrain(_Do):
+    """Let a worker finish its nodes and stop."""
+
+    act: Literal["drain"]
+    worker: str
+
+
+class DoChoose(_Do):
+    """Settle a conflict of a draft with the choice of this index."""
+
+    act: Literal["choose"]
+    draft: str
+    conflict: str
+    choice: int
+
+
+DoMessage = (
+    DoVote
+    | DoVoteAll
+    | DoTry
+    | DoAnswer
+    | DoEdit
+    | DoAgain
+    | DoSteer
+    | DoRetry
+    | DoRerun
+    | DoStale
+    | DoRevert
+    | DoSet
+    | DoChange
+    | DoDrain
+    | DoChoose
+)
+ToServer = HelloMessage | GraphRequest | GoMessage | ByeMessage | DoMessage
+
+# -- to the page
+
+
+class GraphHead(TypedDict):
+    """The run that a graph shows. `open` counts its open proposals."""
+
+    run: str
+    status: str
+    version: int
+    open: int
+
+
+class GraphMessage(TypedDict):
+    """The whole graph, as flat arrays with one entry for each node; `edges` has two node numbers for each edge."""
+
+    t: Literal["graph"]
+    seq: int
+    head: GraphHead
+    names: list[str]
+    codes: list[int]
+    marks: list[int]
+    notes: list[str]
+    began: list[float]
+    seconds: list[float]
+    columns: list[int]
+    rows: list[int]
+    groups: list[str]
+    member: list[int]
+    edges: list[int]
+    dashed: int
+
+
+class DeltaMessage(TypedDict):
+    """The nodes that have changed since the message before `seq`, each as number, code, began and seconds."""
+
+    t: Literal["delta"]
+    seq: int
+    head: GraphHead
+    nodes: list[tuple[int, int, float, float]]
+
+
+class LabelsMessage(TypedDict):
+    """The labels of nodes that have changed, and all stale nodes."""
+
+    t: Literal["labels"]
+    labels: dict[str, str]
+    stale: list[str]
+
+
+class ShownParts(TypedDict, total=False):
+    """The parts of a screen. The modules of views/model make their content."""
+
+    me: dict[str, Any]
+    place: dict[str, str]
+    nav: dict[str, Any]
+    notice: str
+    # the run
+    run: dict[str, Any]
+    questions: list[dict[str, Any]]
+    decisions: list[dict[str, Any]]
+    node: dict[str, Any] | None
+    more: dict[str, Any]
+    group: dict[str, Any] | None
+    pane: dict[str, Any]
+    # the other pages
+    decide: dict[str, Any]
+    runs: dict[str, Any]
+    compare: dict[str, Any]
+    agents: dict[str, Any]
+    workers: dict[str, Any]
+    drafts: dict[str, Any]
+
+
+class ShowMessage(TypedDict):
+    """The parts of the screen that have changed."""
+
+    t: Literal["show"]
+    parts: ShownParts
+
+
+class DoneMessage(TypedDict):
+    """The outcome of action `n`: a text for the user, which may be empty."""
+
+    t: Literal["done"]
+    n: int
+    text: str
+
+
+class ThereMessage(TypedDict):
+    """A screen is gone. If the widget has another one, that one says hello."""
+
+    t: Literal["there"]
+
+
+ToPage = GraphMessage | DeltaMessage | LabelsMessage | ShowMessage | DoneMessage | ThereMessage
