@@ -1,12 +1,15 @@
 """The dashboard for `panel serve notebooks/dashboard.py`: the same pages as `hexdag-lab serve`.
 
 It watches the lab of the store in HEXDAG_STORE (default: the one in this directory), also while the notebook that leads
-it is busy, and prints an address with the owner's token: without the token a page looks and cannot vote. With
-`panel serve --basic-auth`, whoever logs in votes under the login's name; with OAuth, where anybody may log in, only
-those whom HEXDAG_LOGINS names: "marie@example.org=marie lea@example.org=lea".
+it is busy. When the first page is opened, it prints a token for the lab's owner. Without a token or a login, a page on
+this machine can only look, and a page on another host shows nothing.
+
+With `panel serve --basic-auth users.json`, whoever logs in votes under the login's name. With OAuth, where anybody may
+log in, only those vote whom HEXDAG_LOGINS names: "marie@example.org=marie lea@example.org=lea".
 """
 
 import os
+from contextlib import suppress
 
 import panel as pn
 
@@ -14,12 +17,19 @@ import hexdag_lab as hx
 from hexdag_lab.views.web import access, dashboard
 
 
-def lab_and_access() -> tuple[hx.Lab, dict[str, str], dict[str, str] | None]:
-    lab = hx.Lab(store=os.environ.get("HEXDAG_STORE", "sqlite:///.hexdag/lab.db"), leader=False)
-    tokens = dashboard.tokens_for(lab.owner.id)
-    for token, agent in tokens.items():
-        print(f"to vote as {agent}, open this page with ?token={token}", flush=True)
-    return lab, tokens, access.logins_of(os.environ.get("HEXDAG_LOGINS", "").split())
+def lab_and_tokens() -> tuple[hx.Lab, dict[str, str]]:
+    return hx.Lab(store=os.environ.get("HEXDAG_STORE", "sqlite:///.hexdag/lab.db"), leader=False), {}
 
 
-dashboard.session(*pn.state.as_cached("hexdag-lab", lab_and_access)).servable(title=dashboard.TITLE)
+lab, tokens = pn.state.as_cached("hexdag-lab", lab_and_tokens)
+starters: list[str] = []
+with suppress(hx.StoreUnavailable):  # the page says so, and continues when the store answers
+    starters = [run.by for run in lab.runs()]
+for owner in access.owners(lab.owner.id, starters):
+    if owner not in tokens.values():  # the first run may start after the server
+        (token,) = dashboard.tokens_for(owner)
+        tokens[token] = owner
+        print(f"to vote as {owner}, open this page with ?token={token}", flush=True)
+
+logins = access.logins_of(os.environ.get("HEXDAG_LOGINS", "").split())
+dashboard.session(lab, tokens, logins).servable(title=dashboard.TITLE)

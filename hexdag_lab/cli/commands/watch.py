@@ -11,7 +11,6 @@ import sys
 import threading
 import time
 
-from ...lab import Lab
 from ...lab.run_index import GOING_ON
 from ...runtime.stores import where
 from ..parser import Commands, screen, version, watched
@@ -78,7 +77,7 @@ def _serve(options: argparse.Namespace) -> int:
     )  # fmt: skip
     logins = access.logins_of(options.login)
     with watched(options.store) as lab:
-        tokens = dashboard.tokens_for(*(options.agent or _owners(lab)))
+        tokens = dashboard.tokens_for(*(options.agent or access.owners(lab.owner.id, (r.by for r in lab.runs()))))
         server = dashboard.serve(lab, tokens, options.port, logins=logins, websocket_origin=_origins(options), **given)
         addresses = {agent: f"http://127.0.0.1:{server.port}/?token={token}" for token, agent in tokens.items()}
         if options.json:
@@ -94,12 +93,6 @@ def _serve(options: argparse.Namespace) -> int:
         with contextlib.suppress(KeyboardInterrupt):
             dashboard.run(server)
     return 0
-
-
-def _owners(lab: Lab) -> list[str]:
-    """You; or the owners of the runs if none is yours, because you could not vote on them."""
-    theirs = {row.by for row in lab.runs()}
-    return [lab.owner.id] if lab.owner.id in theirs or not theirs else sorted(theirs)
 
 
 def _origins(options: argparse.Namespace) -> list[str] | None:

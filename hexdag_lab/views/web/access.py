@@ -3,18 +3,32 @@
 With a file of names and passwords, the lab's owner has chosen who can log in, so a login counts as the agent of that
 name. With OAuth, anybody who has an account elsewhere can log in, and names prove nothing. Then `logins` maps each
 login to its agent, and all other users are read-only.
+
+Logins fail closed. Panel takes a `basic_auth` that names no file as the password of every user, and starts OAuth
+without a key, so both are checked here first.
 """
 
 from __future__ import annotations
 
+import json
 import os
 import secrets
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Container, Iterable, Mapping
+from ipaddress import ip_address
+from pathlib import Path
 from typing import Any, NamedTuple
 
+from ...core.base.encoding import composed
+from ...core.base.errors import SchemaError
+from ...text_files import read_text
 from ..session.user_session import Identity
 
 GUEST = "guest"  #: Panel's user name for a session without a login
+PROXY_HEADERS = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Real-Ip")
+#: the credentials that an OAuth provider needs, if not both "key" and "secret"
+CREDENTIALS = {"pam": (), "auth_code": ("key",), "password": ("key",)}
+EXAMPLE = 'write names and passwords as JSON, such as {"marie": "her password"}'
 
 
 class Access(NamedTuple):
@@ -43,6 +57,73 @@ def tokens_for(*agents: str) -> dict[str, str]:
     return {secrets.token_urlsafe(24): agent for agent in agents}
 
 
+def owners(you: str, starters: Iterable[str]) -> list[str]:
+    """Choose who gets a token: you, or those who started the lab's runs if you started none and so could not vote."""
+    theirs = set(starters)
+    return [you] if you in theirs or not theirs else sorted(theirs)
+
+
+def is_local(peer: str, host: str, headers: Container[str]) -> bool:
+    """Whether a request comes from this machine, and not through a proxy.
+
+    Args:
+        peer: The IP address that sent it.
+        host: The host name that it asks for.
+        headers: The names of its headers.
+    """
+    return _is_loopback(peer) and _is_loopback(host) and not any(name in headers for name in PROXY_HEADERS)
+
+
+def _is_loopback(host: str) -> bool:
+    try:
+        address = ip_address(host.strip("[]"))
+    except ValueError:
+        return host == "localhost"
+    return (getattr(address, "ipv4_mapped", None) or address).is_loopback
+
+
+def passwords_of(source: str | os.PathLike[str] | Mapping[str, str]) -> dict[str, str]:
+    """Read and check the logins.
+
+    Args:
+        source: A JSON file, or a mapping, of names and passwords.
+
+    Raises:
+        ValueError: If the file is missing or malformed, or a login cannot work. No message contains a password.
+    """
+    if isinstance(source, Mapping):
+        return _checked_logins(list(source.items()), "basic_auth")
+    if not source:
+        raise ValueError(f"--basic-auth is empty; name a file, and {EXAMPLE}")
+    path = Path(source).expanduser().absolute()
+    try:
+        pairs = json.loads(read_text(path), object_pairs_hook=tuple)  # a dict would hide a name that occurs twice
+    except OSError as error:
+        raise ValueError(f"cannot read the logins in {path}: {error.strerror}; correct the path") from error
+    except SchemaError as error:
+        raise ValueError(f"cannot read the logins in {error}") from error
+    except (ValueError, RecursionError) as error:
+        raise ValueError(f"{path} is not valid JSON ({error}); {EXAMPLE}") from error
+    if not isinstance(pairs, tuple):
+        raise ValueError(f"{path} is not a JSON object; {EXAMPLE}")  # noqa: TRY004  # the fault is in the file
+    return _checked_logins(list(pairs), str(path))
+
+
+def _checked_logins(pairs: list[tuple[Any, Any]], where: str) -> dict[str, str]:
+    if not pairs:
+        raise ValueError(f"{where} has no logins; {EXAMPLE}")
+    for name, password in pairs:
+        for text, what in ((name, f"the name {name!r}"), (password, f"the password of {name!r}")):
+            if not isinstance(text, str) or not text:
+                raise ValueError(f"{where}: {what} must be text in quotes, and not empty; {EXAMPLE}")
+            if text != text.strip():  # the login form strips what people type
+                raise ValueError(f"{where}: {what} begins or ends with a space, so it can never match; remove that")
+    for name, count in Counter(composed(name) for name, _ in pairs).items():
+        if count > 1:
+            raise ValueError(f"{where} has {count} passwords for {name!r}; keep one")
+    return {composed(name): password for name, password in pairs}
+
+
 def logins_of(pairs: list[str]) -> dict[str, str] | None:
     """Logins from "LOGIN=AGENT" texts; None for none. Raises ValueError."""
     found = {}
@@ -57,18 +138,40 @@ def logins_of(pairs: list[str]) -> dict[str, str] | None:
 def server_options(
     basic_auth: str | None = None, oauth_provider: str | None = None, cookie_secret: str | None = None, **oauth: Any
 ) -> dict[str, Any]:
-    """Panel's server options for logins. `oauth`: key, secret, extra_params, … under Panel's names without "oauth_".
-    Missing secrets come from Panel's environment variables (PANEL_OAUTH_KEY, …)."""
-    if basic_auth and oauth_provider:
+    """Panel's server options for logins, see `checked_options`. `oauth`: key, secret, extra_params, … under Panel's
+    names without "oauth_"."""
+    options = {"basic_auth": basic_auth, "oauth_provider": oauth_provider, "cookie_secret": cookie_secret}
+    options |= {f"oauth_{key}": value for key, value in oauth.items()}
+    return checked_options({key: value for key, value in options.items() if value is not None})
+
+
+def checked_options(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Check the logins in the options of Panel's server, read their file, and add a secret for cookies.
+
+    Missing secrets come from Panel's environment variables (PANEL_OAUTH_KEY, …).
+
+    Raises:
+        ValueError: If logins are asked for but cannot work as intended.
+    """
+    basic_auth, provider = options.get("basic_auth"), options.get("oauth_provider")
+    if basic_auth is not None and provider is not None:
         raise ValueError("--basic-auth and --oauth-provider cannot be combined; use one of them")
-    if not basic_auth and not oauth_provider:
-        return {}
-    secret = cookie_secret or os.environ.get("PANEL_COOKIE_SECRET") or secrets.token_urlsafe(32)
-    found: dict[str, Any] = {"cookie_secret": secret}
-    if basic_auth:
-        return found | {"basic_auth": basic_auth}
-    given = {f"oauth_{key}": value for key, value in oauth.items() if value is not None}
-    return found | {"oauth_provider": oauth_provider, **given}
+    if provider is not None or options.get("oauth_key") or options.get("oauth_secret"):
+        _check_oauth(provider, options)
+    elif basic_auth is None:
+        return dict(options)
+    secret = options.get("cookie_secret") or os.environ.get("PANEL_COOKIE_SECRET") or secrets.token_urlsafe(32)
+    passwords = {} if basic_auth is None else {"basic_auth": passwords_of(basic_auth)}
+    return {**options, **passwords, "cookie_secret": secret}
+
+
+def _check_oauth(provider: str | None, options: Mapping[str, Any]) -> None:
+    if not provider:
+        raise ValueError("OAuth needs the name of its provider, as in --oauth-provider github")
+    for name in CREDENTIALS.get(provider, ("key", "secret")):
+        variable = f"PANEL_OAUTH_{name.upper()}"
+        if not os.environ.get(variable, options.get(f"oauth_{name}") or "").strip():  # Panel prefers the variable
+            raise ValueError(f"--oauth-provider {provider} needs its {name}; set {variable}, or pass --oauth-{name}")
 
 
 def hub_prefix() -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import json
+import logging
 import signal
 from collections.abc import Mapping
 from contextvars import Context
@@ -19,12 +20,17 @@ from ..render.module import first_script
 from ..session.user_session import Identity, Lab
 from ..session.workbench import PageAddress, Workbench
 from . import api
-from .access import Access, tokens_for
+from .access import GUEST, Access, checked_options, is_local, passwords_of, tokens_for
 from .pane import Page, WorkbenchPane
 
 __all__ = ["TITLE", "in_cell", "run", "serve", "session", "tokens_for"]
 
+_log = logging.getLogger(__name__)
+
 TITLE = "hexdag_lab"
+SIGN_IN = "This lab is not public. Open the address with the token that its server printed, or log in."
+NO_LOGINS = "Nobody can log in, because the server cannot use its file of logins. The server's log says why."
+REFUSAL = BASE_TEMPLATE.environment.from_string('<!DOCTYPE html><title>{{ title }}</title><p lang="en">{{ why }}</p>')
 COLLECT_DELAY = 0.5  #: seconds; pages that close together are collected together
 #: Panel's page without margins, and with the width of the screen; else a phone shows a desktop page with tiny buttons.
 #: The workbench comes before Panel's scripts, which take a second to load.
@@ -42,14 +48,28 @@ PAGE = BASE_TEMPLATE.environment.from_string(
 
 
 def session(lab: Lab, tokens: Mapping[str, str], logins: Mapping[str, str] | None = None) -> Any:
-    """The workbench for the session that Panel is creating; `tokens`: token -> agent, `logins`: login -> agent."""
+    """Create the workbench for the session that Panel is opening.
+
+    Without a token or a login, a visitor on this machine can only look, and one on another host sees nothing.
+
+    Args:
+        lab: The lab to show.
+        tokens: The agent of each token.
+        logins: The agent of each login. By default, a login with a password is the agent of that name.
+    """
     arguments = pn.state.session_args
     given = {key: values[0].decode("utf-8", "replace") for key, values in arguments.items() if values}
-    identity = Access(tokens, logins, bool(pn.config.oauth_provider)).identity(arguments, pn.state.user)
+    access = Access(tokens, logins, bool(pn.config.oauth_provider))
     document, location = pn.state.curdoc, pn.state.location
     pane = WorkbenchPane(sizing_mode="stretch_width", margin=0)
     if document is None:  # not in a server
         return pane
+    user = pn.state.user
+    if access.identity(arguments, None) is None and (refusal := _refusal(document, user)):
+        document.template = REFUSAL
+        document.template_variables.update(why=refusal)
+        return pn.Spacer()
+    identity = access.identity(arguments, user)
     document.template, page = PAGE, Page(document)
 
     def moved(place: PageAddress) -> None:
@@ -70,6 +90,26 @@ def session(lab: Lab, tokens: Mapping[str, str], logins: Mapping[str, str] | Non
 
     pn.state.on_session_destroyed(destroyed)
     return pane
+
+
+def _refusal(document: Document, user: str | None) -> str:
+    """Why a visitor without a token may not see the lab; empty if she may."""
+    if pn.config.basic_auth and not pn.config.oauth_provider:  # `panel serve --basic-auth`, which checks nothing
+        try:
+            passwords = passwords_of(pn.config.basic_auth)
+        except ValueError as error:
+            _log.error("nobody can log in: %s", error)
+            return NO_LOGINS
+        # If the file is moved later, its name must not become a password. The public name is per session.
+        pn.config._basic_auth_ = passwords
+        return "" if user in passwords else SIGN_IN
+    if user and user != GUEST:
+        return ""
+    request = getattr(document.session_context, "request", None)
+    if request is None:  # the server is warming up
+        return ""
+    request = getattr(request, "_request", request)  # Bokeh's wrapper has the headers that the client claims
+    return "" if is_local(request.remote_ip, request.host_name, request.headers) else SIGN_IN
 
 
 def in_cell(lab: Lab, agent: str) -> Any:
@@ -110,7 +150,9 @@ def serve(
 ) -> Any:
     """Create the dashboard's server; `run` starts it. With `port=0` it chooses a free port, see its `port`.
 
-    Only pages from this address may connect; `websocket_origin` allows others. `options` are Panel's."""
+    Only pages from this address may connect; `websocket_origin` allows others. `options` are Panel's. Raises
+    ValueError if `basic_auth` is no valid file of logins, or OAuth lacks its key or secret."""
+    options = checked_options(options)
     server = pn.serve(
         lambda: session(lab, tokens, logins), port=port, address=address, show=False, threaded=False, start=False,
         title=TITLE, verbose=False, websocket_origin=options.pop("websocket_origin", None),
