@@ -229,6 +229,7 @@ class Proposal:
     conflict     why it no longer fits;  other  the proposal that was applied first and caused the conflict
     proof        the text that its proposer signed, if the seat has a key
     sent         the signed changeset, if parts of it were already in the graph and are not voted on
+    idle_at      the version at which the run had nothing left to do when it was made; 0 if the run had work
     """
 
     id: str
@@ -260,6 +261,7 @@ class Proposal:
     other: str = ""
     judged: Judgement | None = None
     steers: Steer | None = None
+    idle_at: int = 0
 
     @property
     def changes_graph(self) -> bool:

@@ -303,6 +303,54 @@ def test_an_agent_alone_wakes_no_run_whatever_the_policy(cause):
     assert lab.state.proposals["p1"].state == "APPLIED"
 
 
+def resting_under_a_loose_policy(*more_seats, done=True) -> Diary:
+    """The votes of two agents are enough."""
+    lab = Diary("load", Majority(), seats=(*PEOPLE, Seat("dee", votes="here"), *more_seats))
+    lab.start()
+    if done:
+        lab.runs("load")
+    return lab
+
+
+def agents_agree_on(lab, id_):
+    lab.propose(id_, lab.change().add_node(spec(f"by_{id_}")), by="bob")
+    lab.vote(id_, "cy")
+    lab.vote(id_, "dee")
+    return lab.state.proposals[id_].state
+
+
+@pytest.mark.parametrize("first", ["ada", "eve"])
+@pytest.mark.parametrize("done", [True, False], ids=["made-at-rest", "made-before-the-rest"])
+def test_an_open_proposal_lets_no_agent_wake_a_run(first, done):
+    lab = resting_under_a_loose_policy(done=done)
+    lab.propose("p1", lab.change().add_node(spec("plot")), by=first)
+    if not done:
+        lab.runs("load")
+    assert agents_agree_on(lab, "p2") == "OPEN"
+    lab.vote("p2", "ada")
+    assert lab.state.proposals["p2"].state == "APPLIED"
+    assert agents_agree_on(lab, "p3") == "APPLIED"  # a person has woken it, and it has work
+
+
+@pytest.mark.parametrize("withdrawn", [False, True])
+def test_an_agent_that_has_yet_to_hear_of_a_proposal_does_not_keep_the_run_open_to_agents(withdrawn):
+    lab = resting_under_a_loose_policy(Seat("ear", "executor", hooks="here"))
+    lab.send(ms.HooksReturned(lab.now, "ear", lab.state.seq))
+    assert lab.state.resting
+    lab.propose("p1", lab.change().add_node(spec("plot")), by="ada")
+    if withdrawn:
+        lab.send(ms.Withdraw(lab.now, "p1", "ada"))
+    assert not lab.state.resting
+    assert agents_agree_on(lab, "p2") == "OPEN"
+
+
+def test_agents_can_react_to_the_last_node_while_a_proposal_is_open():
+    lab = resting_under_a_loose_policy(Seat("ear", "executor", hooks="here"), done=False)
+    lab.propose("p1", lab.change().add_node(spec("plot")), by="ada")
+    lab.runs("load")
+    assert agents_agree_on(lab, "p2") == "APPLIED"
+
+
 def test_a_result_that_was_lost_is_made_again_for_a_node_that_needs_it():
     lab = led_by_ada("big > sum")
     lab.begins("big")

@@ -53,12 +53,13 @@ def propose(step: Step, m: ms.Propose) -> None:
     if version is None or refused is not None:
         return step.reply(refused)
     priority = max(-100, min(m.priority, HIGHEST_PRIORITY[seat.role]))
+    idle = _is_idle(state)
     proposal = Proposal(
         m.id, m.by, m.changeset, version.number, m.reason, priority, m.apply_from, step.at, ProposalState.CHECKING,
         raises=m.raises, in_reply_to=m.in_reply_to, depth=_depth(state, m), checked=state.version,
-        proof=m.proof, steers=m.steers,
+        proof=m.proof, steers=m.steers, idle_at=state.version if idle else 0,
     )  # fmt: skip
-    ended = state.resting or (state.ending is not None and m.steers is None)
+    ended = m.steers is None and (idle or state.ending is not None)
     wakes = not seat.human and (ended or m.cause == REST)
     if proposal.changes_graph:
         _check_and_open(step, proposal, seat, wakes)
@@ -75,6 +76,18 @@ _STALE = StaleBase(
     "this change is not based on a version of this run", rule="stale-base", fix="create it again: Changeset.on(run.dag)"
 )
 _STANDS = (ProposalState.OPEN, ProposalState.APPROVED, ProposalState.APPLIED)
+
+
+def _is_idle(state: RunState) -> bool:
+    """Whether a run rests, or is awake only for proposals: they must not let an agent get around the need for a person.
+
+    A run whose agents have not yet heard of its last nodes is not idle, so they can still react to these."""
+    if state.resting:
+        return True
+    if state.left:
+        return False
+    heard = all(upto >= state.hookable for upto in state.hooks.values())
+    return (heard and bool(state.open)) or any(p.idle_at == state.version for p in state.proposals.values())
 
 
 def _unfit(state: RunState, m: ms.Propose) -> Refused | None:
