@@ -139,7 +139,7 @@ class Served:
 
 
 def served(lab: Any, *agents: str, port: int = 0, rows: bool = False) -> Served:
-    """Serve these agents of a lab on 127.0.0.1; port 0 picks a free one. `rows`: they may see rows of tables."""
+    """Serve these agents of a lab on 127.0.0.1; port 0 picks a free one. `rows`: they may see the data in results."""
     if not agents or not all(agents):
         raise ValueError("name the agents that may connect, as in served(lab, 'scout')")
     return Served(lab, agents, port, rows)

@@ -10,8 +10,9 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Literal
 
 from ..core.dag.code_text import undecorated
-from ..core.machine.explain.why import why
 from ..core.machine.proposals.other_results import stale
+from ..worker.results.preview import Preview
+from .assistant_view import AssistantView
 from .prompt_context import TOKENS, WORDS, framed, framed_lines, node_line, tokens_of
 
 NodePart = Literal["error", "source", "inputs", "result", "metrics", "log", "story"]
@@ -20,53 +21,53 @@ MOST_INPUTS = 20
 
 
 def node_text(run: Any, name: str, parts: Sequence[NodePart] = (), tokens: int = TOKENS, rows: bool = False) -> str:
-    """A node of a run. `parts`: these in full, else a short version; `rows`: with the first rows of tables."""
-    view = run.view
-    seen, rec = view.node(name), view.state.nodes.get(name)
+    """A node of a run. `parts`: these in full, else a short version; `rows`: with the data in results."""
+    seen = AssistantView(run, rows=rows)
+    view = seen.view
+    node, rec = view.node(name), view.state.nodes.get(name)
     head = node_line(view.state, name) if rec is not None else f"- {name} is not in the graph any more"
-    head += f"\nattempt {seen.attempt}, {seen.seconds:.1f} s, since version {seen.version}"
-    reason = stale(view.state).get(name) or (why(view.state, name) if rec is not None else "")
-    if reason and not seen.failure:
+    head += f"\nattempt {node.attempt}, {node.seconds:.1f} s, since version {node.version}"
+    reason = stale(view.state).get(name) or (seen.why(name) if rec is not None else "")
+    if reason and not node.failure:
         head += f"\nwhy: {framed(reason, f'state of {name}')}"
     told, left = [head], max(0, tokens - tokens_of(head))
     wanted = list(dict.fromkeys(parts or BRIEF))
     for place, part in enumerate(wanted):
-        text = _PARTS[part](run, name, left // (len(wanted) - place), bool(parts) and rows)
+        text = _PARTS[part](seen, name, left // (len(wanted) - place), bool(parts))
         if text or parts:
             told.append(f"{part}: {text or 'nothing'}")
             left = max(0, left - tokens_of(told[-1]))
     return "\n".join(told)
 
 
-def _error(run: Any, name: str, tokens: int, _: bool) -> str:
-    seen = run.view.node(name)
-    if not seen.failure:
+def _error(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
+    node = seen.view.node(name)
+    if not node.failure:
         return ""
-    said = framed(seen.failure, f"error of {name}")
-    trace = framed_lines(seen.trace, f"traceback of {name}", tokens - tokens_of(said), end=True) if seen.trace else ""
+    said = framed(node.failure, f"error of {name}")
+    trace = framed_lines(node.trace, f"traceback of {name}", tokens - tokens_of(said), end=True) if node.trace else ""
     return f"{said}\n{trace}".rstrip()
 
 
-def _source(run: Any, name: str, tokens: int, _: bool) -> str:
-    text = undecorated(run.source(name))
+def _source(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
+    text = undecorated(seen.run.source(name))
     return framed_lines(text, f"source of {name}", tokens) if text else ""
 
 
-def _inputs(run: Any, name: str, tokens: int, rows: bool) -> str:
-    view = run.view
+def _inputs(seen: AssistantView, name: str, tokens: int, full: bool) -> str:
+    view = seen.view
     ups = view.dag.dependencies(name) if name in view.dag else []
     shown = sorted(ups)[:MOST_INPUTS]
-    lines = [f"{up} is {preview_text(view.result_preview(up), up, tokens // len(shown), rows)}" for up in shown]
+    lines = [f"{up} is {preview_text(seen.preview(up), up, tokens // len(shown), full)}" for up in shown]
     return "\n  ".join(["", *lines]) if lines else ""
 
 
-def _result(run: Any, name: str, tokens: int, rows: bool) -> str:
-    shown = run.view.result_preview(name)
-    return preview_text(shown, name, tokens, rows) if run.view.node(name).state == "SUCCEEDED" else ""
+def _result(seen: AssistantView, name: str, tokens: int, full: bool) -> str:
+    return preview_text(seen.preview(name), name, tokens, full) if seen.view.node(name).state == "SUCCEEDED" else ""
 
 
-def preview_text(shown: Any, name: str, tokens: int, rows: bool) -> str:
-    """A preview as text: of a table the size and the columns with their types, and its `rows` if they may be seen."""
+def preview_text(shown: Preview, name: str, tokens: int, full: bool) -> str:
+    """A preview as text: of a table the size and the columns with their types, and in `full` also its rows."""
     if not shown.text and shown.data is None:
         return "nothing that is shown"
     text = framed(shown.text, f"result of {name}", min(WORDS, max(40, 3 * tokens)))
@@ -75,14 +76,14 @@ def preview_text(shown: Any, name: str, tokens: int, rows: bool) -> str:
     columns = [f"{column['name']} {column['type']}" for column in shown.data["columns"]]
     lines = [
         ", ".join(columns),
-        *(json.dumps(row, default=str, ensure_ascii=False) for row in shown.data["rows"] if rows),
+        *(json.dumps(row, default=str, ensure_ascii=False) for row in shown.data["rows"] if full),
     ]
     room = tokens - tokens_of(text)
     return f"{text} {framed_lines(chr(10).join(lines), f'table of {name}', room)}" if room > 0 else text
 
 
-def _metrics(run: Any, name: str, tokens: int, _: bool) -> str:
-    return metrics_text({name: run.view.result_preview(name).metrics}, tokens).partition(": ")[2]
+def _metrics(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
+    return metrics_text({name: seen.preview(name).metrics}, tokens).partition(": ")[2]
 
 
 def metrics_text(found: Mapping[str, Mapping[str, float]], tokens: int) -> str:
@@ -92,16 +93,16 @@ def metrics_text(found: Mapping[str, Mapping[str, float]], tokens: int) -> str:
     return framed_lines("\n".join(lines), "metrics", tokens) if lines else ""
 
 
-def _log(run: Any, name: str, tokens: int, _: bool) -> str:
-    lines = [line.text for line in run.log(name)] if name in run.view.state.nodes else []
+def _log(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
+    lines = [line.text for line in seen.run.log(name)] if name in seen.view.state.nodes else []
     return framed_lines("\n".join(lines), f"log of {name}", tokens, end=True) if lines else ""
 
 
-def _story(run: Any, name: str, tokens: int, _: bool) -> str:
-    return framed_lines("\n".join(run.story(name)), f"story of {name}", tokens, end=True)
+def _story(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
+    return framed_lines("\n".join(seen.story(name)), f"story of {name}", tokens, end=True)
 
 
-_PARTS: Mapping[NodePart, Callable[[Any, str, int, bool], str]] = {
+_PARTS: Mapping[NodePart, Callable[[AssistantView, str, int, bool], str]] = {
     "error": _error, "source": _source, "inputs": _inputs, "result": _result, "metrics": _metrics, "log": _log,
     "story": _story,
 }  # fmt: skip

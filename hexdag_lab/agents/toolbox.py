@@ -22,6 +22,7 @@ from ..core.dag.changeset import Changeset
 from ..core.votes.proposal import ProposalState
 from ..worker.question_node import question as ask_node
 from .answers import BallotAnswer, change_form, change_of
+from .assistant_view import AssistantView
 from .node_text import NodePart, metrics_text, node_text
 from .outcome import OutcomeText, outcome_of
 from .prompt_context import TOKENS, brief, framed, framed_lines, neighbourhood, proposal_text
@@ -38,6 +39,10 @@ WAIT = 45.0  #: seconds for an outcome; most clients give a tool a minute
 class Guest(Protocol):
     """The lab's information on an agent that was invited."""
 
+    @property
+    def rows(self) -> bool:
+        """Whether its invitation lets it see the data in results."""
+
     def admit(self) -> None:
         """Raise `NotAllowed` if it may not come in any more."""
 
@@ -49,11 +54,11 @@ class Toolbox:
     """The tools of one agent in one lab. `lab` may also be a client.
 
     guest   of an agent that was invited; None: a program has added it
-    rows    whether it may see rows of tables, and not only their size and columns
+    rows    whether it may see the data in results, and not only their types and sizes
     """
 
     def __init__(self, lab: Any, agent: str, guest: Guest | None = None, rows: bool = False) -> None:
-        self._lab, self.agent, self._rows = lab, agent, rows
+        self._lab, self.agent, self._with_rows = lab, agent, rows
         self._guest, self._calls = guest, RateLimit(MOST_CALLS)
         self._told: dict[str, OutcomeText | None] = {}  # its proposals whose end has not been reported to it yet
 
@@ -65,6 +70,14 @@ class Toolbox:
             text = f"{self.agent} has made {MOST_CALLS} calls within a minute"
             fix = f"wait {wait} s; `outcome` waits for a decision in one call"
             raise Refused(text, rule="too-many-calls", fix=fix)
+
+    @property
+    def _rows(self) -> bool:
+        """A new invitation without rows counts at once, also for a server that is running."""
+        return self._with_rows and (self._guest is None or self._guest.rows)
+
+    def _seen(self, run: Any) -> AssistantView:
+        return AssistantView(run, rows=self._rows)
 
     def _join(self, run: Any) -> None:
         if self._guest is not None:
@@ -113,10 +126,11 @@ class Toolbox:
 
     def why(self, node: str, run: str = "") -> dict[str, Any]:
         """Where a node is, why it does not move (null while it does), and what has happened to it."""
-        found = self._run(run)
-        seen = found.nodes[node] if node in found.nodes else found.view.node(node)
+        found = self._seen(self._run(run))
+        seen = found.view.node(node)
         story = [framed(line, f"story of {node}", SHORT) for line in found.story(node)[-20:]]
-        return {"node": node, "state": str(seen.state), "why": seen.why, "attempt": seen.attempt, "story": story}
+        why = found.why(node) if seen.why else None
+        return {"node": node, "state": str(seen.state), "why": why, "attempt": seen.attempt, "story": story}
 
     def node(
         self, node: str, parts: list[NodePart] | None = None, run: str = "", tokens: int = TOKENS
@@ -131,7 +145,8 @@ class Toolbox:
     def metrics(self, run: str = "", tokens: int = TOKENS) -> dict[str, Any]:
         """The numbers that matter, by node."""
         found = self._run(run)
-        return {"run": found.id, "text": metrics_text(found.metrics, min(tokens, MOST_TOKENS)) or "there are none yet"}
+        text = metrics_text(self._seen(found).metrics(), min(tokens, MOST_TOKENS))
+        return {"run": found.id, "text": text or "there are none yet"}
 
     def versions(self, run: str = "") -> dict[str, Any]:
         """The latest versions of a run's graph, the last one last: who made them, why, and by which proposal."""
@@ -152,7 +167,7 @@ class Toolbox:
         other = (self._lab.open_run(a),) if b == "" else (_number(a), _number(b))
         return {
             "run": found.id,
-            "text": framed_lines(str(found.compare(*other)), "comparison", min(tokens, MOST_TOKENS)),
+            "text": framed_lines(self._seen(found).compare(*other), "comparison", min(tokens, MOST_TOKENS)),
         }
 
     def outcome(self, proposal: str, seconds: float = WAIT) -> dict[str, Any]:
@@ -180,7 +195,8 @@ class Toolbox:
         questions of nodes, which `answer` answers."""
         waiting = self._lab.inbox()
         found = [self._shown(handle.id) for handle in waiting if handle.kind != "question"]
-        return {"proposals": found, "questions": [_asked(handle) for handle in waiting if handle.kind == "question"]}
+        asking = [(h, self._lab.open_run(h.id.rpartition("/")[0])) for h in waiting if h.kind == "question"]
+        return {"proposals": found, "questions": [_asked(handle, self._seen(run)) for handle, run in asking]}
 
     def proposal(self, proposal: str) -> dict[str, Any]:
         """One proposal, open or decided."""
@@ -320,8 +336,8 @@ class Toolbox:
         }  # fmt: skip
 
 
-def _asked(question: Any) -> dict[str, Any]:
-    text = framed(question.text, f"question of {question.node}", LONGEST_QUESTION)
+def _asked(question: Any, seen: AssistantView) -> dict[str, Any]:
+    text = framed(seen.question(question.node, question.text), f"question of {question.node}", LONGEST_QUESTION)
     about = {"question": question.id, "text": text, "options": list(question.options), "form": question.form}
     return {**about, "to": list(question.to), "seen": question.number}
 

@@ -12,10 +12,12 @@ from collections.abc import Callable, Mapping
 from html import escape
 from io import BytesIO
 from math import isfinite
+from numbers import Number
 from typing import Any, NamedTuple
 
 from ...core.base.safe_text import safe
 from ..timeout import call_with_timeout
+from .outline import outline_of
 
 ROWS, COLUMNS, CELL, TEXT = 10, 30, 60, 1000  #: at most so many rows, columns, characters of a cell and of a text
 MOST, MOST_IMAGE = 64 * 1024, 256 * 1024  #: bytes of a preview, and of an image
@@ -130,11 +132,14 @@ _SHORT.maxstring = _SHORT.maxother = CELL
 
 
 def _structure(value: Any) -> Preview:
-    """A list or dict by its beginning, anything else by its own words."""
+    """A list or dict by its beginning, anything else by its own words. `data` describes it without its values."""
     if isinstance(value, bytes | bytearray | memoryview):
-        return Preview("text", f"{memoryview(value).nbytes:,} bytes")
+        size = f"{memoryview(value).nbytes:,} bytes"
+        return Preview("text", size, {"outline": [size]})
     text = _SHORT.repr(value) if isinstance(value, list | tuple | dict | set) else repr(value)
-    return Preview("text", text[:TEXT])
+    small = isinstance(value, Mapping) and len(value) <= COLUMNS  # larger ones have no metrics
+    numeric = small and all(isinstance(item, Number) for item in value.values())
+    return Preview("text", text[:TEXT], {"outline": outline_of(value), "numeric": numeric})
 
 
 # -- tables

@@ -1,0 +1,143 @@
+"""`AssistantView`: a run as an assistant may see it. Every tool reads results through it.
+
+Without `rows=True` an assistant gets types, sizes, column names and metrics, and no other part of a result. The view
+builds that from what is known to be harmless, so a new kind of preview is hidden until it is listed here.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
+
+from ..core.base.frozen import FrozenDict
+from ..core.machine import events as ev
+from ..core.machine.explain.story import story
+from ..core.machine.explain.why import why
+from ..worker.results.preview import TEXT, VALUE, Preview
+
+#: a word that marks the key of a dict as the name of a metric
+_METRIC = re.compile(
+    r"(?:^|[_./-])(?:acc|accuracy|auc|error|errors|f1|logloss|loss|mae|mape|mse|perplexity|precision|r2|recall|rmse"
+    r"|score)(?:$|[_./@-])",
+    re.IGNORECASE,
+)
+_NAME = re.compile(r"[^\W\d][\w./@-]*")
+_CONSTANTS = ("True", "False", "None", "nan", "inf", "-inf")
+
+
+class AssistantView:
+    """A run at one moment, for an assistant.
+
+    Args:
+        run: The run.
+        rows: Whether the assistant may see the data in results.
+    """
+
+    def __init__(self, run: Any, *, rows: bool) -> None:
+        self.run, self.view, self._rows = run, run.view, rows
+        self._sources: dict[str, str] = {}
+
+    def preview(self, node: str) -> Preview:
+        """The preview of a node's result."""
+        return self._shown(node, self.view.result_preview(node))
+
+    def metrics(self) -> dict[str, Mapping[str, float]]:
+        """The metrics of all nodes."""
+        return {node: self._metrics(node, self.view.result_preview(node)) for node in sorted(self.view.state.nodes)}
+
+    def compare(self, *sides: Any) -> str:
+        """The text of `Run.compare`."""
+        found = self.run.compare(*sides)
+        if self._rows:
+            return str(found)
+        known = self.metrics()
+        metrics = [c for c in found.metrics if c.name in known.get(c.node, ()) or _is_usual_metric(c.name)]
+        previews = {}
+        for node, pair in found.previews.items():
+            old, new = (self._shown(node, preview) for preview in pair)
+            previews[node] = (old, new._replace(text="other values") if old.text == new.text else new)
+        return str(found._replace(metrics=tuple(metrics), previews=previews))
+
+    def question(self, node: str, text: str) -> str:
+        """The text of a question. `hx.question` fills results into its text; without rows, it keeps the blanks."""
+        template = self._template(node)
+        return text if self._rows or template is None else template
+
+    def why(self, node: str) -> str | None:
+        """Why a node does not move; None while it moves or is done."""
+        state = self.view.state
+        questions = FrozenDict({id_: self._asking(question) for id_, question in state.questions.items()})
+        return why(state._replace(questions=questions), node)
+
+    def story(self, node: str) -> list[str]:
+        """The history of a node, one line for each event."""
+        return story((self._asking(e) if isinstance(e, ev.QuestionAsked) else e for e in self.run.events()), node)
+
+    def _asking(self, record: Any) -> Any:
+        return replace(record, ask=replace(record.ask, text=self.question(record.node, record.ask.text)))
+
+    def _template(self, node: str) -> str | None:
+        """The text that `hx.question` was given for a node, in any version; None for other nodes."""
+        for version in reversed(self.view.state.versions):
+            if node in version.dag and (template := _template_in(version.dag.nodes[node].params)) is not None:
+                return template
+        return None
+
+    def _shown(self, node: str, preview: Preview) -> Preview:
+        if self._rows:
+            return preview
+        metrics = self._metrics(node, preview)
+        if preview.kind == "table":
+            # The name of a type can list values, as in Enum(categories=[…]).
+            columns = [{"name": c["name"], "type": c["type"].partition("categories=")[0].rstrip("(")}
+                       for c in preview.data["columns"]]  # fmt: skip
+            return Preview("table", preview.text, {"columns": columns, "rows": []}, metrics)
+        return Preview(preview.kind, self._text(node, preview), None, metrics)
+
+    def _text(self, node: str, preview: Preview) -> str:
+        if preview.kind in ("number", "image", "chart"):  # the text of a picture only names its kind
+            return preview.text
+        if preview.kind != "text":
+            return ""
+        if node in self.view.dag and _template_in(self.view.dag.nodes[node].params) is not None:
+            return preview.text  # somebody's answer, perhaps to this assistant
+        if isinstance(preview.data, str):
+            size = f"{len(preview.data):,}{' or more' if len(preview.data) >= TEXT else ''}"
+            return preview.text if preview.text in _CONSTANTS else f"str of {size} characters"
+        if preview.data is None:  # an earlier release made it, without an outline
+            return "a value that is only shown with rows=True"
+        return "".join(
+            piece if isinstance(piece, str) else piece[0] if self._is_code(node, piece[0]) else "<str>"
+            for piece in preview.data["outline"]
+        )
+
+    def _metrics(self, node: str, preview: Preview) -> Mapping[str, float]:
+        """The numbers in a dict may be a record, or a column by name. So only those count that are known as metrics."""
+        if self._rows:
+            return preview.metrics
+        declared = {*preview.curves, self.view.dag.nodes[node].metric if node in self.view.dag else None}
+        numeric = isinstance(preview.data, Mapping) and preview.data.get("numeric", False)
+        return {
+            name: value
+            for name, value in preview.metrics.items()
+            if name in declared or _is_usual_metric(name) or (numeric and self._is_code(node, name))
+        }
+
+    def _is_code(self, node: str, key: str) -> bool:
+        """Whether the key of a dict is a name in the node's code, which the assistant can read anyway, and not data."""
+        if _is_usual_metric(key):
+            return True
+        if node not in self._sources:
+            self._sources[node] = self.run.source(node)
+        return bool(_NAME.fullmatch(key) and re.search(rf"(?<!\w){re.escape(key)}(?!\w)", self._sources[node]))
+
+
+def _is_usual_metric(name: str) -> bool:
+    return name == VALUE or bool(_NAME.fullmatch(name) and _METRIC.search(name))
+
+
+def _template_in(params: Mapping[str, Any]) -> str | None:
+    asked = params.get("question")
+    return str(asked["text"]) if isinstance(asked, Mapping) and {"text", "to", "seconds"} <= asked.keys() else None
