@@ -126,7 +126,8 @@ def keep(screen: Screen, label: str) -> str:
     return screen.act("choose", draft="next", conflict=conflict["id"], choice=conflict["choices"].index(label))
 
 
-def test_the_page_settles_in_the_name_of_who_looks(look: Any, draft: Any) -> None:
+def test_the_page_settles_in_the_name_of_who_looks(lab: hx.Lab, look: Any, draft: Any) -> None:
+    lab.add_agent(hx.HumanAgent("marie"))
     screen = look("marie")
     assert keep(screen, "Keep dana's") == ""
     assert (draft.changes()[-1].by, draft.dag.nodes["fit"].params) == ("marie", {"depth": 3})

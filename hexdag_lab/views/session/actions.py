@@ -11,6 +11,7 @@ from .editing import literal
 from .user_session import UserSession
 
 UserAction = Mapping[str, Any]
+VERBS = ("pause", "resume", "cancel", "finish")
 
 
 def perform(user: UserSession, run: Any, message: UserAction) -> str:
@@ -61,7 +62,7 @@ def _again(user: UserSession, _: Any, m: UserAction) -> str:
 
 def _steer(user: UserSession, run: Any, m: UserAction) -> str:
     verb = str(m["verb"])
-    if verb not in ("pause", "resume", "cancel", "finish"):
+    if verb not in VERBS:
         raise ValueError(f"a run cannot be told to {verb}")
     return user.steer(run, verb)
 
@@ -111,6 +112,7 @@ def _choose(user: UserSession, _: Any, m: UserAction) -> str:
     return "this conflict is settled already"
 
 
+#: each has a row in the table of docs/security.md
 ACTIONS: Mapping[str, Callable[[UserSession, Any, UserAction], str]] = {
     "vote": _vote, "vote_all": _vote_all, "try": _try, "answer": _answer, "edit": _edit, "again": _again,
     "steer": _steer, "retry": _retry, "rerun": _rerun, "stale": _stale, "revert": _revert, "set": _set_result,

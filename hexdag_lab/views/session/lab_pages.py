@@ -8,6 +8,7 @@ from typing import Any
 
 from ...core.base.errors import HexdagError, Refused, UnknownNode
 from ...core.runs.worker import WorkerState
+from ...core.votes.agent import Role
 from ..model import tally
 from ..model.decision import decided, decision
 from ..model.node_panel import shown_as_data
@@ -109,7 +110,7 @@ class LabPages:
     def workers(self, state: Any) -> dict[str, Any]:
         """The workers and regions, and those that can be drained."""
         rows = self._lab.workers()
-        may = self._user.identity is not None
+        may = self._user.role() is Role.ORCHESTRATOR
         drained = sorted(row.id for row in rows if row.state is not WorkerState.GONE) if may else []
         return {"html": lists.workers(rows, state, time.time()) + regions(self._lab.regions()), "drain": drained}
 

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, Protocol
 
 from ...core.base.errors import HexdagError
+from ...core.votes.agent import Role
 from ...ports import Durability
 
 DRAIN_TIMEOUT = 0.5  #: seconds to wait for a refusal; after that the drain continues in the background
+ACTIVE = ("RUNNING", "PAUSED")
 NOT_SIGNED_IN = (
     "You cannot {} because you are not signed in. Open the address that `hexdag-lab serve` printed, or log in."
 )
@@ -26,6 +28,8 @@ class Lab(Protocol):
 
     @property
     def durability(self) -> Durability: ...
+    @property
+    def agents(self) -> Mapping[str, Any]: ...
     def runs(self) -> list[Any]: ...
     def open_run(self, run_id: str, /) -> Any: ...
     def inbox(self) -> list[Any]: ...
@@ -55,6 +59,28 @@ class UserSession:
         found = self.identity
         return f"Signed in as {found.agent} ({found.via})" if found else "Not signed in (read-only)"
 
+    def role(self) -> Role | None:
+        """The user's role for what belongs to no run, such as workers and drafts; None if she is no member.
+
+        Roles are journaled by run, so the newest seat counts, among the active runs and the latest one."""
+        if self.identity is None:
+            return None
+        agent, rows = self.identity.agent, self.lab.runs()
+        for row in reversed(rows):
+            if row is rows[-1] or row.status in ACTIVE:
+                seat = self.lab.open_run(row.id).feed.state.seats.get(agent)
+                if seat is not None:
+                    return Role(seat.role)
+        if (added := self.lab.agents.get(agent)) is not None:
+            return Role(added.role)
+        return Role.ORCHESTRATOR if any(row.by == agent for row in rows) else None
+
+    def _refusal(self, what: str, role: Role | None) -> str:
+        if self.identity is None:
+            return NOT_SIGNED_IN.format(what)
+        standing = "not a member of this lab" if role is None else f"an {role}"
+        return f"{self.identity.agent} is {standing}, so may not {what}; ask an orchestrator"
+
     def vote(self, proposal: str, choice: str, reason: str, seen: str, most_lost: float | None = None) -> str:
         """Cast a ballot on the proposal in the state that the user has seen. `most_lost`: the seconds of work that may
         be thrown away at most."""
@@ -67,13 +93,6 @@ class UserSession:
         except HexdagError as error:
             return str(error)
         return str(notice or "")
-
-    def try_out(self, proposal: Any, seen: str) -> str:
-        """Let the nodes of a proposal run once, in the state that the user has seen."""
-        found = self.identity
-        if found is None:
-            return NOT_SIGNED_IN.format("try a proposal out")
-        return self._done(lambda: proposal.try_out(found.agent, via=found.via, seen=seen))
 
     def answer(self, question: str, value: Any, seen: int) -> str:
         """Answer a question, as the user has seen it."""
@@ -106,16 +125,16 @@ class UserSession:
         return NOT_SIGNED_IN.format(what) if found is None else self._done(lambda: do(found.agent))
 
     def choose(self, draft: Any, choice: Any) -> str:
-        """Settle a conflict of a draft."""
-        found = self.identity
-        if found is None:
-            return NOT_SIGNED_IN.format("settle a conflict")
-        return self._done(lambda: draft.choose(choice, found.agent))
+        """Settle a conflict of a draft. That is for members who may propose, and for the draft's own authors."""
+        role = self.role()
+        if role is Role.OBSERVER or (role is None and all(copy.by != self.viewer for copy in draft.copies())):
+            return self._refusal("settle a conflict", role)
+        return self.act("settle a conflict", lambda by: draft.choose(choice, by))
 
     def drain(self, worker: str) -> str:
-        """Let a worker finish its running nodes and then stop."""
-        if self.identity is None:
-            return NOT_SIGNED_IN.format("drain a worker")
+        """Let a worker finish its running nodes and then stop. Only an orchestrator may."""
+        if (role := self.role()) is not Role.ORCHESTRATOR:
+            return self._refusal("drain a worker", role)
         try:
             return self._done(lambda: self.lab.drain(worker, DRAIN_TIMEOUT))
         except TimeoutError:

@@ -29,7 +29,7 @@ from .actions import perform
 from .lab_pages import LabPages
 from .run_screen import PANES, RunScreen
 from .updates import Updates, in_background
-from .user_session import Identity, Lab, UserSession
+from .user_session import ACTIVE, Identity, Lab, UserSession
 
 AGAIN = 0.5  #: seconds between two attempts to open the run of a cell
 FIRST_WITHIN = 2.0  #: seconds that a page waits for its first messages
@@ -37,7 +37,6 @@ _log = logging.getLogger(__name__)
 PAGES = ("Decide", "Run", "Runs", "Compare", "Agents", "Workers", "Drafts")
 #: the pages of earlier releases, whose addresses people have kept
 FORMER = {"Inbox": "Decide", "Proposals": "Run", "Versions": "Run", "Events": "Run"}
-ACTIVE = ("RUNNING", "PAUSED")
 ORPHANED = (
     "Run {0} has no leader, so its nodes do not run. Votes are saved and count when it continues. "
     "To continue it: hexdag-lab attach {0}"

@@ -12,6 +12,7 @@ from fractions import Fraction
 from ...base.errors import NotAllowed, Refused
 from ...dag.changeset import Changeset
 from ...runs.run import NodeState, RunStatus
+from ...votes.agent import Role
 from ...votes.proposal import Judgement, Proposal, ProposalState
 from ...votes.trust import Lesson, Trust
 from .. import events as ev
@@ -78,6 +79,9 @@ def judge(step: Step, m: ms.Judge) -> None:
     if seat is None or not seat.human:
         text = f"only a person who is a member of this run may judge a proposal, not {m.by!r}"
         return step.reply(NotAllowed(text, rule="person", fix="lab.add_agent(hx.HumanAgent(…))"))
+    if seat.role is Role.OBSERVER:  # a judgement changes the weight of votes
+        text = f"{m.by} is an observer, so may not judge a proposal"
+        return step.reply(NotAllowed(text, rule="observer", fix="ask an orchestrator"))
     if proposal is None:
         text = f"there is no proposal {m.proposal!r} in this run"
         return step.reply(Refused(text, rule="unknown-proposal", fix="see run.proposals"))

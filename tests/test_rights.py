@@ -1,0 +1,320 @@
+"""The table of rights in docs/security.md has every action, and each role can do exactly what it says."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.agents.toolbox import Toolbox
+from hexdag_lab.cli.main import parser
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.replica.replica import Replica
+from hexdag_lab.views.session import actions
+from hexdag_lab.views.session.user_session import Identity, UserSession
+from hexdag_lab.views.session.workbench import PAGES
+from tests.cli.conftest import Shell
+from tests.runtime.kit import until
+from tests.views.screens import Screen
+
+SURFACES = ("page", "HTTP", "MCP", "command")
+ROLES = ("orchestrator", "executor", "observer")
+#: name -> the column of the table, and whether it is a person
+CALLERS = {f"{role}-{kind}": (role, kind == "person") for role in ROLES for kind in ("person", "agent")}
+CALLERS["stranger"] = ("others", True)
+ACTED = (
+    ev.ProposalMade,
+    ev.BallotCast,
+    ev.TrialStarted,
+    ev.ProposalJudged,
+    ev.QuestionAnswered,
+    ev.RunPaused,
+    ev.RunResumed,
+    ev.RunClosed,
+)
+NO_RIGHT = re.compile(r"may not|only a person|not signed in|token is missing")
+
+
+def table() -> list[dict[str, str]]:
+    page = (Path(__file__).parents[1] / "docs" / "security.md").read_text("utf-8")
+    lines = page[page.index("| action |") :].partition("\n\n")[0].splitlines()
+    head, _, *rows = ([cell.strip() for cell in line.split("|")[1:-1]] for line in lines)
+    return [dict(zip(head, row, strict=True)) for row in rows]
+
+
+LISTED = [(where, name, row) for row in table() for where in SURFACES for name in re.findall("`(.+?)`", row[where])]
+
+
+def commands() -> dict[str, Any]:
+    return next(action.choices for action in parser()._actions if isinstance(action.choices, dict))
+
+
+def offered() -> dict[str, list[str]]:
+    """The actions that the product has."""
+    from hexdag_lab.agents import mcp
+    from hexdag_lab.views.web import api
+
+    server = mcp.server_of(Toolbox(None, "scout"))
+    tools = [tool.name for tool in asyncio.run(server.list_tools())]
+    resources = [str(resource.uri) for resource in asyncio.run(server.list_resources())]
+    assert asyncio.run(server.list_resource_templates()) == asyncio.run(server.list_prompts()) == []
+    return {
+        "page": [*PAGES, *actions.ACTIONS],
+        "HTTP": [path for path, *_ in api.routes(None, {})],
+        "MCP": [*tools, *resources],
+        "command": list(commands()),
+    }
+
+
+def test_every_action_stands_in_the_table_once() -> None:
+    for surface, names in offered().items():
+        assert sorted(name for where, name, _ in LISTED if where == surface) == sorted(names), surface
+    assert [arguments["verb"] for arguments in ON_A_PAGE["steer"]] == list(actions.VERBS)
+
+
+def test_the_commands_without_a_role_act_for_no_agent() -> None:
+    acting = {name for name, command in commands().items() if "--by" in command._option_string_actions}
+    assert acting == {name for where, name, row in LISTED if where == "command" and row["others"] == "no"}
+
+
+# -- a lab in which everything can be done
+
+
+@hx.node
+def load() -> int:
+    return 1
+
+
+@hx.node
+def fit(load: int, depth: int = 1) -> int:
+    return load * depth
+
+
+@hx.node
+def broken() -> None:
+    raise ValueError("no luck")
+
+
+@hx.node
+def extra(load: int, depth: int = 1) -> int:
+    return depth
+
+
+@contextmanager
+def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
+    """The run "r" has a failed node, a stale one, a question, the rejected proposal r/p3 and the open one r/p4. It
+    rests if `verb` is "finish", and is paused for "resume". Any person's vote decides."""
+    with hx.Lab(pool="inline", store=store, owner="dana", policy="pair", catalog=hx.Catalog(extra)) as lab:
+        lab.add_agent(hx.Agent("bot", role="executor"))
+        for name, (role, person) in CALLERS.items():
+            if role in ROLES:
+                lab.add_agent((hx.HumanAgent if person else hx.Agent)(name, role=role))
+        if verb == "finish":
+            run = lab.start(hx.Dag.of(load), run_id="r")
+            run.wait(30)
+        else:
+            run = lab.start(hx.Dag.of(load, fit, broken, hx.question("ok", "Go on?", ["yes"])), run_id="r")
+            for change in (lambda: run.set_params("fit", {"depth": 2}, by="bot"), lambda: run.rerun("load", by="bot")):
+                until(lambda: is_quiet(run))
+                change().vote("dana", "approve")
+            until(lambda: is_quiet(run))
+            run.propose(run.dag.add_node(extra.as_node("refused")), by="bot").vote("dana", "reject")
+            run.propose(run.dag.add_node(extra.as_node("more", depth=2)), by="bot")
+        if verb == "resume":
+            run.pause()
+        yield lab, run
+
+
+def is_quiet(run: hx.Run) -> bool:
+    return all(node.state in ("SUCCEEDED", "FAILED", "SUSPENDED") for node in run.nodes.values())
+
+
+def conflict_in(lab: hx.Lab) -> Any:
+    draft = lab.draft("next", of=hx.Dag.of(load, fit))
+    before = Replica("lea-1").merge(draft._replica)
+    draft.replace_node("fit", fit.as_node("fit", depth=3))
+    hers = before.write({"fit": draft.dag.nodes["fit"].but(params={"depth": 5})}, "lea", 1_700_000_000_000)
+    draft._wrote(draft._replica.merge(hers))
+    return draft
+
+
+# -- each surface tries an action as somebody, and returns what it is told
+
+VOTE = {"proposal": "r/p4", "choice": "approve", "reason": "fine", "seen": ""}
+ANSWER = {"question": "r/ok.1", "value": "yes", "seen": 0}
+ON_A_PAGE: dict[str, list[dict[str, Any]]] = {
+    "change": [{"node": "fit", "params": {"depth": "7"}}],
+    "edit": [{"proposal": "r/p4", "kept": ["more"], "values": [["more", "depth", "7"]]}],
+    "again": [{"proposal": "r/p3"}],
+    "rerun": [{"node": "fit"}],
+    "revert": [{"to": 1}],
+    "set": [{"node": "fit", "value": "7"}],
+    "vote": [VOTE],
+    "vote_all": [{"proposals": [["r/p4", ""]]}],
+    "try": [{"proposal": "r/p4"}],
+    "answer": [ANSWER],
+    "steer": [{"verb": verb} for verb in ("pause", "resume", "cancel", "finish")],
+    "drain": [{"worker": "inline"}],
+    "choose": [{"draft": "next", "choice": 0}],
+}
+OVER_HTTP = {"/api/vote": [VOTE], "/api/answer": [ANSWER]}
+OVER_MCP: dict[str, list[Any]] = {
+    "node": [("fit",)],
+    "why": [("fit",)],
+    "diff": [(1, 2)],
+    "compare": [(1, 2)],
+    "proposal": [("r/p4",)],
+    "outcome": [("r/p3",)],
+    "propose": [("why not", [{"do": "add extra", "name": "new1", "after": ["load"], "params": {"depth": 7}}])],
+    "propose_code": [("mine", "def mine(load): return 7", "why not")],
+    "set_params": [("fit", {"depth": 7}, "why not")],
+    "ask": [("Why?", "why not")],
+    "retry": [("why not",)],
+    "rerun": [("fit", "why not")],
+    "revert": [(1, "why not")],
+    "vote": [tuple(VOTE.values())],
+    "answer": [tuple(ANSWER.values())],
+}
+IN_A_TERMINAL = {
+    "diff": ["r 1 2"],
+    "compare": ["r 1 2"],
+    "replay": ["r"],
+    "story": ["r fit"],
+    "trust": ["bot"],
+    "audit": ["r"],
+    "retry": ["r --pool inline"],
+    "rerun": ["r fit --pool inline"],
+    "run-stale": ["r --pool inline"],
+    "revert": ["r 1 --pool inline"],
+    "set-result": ["r fit 7 --pool inline"],
+    "vote": ["r/p4 approve"],
+    "try": ["r/p4"],
+    "judge": ["r/p3 good"],
+    "answer": ["r/ok.1 yes"],
+    "finish": ["r"],
+}
+
+
+def on_a_page(lab: hx.Lab, caller: str | None, name: str, arguments: Any) -> str:
+    screen = Screen(lab, caller, run="r", page=name if name in PAGES else "Run")
+    try:
+        until(lambda: (name.lower() if name in PAGES else "run") in screen.parts)
+        if name in PAGES:
+            return str(screen.parts.get("notice", ""))
+        if name == "choose":
+            arguments = {**arguments, "conflict": lab.drafts()[0].conflicts[0].digest.hex()}
+        return screen.act(name, **(arguments or {}))
+    finally:
+        screen.bench.stop()
+
+
+def over_http(lab: hx.Lab, caller: str | None, name: str, arguments: Any) -> str:
+    from tornado.httpserver import HTTPServer
+    from tornado.simple_httpclient import SimpleAsyncHTTPClient
+    from tornado.testing import bind_unused_port
+    from tornado.web import Application
+
+    from hexdag_lab.views.web import api
+
+    async def request() -> str:
+        listening, port = bind_unused_port()
+        server, client = (
+            HTTPServer(Application(api.routes(lab, {f"of-{n}": n for n in CALLERS}))),
+            SimpleAsyncHTTPClient(),
+        )
+        server.add_sockets([listening])
+        post = {"method": "POST", "body": json.dumps(arguments)} if arguments else {}
+        headers = {"Authorization": f"Bearer of-{caller}"} if caller else {}
+        answer = await client.fetch(f"http://127.0.0.1:{port}{name}", raise_error=False, headers=headers, **post)
+        client.close()
+        server.stop()
+        await server.close_all_connections()
+        return str(json.loads(answer.body).get("error", ""))
+
+    return asyncio.run(request())
+
+
+def over_mcp(lab: hx.Lab, caller: str, name: str, arguments: Any) -> str:
+    answer = getattr(Toolbox(lab, caller), name.removeprefix("hexdag://"))(*(arguments or ()))
+    return " ".join(answer.get("problems", ()))
+
+
+def in_a_terminal(lab: hx.Lab, caller: str, name: str, arguments: Any) -> str:
+    """The command gets the lab that is open in this process, and must not close it."""
+    by = ["--by", caller] if "--by" in commands()[name]._option_string_actions else []
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(lab, "close", lambda: None)
+        done = Shell(Path.cwd()).run("--store", lab.address, name, *(arguments or "").split(), *by)
+    return done.stdout + done.stderr if done.returncode else ""
+
+
+TRIES: dict[str, tuple[Callable[..., str], Any]] = {
+    "page": (on_a_page, ON_A_PAGE),
+    "HTTP": (over_http, OVER_HTTP),
+    "MCP": (over_mcp, OVER_MCP),
+    "command": (in_a_terminal, IN_A_TERMINAL),
+}
+
+
+def cases() -> Iterator[Any]:
+    for where, name, row in LISTED:
+        if row["others"] != "–":
+            for arguments in TRIES[where][1].get(name, [None]):
+                verb = arguments["verb"] if name == "steer" else name
+                marks = [pytest.mark.slow] if where == "command" or name in PAGES else []
+                yield pytest.param(where, name, verb, arguments, row, id=f"{where}-{verb}", marks=marks)
+
+
+@pytest.mark.parametrize(("where", "name", "verb", "arguments", "row"), list(cases()))
+def test_each_role_can_do_what_the_table_says_and_nothing_else(
+    where: str, name: str, verb: str, arguments: Any, row: dict[str, str], tmp_path: Path
+) -> None:
+    looks = row["action"] == "look"
+    allowed: dict[str | None, bool] = {
+        caller: row[role] == "yes" or (row[role] == "people" and person) for caller, (role, person) in CALLERS.items()
+    }
+    if where in ("page", "HTTP"):  # a visitor who has not signed in
+        allowed[None] = looks and where == "page"
+    # Refusals and looks change nothing, so they share a lab.
+    groups = [[caller for caller in allowed if looks or not allowed[caller]]]
+    groups += [[caller] for caller in allowed if allowed[caller] and not looks]
+    for number, callers in enumerate(groups):
+        store = f"sqlite:///{tmp_path}/{number}/lab.db" if where == "command" else "memory://"
+        with busy_lab(store, verb) as (lab, run), pytest.MonkeyPatch.context() as patch:
+            drained: list[str] = []
+            patch.setattr(lab, "drain", lambda worker, _, drained=drained: drained.append(worker))
+            draft = conflict_in(lab) if name == "choose" else None
+            for caller in callers:
+                before = run.seq
+                told = TRIES[where][0](lab, caller, name, arguments)
+                acted = any(isinstance(event, ACTED) for event in run.events(before))
+                done = acted or bool(drained) or (draft is not None and not draft.conflicts)
+                assert done == (allowed[caller] and not looks), f"{caller}: {told}"
+                assert told in ("", "inline has stopped.") if allowed[caller] else NO_RIGHT.search(told), (caller, told)
+
+
+def test_the_newest_seat_counts_on_a_dashboard_that_knows_only_the_journal(tmp_path: Path) -> None:
+    store = f"sqlite:///{tmp_path}/lab.db"
+    for run_id, roles in (("old", ("orchestrator", "observer")), ("new", ("observer", "orchestrator"))):
+        with hx.Lab(pool="inline", store=store, owner="dana") as lab:
+            for name, role in zip(("otto", "marie"), roles, strict=True):
+                lab.add_agent(hx.HumanAgent(name, role=role))
+            lab.start(hx.Dag.of(load), run_id=run_id).wait(30)
+    with hx.Lab(store=store, leader=False, owner="otto") as lab:
+        roles = {name: UserSession(lab, Identity(name, "login")).role() for name in ("dana", "otto", "marie", "eve")}
+    assert roles == {"dana": "orchestrator", "otto": "observer", "marie": "orchestrator", "eve": None}
+
+
+@pytest.mark.parametrize(("caller", "buttons"), [("orchestrator-person", 1), ("observer-person", 0), (None, 0)])
+def test_only_those_who_may_drain_see_the_button(caller: str | None, buttons: int) -> None:
+    with busy_lab("memory://", "finish") as (lab, _):
+        screen = Screen(lab, caller, page="Workers")
+        assert len(until(lambda: screen.parts.get("workers"))["drain"]) == buttons
+        screen.bench.stop()
