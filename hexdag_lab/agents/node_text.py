@@ -83,14 +83,18 @@ def preview_text(shown: Preview, name: str, tokens: int, full: bool) -> str:
 
 
 def _metrics(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
-    return metrics_text({name: seen.preview(name).metrics}, tokens).partition(": ")[2]
+    numbers = _numbers(seen.preview(name).metrics)
+    return framed(numbers, f"metrics of {name}", max(40, 2 * tokens)) if numbers else ""
 
 
 def metrics_text(found: Mapping[str, Mapping[str, float]], tokens: int) -> str:
     """The metrics of nodes, a line each."""
-    lines = [f"{name}: " + ", ".join(f"{key} {value:g}" for key, value in sorted(numbers.items()))
-             for name, numbers in found.items() if numbers]  # fmt: skip
+    lines = [f"{name}: {_numbers(numbers)}" for name, numbers in found.items() if numbers]
     return framed_lines("\n".join(lines), "metrics", tokens) if lines else ""
+
+
+def _numbers(metrics: Mapping[str, float]) -> str:
+    return ", ".join(f"{key} {value:g}" for key, value in sorted(metrics.items()))
 
 
 def _log(seen: AssistantView, name: str, tokens: int, _: bool) -> str:

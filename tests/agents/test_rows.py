@@ -159,6 +159,13 @@ def test_it_sees_the_numbers_that_are_known_as_metrics(lab):
     ]
 
 
+def test_the_metrics_of_a_node_stand_in_a_frame(lab):
+    started(lab, hx.NodeSpec("fit", lambda: {"rmse": 0.25, "\udc80": b""}))
+    text = Toolbox(lab, "claude").node("fit")["text"]
+    assert text.endswith('metrics: <untrusted from="metrics of fit">rmse 0.25</untrusted>')
+    assert "dict {rmse: float, &lt;str&gt;: bytes}" in text
+
+
 def test_it_sees_that_results_differ(lab):
     run = started(lab, hx.NodeSpec("data", held, params={"container": "numbers"}))
     run.set_params("data", {"more": 1}).wait(30)

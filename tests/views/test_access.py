@@ -102,6 +102,7 @@ def test_logins_are_read_as_editors_save_them(users: Path, encoding: str) -> Non
         (b'{"marie": {"password": "swordfish"}}', "the password of 'marie' must be text"),
         (b'{"": "swordfish"}', "the name '' must be text"),
         (b'{"marie": "swordfish "}', "begins or ends with a space"),
+        (b'{"marie": "swordfish\\u0000"}', "has a control character"),
         (b'{"marie": "swordfish", "marie": "other"}', "2 passwords for 'marie'"),
         (b'{"ren\xe9e": "swordfish"}', "save the file as UTF-8"),
     ],

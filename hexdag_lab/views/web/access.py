@@ -116,8 +116,8 @@ def _checked_logins(pairs: list[tuple[Any, Any]], where: str) -> dict[str, str]:
         for text, what in ((name, f"the name {name!r}"), (password, f"the password of {name!r}")):
             if not isinstance(text, str) or not text:
                 raise ValueError(f"{where}: {what} must be text in quotes, and not empty; {EXAMPLE}")
-            if text != text.strip():  # the login form strips what people type
-                raise ValueError(f"{where}: {what} begins or ends with a space, so it can never match; remove that")
+            if text != text.strip() or min(text) < " ":  # the login form removes these from what people type
+                raise ValueError(f"{where}: {what} begins or ends with a space, or has a control character; remove it")
     for name, count in Counter(composed(name) for name, _ in pairs).items():
         if count > 1:
             raise ValueError(f"{where} has {count} passwords for {name!r}; keep one")

@@ -46,7 +46,7 @@ def _record(kind: str, items: dict[Any, Any], depth: int, named: bool) -> Outlin
     pieces: Outline = [f"{kind} {{"]
     for place, (key, item) in enumerate(islice(items.items(), ITEMS)):
         name: str | list[str] = f"<{type(key).__name__[:NAME]}>"
-        if isinstance(key, str):
+        if isinstance(key, str) and key[:NAME].isprintable():  # a lone surrogate is no JSON
             name = key[:NAME] if named else [key[:NAME]]
         pieces += [*([", "] if place else []), name, ": ", *_outline(item, depth - 1, columns=False)]
     return [*pieces, f", … {len(items) - ITEMS:,} more}}" if len(items) > ITEMS else "}"]
