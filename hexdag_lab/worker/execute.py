@@ -52,6 +52,10 @@ class AttemptOutcome(NamedTuple):
         """A copy of the value."""
         return None if self.original is None else self.original.copy()
 
+    def result_of(self, node: str) -> Any:
+        """A copy of the value. Raises a `SchemaError` that names the node if the value cannot be read."""
+        return _named_errors(f"the result of {node}", self.read)
+
 
 NOTHING = AttemptOutcome(False)
 SMALL_PREVIEW = 4096  #: bytes; a larger one goes to the blob store

@@ -170,7 +170,7 @@ class InlinePool:
         held = self._held.get((run, node, fence))
         if held is None or held.outcome is None or not held.outcome.ok:
             raise NotFinished(f"the result of {node} is no longer in the pool")
-        return held.outcome.read()
+        return held.outcome.result_of(node)
 
     def workers(self) -> list[Worker]:
         busy = tuple(sorted([*self._busy.values()]))

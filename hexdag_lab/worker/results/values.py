@@ -42,21 +42,21 @@ def written(value: Any, buffers: list[PickleBuffer] | None = None) -> tuple[str,
 
 
 def loaded(codec: str, data: bytes, buffers: Iterable[Any] = ()) -> Any:
-    """The value that was written. May raise any exception, because unpickling runs the code of its class."""
-    return from_json(data) if codec == "json" else loads(data, buffers)
+    """The value that was written. Raises `SchemaError` if it cannot be read in this process."""
+    try:
+        return from_json(data) if codec == "json" else loads(data, buffers)
+    except (Exception, SystemExit) as error:  # unpickling runs any class's own code
+        raise SchemaError(
+            f"cannot read a stored value ({type(error).__name__}: {error}); "
+            "install the packages of its class in the version that wrote it"
+        ) from error
 
 
 def decode(kept: Kept, data: bytes) -> Any:
     """The value that was encoded. Raises `SchemaError` if the bytes are damaged, or cannot be read in this process."""
     if kept.sha256 != sha256(data).hexdigest():
         raise SchemaError("a stored value is damaged: its bytes do not match their hash")
-    try:
-        return loaded(kept.codec, data)
-    except Exception as error:  # unpickling runs any class's own code
-        raise SchemaError(
-            f"cannot read a stored value ({type(error).__name__}: {error}); "
-            "install the packages of its class in the version that wrote it"
-        ) from error
+    return loaded(kept.codec, data)
 
 
 def in_pool(size: int) -> Kept:

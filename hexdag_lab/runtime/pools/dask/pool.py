@@ -233,7 +233,7 @@ class DaskPool:
         if future is None:
             raise NotFinished(f"the result of {node} is no longer in the pool")
         try:
-            return picked(await future, node, fence).read()
+            return picked(await future, node, fence).result_of(node)
         except HexdagError:
             raise
         except (Exception, asyncio.CancelledError) as error:  # Dask raises various errors for a lost result
@@ -255,7 +255,7 @@ class DaskPool:
         for run, data in event[1]:
             try:
                 self._hear(run, loads(data))
-            except HexdagError:
+            except Exception:  # the other reports of this message still count
                 _log.exception("run %s: a worker's report cannot be used and is ignored", run)
 
     def _hear(self, run: str, message: Any) -> None:
