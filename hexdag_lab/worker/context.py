@@ -12,18 +12,24 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from hashlib import sha256
+from math import isnan
 from typing import Any, NoReturn
 
 from ..core.base.codec import record
 from ..core.base.errors import DagError, HexdagError, SchemaError
+from ..core.base.field_types import brief, builtin, checked_as, encodable
+from ..core.base.limits import long_reason
 from ..core.dag.changeset import Changeset, NodeChange
 from ..core.dag.dag import Dag
 from ..core.dag.node import current
 from ..core.machine.messages import Called, Propose
-from ..core.runs.attempt import Task
+from ..core.runs.attempt import Task, content_of
+from ..core.runs.run import Bookmark
 from ..core.votes.calls import Call
 from ..core.votes.question import Ask
-from .metrics import Metrics
+from .earlier_calls import EarlierCalls
+from .failures import MAX_MESSAGE
+from .metrics import Metrics, number_of
 from .question_values import Asking
 from .ship import pack
 
@@ -82,6 +88,7 @@ class Notes:
             yield Note(at, self.node, self.fence, text, fraction, self.attempt, *rest)
 
 
+LONGEST_NAME = 200  #: characters of a key, or of the name of a metric
 UNCHANGED: Any = object()  #: default of `checkpoint`: there is no new state to save
 
 
@@ -129,7 +136,7 @@ class RunContext:
     _restored: Any
     _say: Say
     _dag: Callable[[str, int], Dag]
-    _save: Callable[[Any], None]
+    _save: Callable[[Any, Bookmark | None], None]
     _proposed: int = 0
     _asked: int = 0
     asked: Any = None
@@ -137,6 +144,10 @@ class RunContext:
     saved: list[Any] = field(default_factory=list, repr=False)  # the last state given to `checkpoint`, if any
     goes_on: bool = field(default=False, repr=False)  # whether the node has read `restored`
     metrics: Metrics = field(default_factory=Metrics, repr=False)
+    _earlier: EarlierCalls = field(init=False, repr=False)
+
+    def __post_init__(self) -> None:
+        self._earlier = EarlierCalls(self.task)
 
     @property
     def restored(self) -> Any:
@@ -179,15 +190,22 @@ class RunContext:
         self, change: Changeset | Dag, reason: str = "", *, key: str | None = None, priority: int = 0
     ) -> Proposed:
         """Propose a change of the graph. `key` identifies the proposal within the node: the same key, also in a later
-        attempt, is the same proposal. The default is "1" for the first proposal of an attempt, then "2", and so on."""
+        attempt, is the same proposal. Without a key, the node's proposals are numbered, and a later attempt that makes
+        the same change finds the earlier proposal."""
         changeset = Changeset.between(self.dag, change) if isinstance(change, Dag) else change
         if not isinstance(changeset, Changeset):
             raise DagError(f"propose a Changeset or a Dag, not {type(change).__name__}")
+        why = encodable(checked_as(str, reason or changeset.reason or "", "the reason of a proposal"))
+        if (refused := long_reason(why)) is not None:
+            raise refused
+        priority, name = checked_as(int, priority, "priority"), _key(key)
         self._proposed += 1
-        id_ = f"{self.task.run}/{self.task.node}-{key or self._proposed}"
+        changeset = _with_current_code(changeset)
+        number = name or self._earlier.proposal(content_of(changeset), self._proposed, resumed=self.goes_on)
+        id_ = self._earlier.proposal_id(number)
         decided = (self.task.decisions or {}).get(id_)
         if decided is None:
-            shipped, why = self._shipped(changeset), reason or changeset.reason
+            shipped, priority = self._shipped(changeset), max(-100, min(priority, 100))
             self._say(Propose(time.time(), id_, shipped, self.task.proposer, why, priority, cause=self.task.node))
         return Proposed(id_, decided)
 
@@ -196,18 +214,17 @@ class RunContext:
         nodes = {}
         for name, change in changeset.nodes.items():
             if change.new is not None and change.new.fn is not None:
-                new = current(change.new)
-                data = pack(new)
+                data = pack(change.new)
                 digest = sha256(data).hexdigest()
                 self._say(CodeBlob(digest, data))
-                change = NodeChange(change.old, new.but(blob=digest))
+                change = NodeChange(change.old, change.new.but(blob=digest))
             nodes[name] = change
         return Changeset(changeset.base, nodes, changeset.edges, changeset.handling, results=changeset.results)
 
     def wait_for(self, proposal: Proposed | str) -> str:
         """The final state of a proposal. If it is not decided yet, this ends the attempt and frees its slot. The
         function is called again once there is a decision."""
-        id_ = proposal if isinstance(proposal, str) else proposal.id
+        id_ = checked_as(str, getattr(proposal, "id", proposal), "the id of the proposal to wait for")
         decided = (self.task.decisions or {}).get(id_)
         if decided is None:
             raise Suspend(id_)
@@ -224,23 +241,25 @@ class RunContext:
         form     instead: a pydantic model, or a type such as int, that the answer has to fit. Without both it is text
         to       who may answer: an agent, a name, or several; None: everybody who may vote
         default  what counts if nobody has answered after `seconds`. Without it, it waits as long as it takes
-        key      identifies the question within the node; by default they are counted in the order of the calls
+        key      a name for the question: it keeps its answer even if its text differs on the next call
 
+        An answer counts only for a question with the same text, options, form and `to`.
         Raises `SchemaError` for arguments that do not go together."""
         self._asked += 1
-        id_ = f"{self.task.run}/{self.task.node}.{key or self._asked}"
         asking = Asking.of(text, options, to, form, default, seconds)
-        answers = self.task.answers or {}
-        if id_ not in answers:
-            raise Suspend(id_, asking.ask)
+        ask = replace(asking.ask, key=_key(key))
+        id_ = f"{self.task.run}/{self.task.node}.{ask.key or self._asked}"
+        found = self._earlier.question(ask, id_, resumed=self.goes_on)
+        if found is None:
+            raise Suspend(id_, ask)
         try:
-            return asking.read(answers[id_])
+            return asking.read(found.value)
         except SchemaError as error:  # the code has changed since, or a validator of the form refuses it
-            raise Suspend(id_, replace(asking.ask, why=str(error))) from None
+            raise Suspend(found.id, replace(ask, why=_text(error)[:MAX_MESSAGE])) from None
 
     def skip(self, why: str) -> NoReturn:
         """End this attempt: the node is skipped, with this reason, and has no result."""
-        raise Skip(str(why) or "it skipped itself")
+        raise Skip(_text(why)[:MAX_MESSAGE] or "it skipped itself")
 
     def checkpoint(self, state: Any = UNCHANGED) -> None:
         """Save the state of the node at a safe point. A later attempt finds it in `restored`.
@@ -248,33 +267,62 @@ class RunContext:
         Returns when the state is in the journal, which takes some milliseconds. If the worker dies or the node is
         moved, the node continues from here. If it already runs on another worker, this attempt ends here. Without a
         state, only that check is made: call it right before a side effect that must not happen twice."""
-        self._save(state)
+        has_history = self._proposed or self.task.questions or self.task.proposals
+        self._save(state, self._earlier.bookmark(resumed=self.goes_on) if has_history else None)
         if state is not UNCHANGED:
             self.saved[:] = [state]
 
     def progress(self, fraction: float, text: str = "") -> None:
         """Report the progress of the node, 0 to 1."""
-        self._note(str(text), min(1.0, max(0.0, float(fraction))))
+        number = number_of(fraction, "progress")
+        self._note(_text(text), 0.0 if isnan(number) else min(1.0, max(0.0, number)))
 
     def metric(self, name: str, value: Any, step: float | None = None) -> None:
         """Report a number, as `ctx.metric("loss", loss, step=epoch)`: the last one counts, and all make a curve.
 
-        Raises `SchemaError` for what is no number."""
-        number = self.metrics.add(str(name), value, step)
+        Raises `SchemaError` if the value is not a number, or the step is not a finite number."""
+        name = _name(name, "the name of a metric")
+        if step is not None:
+            what = f"the step of metric {name!r}"
+            step = checked_as(float, step if type(step := builtin(step)) is int else number_of(step, what), what)
+        number = self.metrics.add(name, value, step)
         text = f"{name} {number:g}" + ("" if step is None else f" at {step:g}")
-        self._note(text, metric=(str(name), number, step))
+        self._note(text, metric=(name, number, step))
 
     def log(self, text: str) -> None:
         """Add a line to the node's log."""
-        self._note(str(text))
+        self._note(_text(text))
 
     def called(self, call: Call) -> None:
         """Journal a call of this node to a language model. Its cost counts towards the run's budget."""
-        self._say(Called(time.time(), self.task.proposer, call))
+        self._say(Called(time.time(), self.task.proposer, checked_as(Call, call, "a call of a model")))
 
     def _note(self, text: str, fraction: float | None = None, metric: tuple[Any, ...] = ()) -> None:
         now, task = time.time(), self.task
         self._say(Note(now, task.node, task.fence, text, fraction, self.attempt, metric=metric))
+
+
+def _text(value: Any) -> str:
+    return encodable(str(value))
+
+
+def _name(value: Any, what: str) -> str:
+    name = _text(value)
+    if len(name) > LONGEST_NAME:
+        raise SchemaError(f"{what} has at most {LONGEST_NAME} characters, and {brief(name)} has {len(name):,}")
+    return name
+
+
+def _key(key: Any) -> str:
+    return "" if key is None else _name(key, "a key")
+
+
+def _with_current_code(changeset: Changeset) -> Changeset:
+    nodes = {
+        name: change if change.new is None or change.new.fn is None else NodeChange(change.old, current(change.new))
+        for name, change in changeset.nodes.items()
+    }
+    return Changeset(changeset.base, nodes, changeset.edges, changeset.handling, results=changeset.results)
 
 
 _current: ContextVar[RunContext] = ContextVar("hexdag_lab_context")

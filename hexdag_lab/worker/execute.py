@@ -18,6 +18,7 @@ from ..core.dag.dag import Dag
 from ..core.dag.wiring import MANY
 from ..core.machine import messages as ms
 from ..core.runs.attempt import Input, Task
+from ..core.runs.run import Bookmark
 from ..core.runs.value import Kept
 from .agent_node import Given
 from .calls import (
@@ -108,9 +109,9 @@ def execute(
         try:
             with printing(tell) as printed:
 
-                def save(state: Any) -> None:
+                def save(state: Any, bookmark: Bookmark | None) -> None:
                     printed.flush()
-                    points.reach(None if state is UNCHANGED else _saved(state, world))
+                    points.reach(None if state is UNCHANGED else _saved(state, world), bookmark)
 
                 asked = loaded.fn.fn if isinstance(loaded.fn, Given) else None
                 ctx = RunContext(
@@ -125,7 +126,11 @@ def execute(
             say(ms.Skipped(time.time(), task.node, task.fence, seconds(), skip.why))
             return NOTHING
         except Suspend as suspend:
-            say(_suspended(task, suspend, ctx, seconds(), world))
+            say(
+                ms.Suspended(
+                    time.time(), task.node, task.fence, seconds(), suspend.proposal, points.saved, suspend.asks
+                )
+            )
             return NOTHING
         del value, arguments, ctx  # a node may return one of its inputs, and `apart` counts references to it
         return _finished(task, made.apart(), took, preview, say, world, sampled)
@@ -285,13 +290,6 @@ def _blob(kept: Kept, world: Services) -> Kept:
         )
     world.keep(kept.inline or b"")
     return kept._replace(inline=None, where="blob")
-
-
-def _suspended(task: Task, suspend: Suspend, ctx: RunContext, seconds: float, world: Services) -> ms.Suspended:
-    saved = task.saved
-    if ctx.saved:
-        saved = _saved(ctx.saved[0], world)
-    return ms.Suspended(time.time(), task.node, task.fence, seconds, suspend.proposal, saved, suspend.asks)
 
 
 def _saved(state: Any, world: Services) -> Kept:

@@ -8,18 +8,22 @@ import re
 import time
 import traceback
 from contextlib import suppress
+from dataclasses import replace
 from email.utils import parsedate_to_datetime
 from itertools import zip_longest
 from math import isfinite
 from pathlib import Path
 from typing import Any
 
-from ..core.base.errors import HexdagError, NoRetry
+from ..core.base.errors import HexdagError, NoRetry, SchemaError
+from ..core.base.field_types import encodable
 from ..core.dag.options import name_of_error
+from ..core.machine import messages as ms
 from ..core.runs.run import Failure
 
 MAX_MESSAGE, MAX_TRACE = 10_000, 20_000  #: characters
 MAX_CAUSES = 5  #: chained exceptions that are shown
+MAX_WAIT = 1e9  #: seconds of a `Retry-After`
 
 
 def failure_of(error: BaseException) -> Failure:
@@ -28,16 +32,38 @@ def failure_of(error: BaseException) -> Failure:
     if isinstance(error, NoRetry) and error.error is not None:
         error = error.error if error.error.__traceback__ else error.error.with_traceback(error.__traceback__)
     try:
-        message = str(error)
-    except Exception as broken:  # __str__ may be the user's code
-        message = f"(str() of this error raised {type(broken).__name__})"
-    try:
         trace = _trace(error)
     except Exception:  # reading sources runs import loaders, which may be the user's code
         trace = ""
     types = tuple([name_of_error(kind) for kind in type(error).__mro__[:-1]])
     kind, wait = type(error).__name__, _retry_after(error)
-    return Failure(kind, message[:MAX_MESSAGE], trace[-MAX_TRACE:], types, final, wait)
+    return Failure(kind, message_of(error), encodable(trace[-MAX_TRACE:]), types, final, wait)
+
+
+def message_of(error: BaseException) -> str:
+    """The text of an error, short enough for the journal. It never raises."""
+    try:
+        return encodable(str(error)[:MAX_MESSAGE])
+    except Exception as broken:  # __str__ may be the user's code
+        return f"(str() of this error raised {type(broken).__name__})"
+
+
+def substitute(message: Any, error: Exception) -> ms.Message | None:
+    """The report to use instead of a message that cannot be sent, decided or journaled; None if there is none.
+
+    Without it, the run would wait forever for the end of an attempt or for an agent's reply."""
+    now, why = time.time(), f"could not be recorded: {message_of(error)}"
+    match message:
+        case ms.Succeeded() | ms.Failed() | ms.Skipped() | ms.Suspended() | ms.Checkpointed():
+            failure = failure_of(SchemaError(f"the report of this attempt ({type(message).__name__}) {why}"))
+            return ms.Failed(now, message.node, message.fence, 0.0, failure)
+        case ms.CastBallot(via="rule"):
+            return ms.VoterAbsent(now, message.proposal, message.by, f"its ballot {why}")
+        case ms.VoterAbsent() | ms.AnswererAbsent():
+            return replace(message, at=now, why=f"its error {why}")
+        case ms.HooksReturned():
+            return replace(message, at=now, failure=f"its error {why}")
+    return None
 
 
 def _retry_after(error: BaseException) -> float | None:
@@ -63,7 +89,7 @@ def _seconds(said: Any) -> float:
         seconds = float(said)
     except ValueError:
         seconds = parsedate_to_datetime(said).timestamp() - time.time()
-    return seconds if isfinite(seconds) else 0.0
+    return min(seconds, MAX_WAIT) if isfinite(seconds) else 0.0
 
 
 def _trace(error: BaseException, causes: int = MAX_CAUSES) -> str:

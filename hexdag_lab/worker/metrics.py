@@ -6,9 +6,18 @@ from math import isfinite
 from typing import Any
 
 from ..core.base.errors import SchemaError
+from ..core.base.field_types import brief
 
 POINTS = 200  #: of a curve; a longer one keeps every other point, again and again
 NAMES = 50  #: metrics of one attempt
+
+
+def number_of(value: Any, what: str) -> float:
+    """Convert anything that `float` accepts. Raises a `SchemaError` that begins with `what` for other values."""
+    try:
+        return float(value)
+    except (TypeError, ValueError, OverflowError) as error:
+        raise SchemaError(f"{what} must be a number, not {brief(value)}") from error
 
 
 class Metrics:
@@ -22,10 +31,7 @@ class Metrics:
 
     def add(self, name: str, value: Any, step: float | None) -> float:
         """Add a value. Raises `SchemaError` if it is not a number."""
-        try:
-            number = float(value)
-        except (TypeError, ValueError, OverflowError) as error:
-            raise SchemaError(f"metric {name!r} must be a number, not {value!r}") from error
+        number = number_of(value, f"metric {name!r}")
         if name not in self.last and len(self.last) >= NAMES:
             raise SchemaError(f"a node has at most {NAMES} metrics; {name!r} is one more")
         seen = self._seen[name] = self._seen.get(name, 0) + 1

@@ -8,17 +8,21 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping
+from decimal import Decimal
 from enum import Enum
-from math import isfinite
+from fractions import Fraction
+from math import inf
 from typing import Any, NamedTuple
 
 from ..core.base.errors import SchemaError
+from ..core.base.field_types import LARGEST, brief, builtin, encodable
 from ..core.votes.question import Ask, misfit
 from .calls import as_type
 
 NOT_GIVEN: Any = ...  #: no default, since None can be one
 LONGEST = 10_000  #: characters of a question
 LONGEST_VALUE = 2_000  #: characters of an upstream's result in a question
+LONGEST_WAIT = 100 * 365 * 86_400  #: seconds; a much later deadline could not be shown as a date
 
 
 class Asking(NamedTuple):
@@ -33,19 +37,15 @@ class Asking(NamedTuple):
     def of(cls, text: Any, options: Any, to: Any, form: Any, default: Any, seconds: float | None) -> Asking:
         """A question of these arguments. Raises `SchemaError` if they do not go together."""
         if not (isinstance(text, str) and text.strip()):
-            raise SchemaError(f"a question is text, not {text!r}")
+            raise SchemaError(f"a question is text, not {brief(text)}")
         if options is not None and form is not None:
             raise SchemaError("a question has options or a form, not both")
         if seconds is not None and default is NOT_GIVEN:
             raise SchemaError("seconds= needs default=: what counts if nobody has answered by then")
-        if seconds is not None and (isinstance(seconds, bool) or not seconds > 0 or not isfinite(seconds)):
-            raise SchemaError(f"seconds must be a number above 0, not {seconds!r}")
         shown = {} if options is None else _by_label(options)
         usual = None if default is NOT_GIVEN else _default_text(default, shown)
         schema = "" if form is None else json.dumps(_schema(form))
-        ask = Ask(
-            text[:LONGEST], tuple(shown), schema, names_of(to), usual, None if seconds is None else float(seconds)
-        )
+        ask = Ask(encodable(text[:LONGEST]), tuple(shown), schema, names_of(to), usual, _seconds(seconds))
         return cls(ask, shown, form, default)
 
     def read(self, answer: str | None) -> Any:
@@ -62,10 +62,20 @@ class Asking(NamedTuple):
         return value if self.form is None else as_type(self.form, value, "the answer")
 
 
+def _seconds(seconds: Any) -> float | None:
+    if seconds is None:
+        return None
+    number = builtin(seconds)
+    if isinstance(number, bool) or not isinstance(number, int | float | Fraction | Decimal) or not 0 < number < inf:
+        raise SchemaError(f"seconds must be a number above 0, not {brief(seconds)}")
+    return float(min(number, LONGEST_WAIT))
+
+
 def _by_label(options: Any) -> dict[Any, Any]:
     if isinstance(options, str) or not hasattr(options, "__iter__"):
-        raise SchemaError(f"options must be a list of answers, not {options!r}")
-    pairs = [*options.items()] if isinstance(options, Mapping) else [(_label(option), option) for option in options]
+        raise SchemaError(f"options must be a list of answers, not {brief(options)}")
+    given = options.items() if isinstance(options, Mapping) else [(option, option) for option in options]
+    pairs = [(_label(shown), value) for shown, value in given]
     found = {str(label): (label, value) for label, value in pairs}
     if not pairs or len(found) < len(pairs):
         raise SchemaError(f"options must be different from each other, and at least one: {[str(p[0]) for p in pairs]}")
@@ -74,17 +84,17 @@ def _by_label(options: Any) -> dict[Any, Any]:
 
 def _label(option: Any) -> Any:
     """The text of an option for people."""
-    if type(option) in (str, int, float, bool):
+    if type(option) in (int, float, bool) and -LARGEST < option < LARGEST:
         return option
     if isinstance(option, Enum):
-        return option.value if type(option.value) is str else option.name
-    return str(option)[:LONGEST_VALUE]
+        option = option.value if type(option.value) is str else option.name
+    return encodable(option if type(option) is str else str(option)[:LONGEST_VALUE])
 
 
 def _default_text(default: Any, options: Mapping[Any, Any]) -> str:
     """A default as people see it."""
     label = next((label for label, value in options.items() if value is default or value == default), default)
-    return str(label)[:LONGEST_VALUE]
+    return encodable(str(label)[:LONGEST_VALUE])
 
 
 def _schema(form: Any) -> Any:
@@ -93,7 +103,9 @@ def _schema(form: Any) -> Any:
     try:
         return TypeAdapter(form).json_schema()
     except Exception as error:  # a class of the user's may raise anything
-        raise SchemaError(f"form must be a pydantic model, or a type such as int, not {form!r}: {error}") from error
+        raise SchemaError(
+            f"form must be a pydantic model, or a type such as int, not {brief(form)}: {error}"
+        ) from error
 
 
 def names_of(to: Any) -> tuple[str, ...]:
@@ -101,5 +113,5 @@ def names_of(to: Any) -> tuple[str, ...]:
     found = () if to is None else (to,) if isinstance(to, str) or not isinstance(to, Iterable) else tuple(to)
     names = tuple(getattr(who, "id", who) for who in found)
     if not all(isinstance(name, str) and name for name in names):
-        raise SchemaError(f"to must be an agent, a name, or a list of them, not {to!r}")
-    return names
+        raise SchemaError(f"to must be an agent, a name, or a list of them, not {brief(to)}")
+    return tuple(map(encodable, names))

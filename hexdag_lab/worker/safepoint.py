@@ -17,6 +17,7 @@ from typing import Any, Protocol
 from ..core.base.errors import HexdagError
 from ..core.machine.messages import Checkpointed
 from ..core.runs.attempt import AttemptId, Task
+from ..core.runs.run import Bookmark
 from ..core.runs.value import Kept
 
 RETRY_INTERVAL = 0.5  #: seconds without an answer after which a safe point is reported again
@@ -73,17 +74,19 @@ class SafePoints:
     def __init__(self, task: Task, worker: str, say: Callable[[Any], None], answers: Answers | None) -> None:
         self._task, self._worker, self._say, self._answers = task, worker, say, answers
         self._number = -1
+        self.saved = task.saved  #: the latest state, as it was when it was saved
 
-    def reach(self, saved: Kept | None) -> None:
+    def reach(self, saved: Kept | None, bookmark: Bookmark | None = None) -> None:
         """Save a state at the next safe point and wait for the answer; None: no new state. Raises `Displaced` and
         `HexdagError`."""
         self._number += 1
+        self.saved = saved or self.saved
         if self._answers is None:
             return
         task, number = self._task, self._number
 
         def say() -> None:
-            self._say(Checkpointed(time.time(), task.node, task.fence, number, saved, self._worker))
+            self._say(Checkpointed(time.time(), task.node, task.fence, number, saved, self._worker, bookmark))
 
         if not self._answers.ask((task.run, task.node, task.fence), number, say):
             raise Displaced

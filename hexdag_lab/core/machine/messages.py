@@ -8,13 +8,14 @@ from fractions import Fraction
 from typing import Any
 
 from ..base.codec import record
+from ..base.field_types import check_nested
 from ..base.frozen import FrozenDict
 from ..dag.catalog import Listed
 from ..dag.changeset import Changeset
 from ..dag.dag import Dag
 from ..runs.region import Reach
 from ..runs.reuse import Found
-from ..runs.run import Failure, Outcome
+from ..runs.run import Bookmark, Failure, Outcome
 from ..runs.value import Kept
 from ..runs.worker import WorkerState
 from ..votes.agent import Seat
@@ -309,6 +310,7 @@ class Checkpointed:
 
     number  counts its safe points: 0 before its function is called, to say that it will have some
     saved   what it wants back if it goes on elsewhere; None: nothing new
+    bookmark  the answers and proposals that `saved` accounts for; None if the node has none
     """
 
     at: float
@@ -317,6 +319,7 @@ class Checkpointed:
     number: int
     saved: Kept | None = None
     worker: str = ""
+    bookmark: Bookmark | None = None
 
 
 @record
@@ -427,6 +430,8 @@ Message = (
     | ResultKept | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | Called | Tick | Dispatch
 )  # fmt: skip
+
+check_nested(Ask, Bookmark, Call, Failure, Kept, Proof)
 
 #: reports of processes that call agents, which may be another process than the leader
 ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Called)

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from .run import Failure
+from ..base.canon import hash_of
+from ..dag.changeset import Changeset
+from .run import Bookmark, Failure
 from .value import Kept
 
 AttemptId = tuple[str, str, int]
@@ -62,8 +64,17 @@ class Task(NamedTuple):
     answers: Any = None  # FrozenDict: question -> its answer as JSON text; None: the node's default counts
     sample: bool = False  # run on a sample of the inputs, if the node has one
     shares: bool = False  # the pool may bundle it with others in one Dask task
+    questions: tuple[Any, ...] = ()  # the `Question` of each answer, oldest first
+    proposals: tuple[tuple[int, bytes], ...] = ()  # the node's earlier proposals without a key: number and content
+    bookmark: Bookmark | None = None  # of `saved`
 
     @property
     def id(self) -> AttemptId:
         """Identifies the attempt, in the pool and in its reports."""
         return self.run, self.node, self.fence
+
+
+def content_of(change: Changeset) -> bytes:
+    """Identify a change across attempts. `Changeset.digest` cannot: it covers pickles, which differ by process."""
+    nodes = sorted((name, node.new and node.new.digest) for name, node in change.nodes.items())
+    return hash_of((nodes, sorted((edge, wire.new) for edge, wire in change.edges.items()), sorted(change.results)))

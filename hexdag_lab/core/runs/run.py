@@ -95,6 +95,19 @@ class Failure:
         return safe(f"{self.kind}: {self.message}" if self.message else self.kind)
 
 
+@record
+class Bookmark:
+    """How far a node had come when it saved a checkpoint.
+
+    Attributes:
+        answered: The `number` of the last question whose answer it had read.
+        proposed: The number of the last proposal that it had made without a key.
+    """
+
+    answered: int = 0
+    proposed: int = 0
+
+
 @wide
 class NodeRecord(NamedTuple):
     """The record of one node in a run.
@@ -116,6 +129,7 @@ class NodeRecord(NamedTuple):
     rescue     the failure that `on_error` handles or has handled
     stale      why its result is older than its code or its inputs;  set_by  the person who set its result by hand
     preview    a small picture of its result and its metrics, where they cannot be read from a small result itself
+    bookmark   the answers and proposals that `saved` already accounts for
     """
 
     state: NodeState = N.WAITING
@@ -155,6 +169,7 @@ class NodeRecord(NamedTuple):
     stale: str = ""
     set_by: str = ""
     preview: Kept | None = None
+    bookmark: Bookmark = Bookmark()
 
     def is_new(self, fence: int, repeat: int) -> bool:
         """Whether an execution of one of its last submissions has not been counted yet."""

@@ -22,6 +22,7 @@ class Ask:
     to       who may answer; empty: all who may vote
     default  what counts if nobody has answered after `seconds`, as shown to people; None: it waits
     why      why it asks once more: what was wrong with the last answer
+    key      the name that the node has given the question, if any
     """
 
     text: str
@@ -31,6 +32,7 @@ class Ask:
     default: str | None = None
     seconds: float | None = None
     why: str = ""
+    key: str = ""
 
 
 @record
@@ -53,6 +55,16 @@ class Question:
     by: str = ""
     via: str = ""
     answered_at: float | None = None
+
+
+def same_question(one: Ask, other: Ask, *, any_text: bool = False) -> bool:
+    """Whether an answer to one question also answers the other. Options and names may be in any order."""
+    return (
+        (any_text or one.text == other.text)
+        and one.form == other.form
+        and set(one.to) == set(other.to)
+        and set(map(repr, one.options)) == set(map(repr, other.options))
+    )
 
 
 def misfit(ask: Ask, text: str) -> str:
@@ -91,6 +103,8 @@ def _short(value: Any) -> str:
 
 def chosen(ask: Ask, value: Any) -> Any:
     """An answer as people give it, as the value that it stands for: an option by its text, a form by its JSON."""
+    if type(value) in (int, float) and str(value) in ask.options:  # NumPy numbers are offered as text
+        return str(value)
     if not isinstance(value, str):
         return value
     if ask.options:

@@ -16,11 +16,12 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
-from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
 from ...core.base.errors import HexdagError, InvalidAnswer, Refused, StoreUnavailable
+from ...core.base.field_types import builtin, checked, checked_as, encodable
+from ...core.base.limits import long_reason
 from ...core.dag.catalog import Catalog
 from ...core.dag.changeset import Changeset
 from ...core.machine import messages as ms
@@ -29,10 +30,11 @@ from ...core.machine.explain.story import seen_by
 from ...core.machine.proposals.proposals import REST
 from ...core.machine.state import RunState
 from ...core.votes.agent import Seat
-from ...core.votes.ballot import Ballot, choice_of, plain_word
+from ...core.votes.ballot import Ballot, Choice, ceiling, choice_of, plain_word
 from ...core.votes.calls import Call
 from ...core.votes.proposal import ProposalState, Request
 from ...ports import StoreAway
+from ...worker.failures import message_of
 from ...worker.ship import parameters_of
 from ..artifacts.shipping import Shipping
 from ..publish.question_view import QuestionView
@@ -183,19 +185,16 @@ class Desk:
         try:
             context = self.context(run, agent, view, view.proposals[proposal])
             answer = await self._call(own.vote, own.seconds or VOTE_SECONDS, context)
-            ballot = answer if isinstance(answer, Ballot) else Ballot(answer)
-            choice = choice_of(plain_word(ballot.choice))  # agents pass on the answers of models
+            said = _cast(answer if isinstance(answer, Ballot) else Ballot(answer), proposal, agent)
         except Exception as error:  # an agent's own code: its error makes it absent
             return self._absent(run, proposal, agent, _text(error))
-        said = ms.CastBallot(time.time(), proposal, agent, choice, str(ballot.reason), "rule", tuple(ballot.nodes))
-        self._door.put(run, replace(said, most_lost=ballot.most_lost, most_cost=ballot.most_cost))
-        return None
+        return self._door.put(run, said)
 
     def context(self, run: str, agent: str, view: RunView, proposal: ProposalView | None = None) -> Context:
         """What an agent gets when it is called. Its calls of models are recorded."""
 
         def called(call: Call) -> None:
-            self._door.put(run, ms.Called(time.time(), agent, call))
+            self._door.put(run, ms.Called(time.time(), agent, checked_as(Call, call, "a call of a model")))
 
         return Context(agent, view, proposal, self.catalog, called)
 
@@ -315,10 +314,10 @@ class Desk:
         changeset = await asyncio.to_thread(self._shipping.changeset, answer)
         cause = event.node or getattr(event.proposal, "id", event.proposal) or ""
         cause = REST if isinstance(event, RunFinished) else cause
-        message = ms.Propose(
-            time.time(), f"{run}/{agent}-{event.seq}", changeset, agent, answer.reason,
-            in_reply_to=answer.in_reply_to, cause=cause,
-        )  # fmt: skip
+        id_, reason = f"{run}/{agent}-{event.seq}", encodable(checked_as(str, answer.reason or "", "the reason"))
+        message = checked(
+            ms.Propose(time.time(), id_, changeset, agent, reason, in_reply_to=answer.in_reply_to or "", cause=cause)
+        )
         said = await _once_there(lambda: asyncio.wrap_future(self._door.command(run, message)))
         if not isinstance(said, Refused) or said.rule == "id-taken":  # it was sent before, perhaps with another change
             return ""
@@ -326,7 +325,10 @@ class Desk:
 
     async def _call(self, function: Callable[..., Any], seconds: float, *arguments: Any) -> Any:
         def call() -> Any:
-            answer = function(*arguments)
+            try:
+                answer = function(*arguments)
+            except StopIteration as error:  # a future cannot hold it, so the call would seem to hang
+                raise RuntimeError("the function raised StopIteration") from error
             return asyncio.run(_awaited(answer)) if inspect.isawaitable(answer) else answer
 
         async with self._places:
@@ -377,7 +379,26 @@ class _TooSlow(_Silent):
 
 
 def _text(error: Exception) -> str:
-    return str(error) if isinstance(error, _Silent | Refused) else f"{type(error).__name__}: {error}"
+    text = message_of(error)
+    return text if isinstance(error, _Silent | Refused) else f"{type(error).__name__}: {text}"
+
+
+def _cast(ballot: Ballot, proposal: str, agent: str) -> ms.CastBallot:
+    """The message for the ballot that an agent's function has returned. Raises an error if the lab would refuse it."""
+    choice = choice_of(plain_word(builtin(ballot.choice)))  # agents pass on the answers of models
+    reason = encodable(str(ballot.reason))
+    if (refused := long_reason(reason)) is not None:
+        raise refused
+    given: Iterable[str] = ballot.nodes or ()
+    named = [given] if isinstance(given, str) else given
+    nodes = tuple(encodable(checked_as(str, name, "each of Ballot.nodes")) for name in named)
+    lost, cost = (
+        ceiling(builtin(getattr(ballot, limit)), limit, choice) if choice is Choice.APPROVE else None
+        for limit in ("most_lost", "most_cost")
+    )
+    return checked(
+        ms.CastBallot(time.time(), proposal, agent, choice, reason, "rule", nodes, most_lost=lost, most_cost=cost)
+    )
 
 
 def _wanted(function: Callable[..., Any], question: QuestionView, context: Context) -> list[Any]:

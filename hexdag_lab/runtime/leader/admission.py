@@ -12,24 +12,34 @@ import logging
 import time
 from collections.abc import Callable, Coroutine
 from dataclasses import replace
+from math import inf
 from typing import Any
 
 from ...core.base.errors import Refused, SchemaError
+from ...core.base.field_types import checked
 from ...core.machine import messages as ms
 from ...core.machine.proposals.signatures import Signable
 from ...core.machine.state import RunState
+from ...core.votes.steer import Move
 from ...worker.context import CodeBlob
 from ...worker.failures import with_sources
 from ..artifacts.shipping import Shipping
 from ..journal.agent_keys import Keys, admitted
 from .inbox import Item
 
+LATEST = 1e11  #: unix seconds. The time of a run never goes back, and it must stay a valid date
 _log = logging.getLogger(__name__)
 
 
 def admit(item: Item, state: RunState, shipping: Shipping, keys: Keys) -> Any:
-    """A message for a run as the core is to see it, or the `Refused` that its sender gets."""
-    message = item.message
+    """A message for a run as the core is to see it, or the `Refused` that its sender gets.
+
+    Raises `SchemaError` if a field has a value of the wrong type."""
+    message = checked(item.message)
+    if not 0 <= message.at < LATEST:
+        raise SchemaError(f"{type(message).__name__}.at must be a time in unix seconds, not {message.at}")
+    if isinstance(message, ms.Propose) and isinstance(move := message.steers, Move):
+        checked(replace(move, grace=0.0) if move.grace == inf else move)  # it may wait for a safe point forever
     match message:
         case ms.StartRun():
             shipping.know(message.policy)

@@ -16,6 +16,7 @@ from ...core.machine import events as ev
 from ...core.machine.decide import apply
 from ...core.machine.proposals.voter_outcomes import lessons
 from ...core.machine.state import RunState
+from ...worker.failures import message_of
 from ..artifacts import cache
 from ..journal import hash_chain, store_schema
 from ..journal.hmac_key import Seal
@@ -113,4 +114,4 @@ def _lessons(state: RunState) -> bytes:
 
 def _plain(value: Any) -> Any:
     """An answer that another process can read."""
-    return value if isinstance(value, Refused) or not isinstance(value, Exception) else Refused(str(value))
+    return value if isinstance(value, Refused) or not isinstance(value, Exception) else Refused(message_of(value))

@@ -16,6 +16,7 @@ from functools import partial
 from typing import Any
 
 from ...core.base.errors import AlreadyDecided, HexdagError, Refused, SchemaError
+from ...core.base.field_types import checked
 from ...core.machine import effects as ef
 from ...core.machine import messages as ms
 from ...core.machine.state import RunState
@@ -24,6 +25,7 @@ from ...core.runs.value import Kept
 from ...core.runs.worker import Worker
 from ...ports import Pool, Regional, Store
 from ...worker.context import Note, Notes
+from ...worker.failures import substitute
 from ..agents.agent_runner import Desk, Door, Functions
 from ..artifacts.cache import Cache
 from ..artifacts.results import Results, Tell
@@ -300,18 +302,20 @@ class Controller:
         states = [self._runs.states[run] for run in {item.run for item in items} if self.has(run)]
         return all(state.outstanding - len(items) > state.slots for state in states)
 
-    async def _step(self, items: list[Item]) -> None:
-        """Decide all messages, journal in one commit, then publish and act."""
-        batch = self._decided(self._runs.spread(items))
+    async def _step(self, items: list[Item], error: SchemaError | None = None) -> None:
+        """Decide all messages, journal in one commit, then publish and act. With an `error`, reject them instead."""
+        batch = self._decided(self._runs.spread(items), error)
         try:
             await self._commit(batch)
         except GuardFailed as failed:  # another lab may have held a lease, so the results under it do not count
-            again = [item for item in items if not isinstance(item.message, Note)]
-            await self._step([*self._lost_section(failed.key), *again])
-        except SchemaError as error:
+            await self._step([*self._lost_section(failed.key), *filter(_is_journaled, items)])
+        except SchemaError as unfit:
             if len(items) > 1:  # one of them cannot be journaled, as a graph that is too large: the others can
-                for item in items:
+                for item in filter(_is_journaled, items):
                     await self._step([item])
+            elif error is None:
+                _log.warning("run %s: cannot journal a %s: %s", items[0].run, type(items[0].message).__name__, unfit)
+                await self._step(items, unfit)
             else:
                 settle(items[0].reply, error)
         else:
@@ -347,14 +351,13 @@ class Controller:
             for node, claim in claims_of(state, key)
         ]
 
-    def _decided(self, items: list[Item]) -> Batch:
+    def _decided(self, items: list[Item], error: SchemaError | None) -> Batch:
         batch = Batch(self._runs.states, self._timers.least)
         for item in items:
-            try:
-                self._decide(batch, item)
-            except Exception as error:  # a bug in a decision must not stop all other runs
-                _log.exception("a message could not be decided: %s", type(item.message).__name__)
-                batch.replies.append((item, error))
+            if (failed := error or self._try_to_decide(batch, item)) is not None:
+                batch.replies.append((item, failed))
+                if (other := substitute(item.message, failed)) is not None:
+                    self._try_to_decide(batch, Item(item.run, other))
             batch.offset = max(batch.offset, item.offset)
         for run in list(batch.touched):
             try:
@@ -363,11 +366,21 @@ class Controller:
                 _log.exception("run %s: what to do next could not be decided", run)
         return batch
 
+    def _try_to_decide(self, batch: Batch, item: Item) -> Exception | None:
+        """Decide a message, or return the error that prevents it. No message may stop the controller."""
+        try:
+            self._decide(batch, item)
+        except Exception as error:
+            if not isinstance(error, SchemaError) or item.reply is None:  # a caller gets the error itself
+                _log.exception("a message could not be decided: %s", type(item.message).__name__)
+            return error
+        return None
+
     def _decide(self, batch: Batch, item: Item) -> None:
         message = item.message
         match message:
             case Note() | Notes():
-                self.feed(item.run).note(message)
+                self.feed(item.run).note(checked(message))
                 return
             case store_schema.Fetch() | store_schema.Drain():
                 self._task(serve(item, self._pool, self._results, self._inbox.put, self._tell_health))
@@ -389,7 +402,12 @@ class Controller:
             batch.apply(item.run, self._runs.offered, None)
 
     async def _commit(self, batch: Batch) -> None:
-        puts, append = batch.writes(self._lead.owner, self._runs.links, self._shipping.key)
+        try:
+            puts, append = batch.writes(self._lead.owner, self._runs.links, self._shipping.key)
+            for key in (*puts, *append):
+                key.encode()  # no store takes a lone surrogate
+        except Exception as error:  # nothing is written yet, so only the messages of this step are affected
+            raise SchemaError(f"cannot write this to the journal: {type(error).__name__}: {error}") from error
         if batch.offset > self._consumer.offset:
             puts[store_schema.OFFSET] = str(batch.offset).encode()
         for run in batch.events:
@@ -410,6 +428,11 @@ class Controller:
         late = isinstance(item.message, ms.DECISIONS) and isinstance(value, AlreadyDecided)  # others were quicker
         if isinstance(value, Refused) and item.reply is None and not item.command and not late:
             _log.warning("run %s: %s was refused: %s", item.run, type(item.message).__name__, value)
+
+
+def _is_journaled(item: Item) -> bool:
+    """Whether a message has to be decided again after a failed commit. The others have had their effect."""
+    return not isinstance(item.message, (Note, Notes, *store_schema.REQUESTS))
 
 
 def _is_progress(item: Item) -> bool:

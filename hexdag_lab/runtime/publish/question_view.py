@@ -6,6 +6,7 @@ import json
 from typing import Any
 
 from ...core.base.errors import InvalidAnswer
+from ...core.base.field_types import builtin, encodable
 from ...core.machine.questions.questions import may_answer
 from ...core.machine.state import RunState
 from ...core.votes.question import Question, chosen
@@ -109,10 +110,18 @@ class QuestionView:
         if hasattr(value, "model_dump"):
             value = value.model_dump(mode="json")
         try:
-            return json.dumps(chosen(self._question.ask, value), ensure_ascii=False, allow_nan=False)
-        except (TypeError, ValueError) as error:
+            value = chosen(self._question.ask, builtin(value))
+            return encodable(json.dumps(value, ensure_ascii=False, allow_nan=False, default=_json_of))
+        except (TypeError, ValueError, RecursionError) as error:
             text = f"an answer to {self.id} must be JSON: {error}"
             raise InvalidAnswer(text, rule="invalid-answer", fix="give text, numbers, lists and dicts") from None
 
     def __repr__(self) -> str:
         return f"<Question {self.id}: {self.state}, {self.text!r}>"
+
+
+def _json_of(value: Any) -> Any:
+    """Convert NumPy scalars and arrays inside an answer."""
+    if not hasattr(value, "tolist"):
+        raise TypeError(f"it contains a {type(value).__name__}")
+    return value.tolist()

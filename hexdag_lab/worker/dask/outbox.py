@@ -6,6 +6,7 @@ one attempt are merged into one message. Above a rate limit, notes are dropped a
 
 from __future__ import annotations
 
+import logging
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -17,12 +18,14 @@ from ...core.base.serial import dumps
 from ...core.machine.messages import Started
 from ...core.runs.attempt import AttemptId
 from ..context import Note, Notes
+from ..failures import substitute
 
 BATCH_WINDOW = 0.005  #: seconds for which messages that are not urgent are collected
 RATE = 50_000.0  #: the rate limit: notes per second of one lab in one process
 BURST = 25_000.0  #: notes that may be sent at once before the rate limit applies
 
 Send = Callable[[list[tuple[str, bytes]]], None]
+_log = logging.getLogger(__name__)
 
 
 class Outbox:
@@ -106,9 +109,20 @@ def _packed(out: list[tuple[str, Any]]) -> Iterator[tuple[str, bytes]]:
     for key, group in groupby(out, key=_attempt_of_note):
         found = list(group)
         if key is None or len(found) == 1:
-            yield from ((run, dumps(message)) for run, message in found)
+            for run, message in found:
+                yield from _encoded(run, message)
         else:
-            yield found[0][0], dumps(Notes.of([note for _, note in found]))
+            yield from _encoded(found[0][0], Notes.of([note for _, note in found]))
+
+
+def _encoded(run: str, message: Any) -> Iterator[tuple[str, bytes]]:
+    """A message that cannot be encoded must not take the others of its batch with it."""
+    try:
+        yield run, dumps(message)
+    except Exception as error:
+        _log.warning("run %s: cannot send a %s: %s", run, type(message).__name__, error)
+        if (other := substitute(message, error)) is not None:
+            yield run, dumps(other)
 
 
 def _attempt_of_note(row: tuple[str, Any]) -> Any:

@@ -9,6 +9,7 @@ import pytest
 from hexdag_lab.core.base.errors import AlreadyDecided, InvalidAnswer, NotAllowed, Refused, SchemaError
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.execution.attempts import NOTHING
 from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.machine.questions.questions import unanswered
 from hexdag_lab.core.votes.agent import Role, Seat
@@ -200,3 +201,14 @@ def test_what_fits_a_question(ask, text, said):
 def test_a_word_that_somebody_types_is_the_value_that_it_stands_for(ask, given, value):
     found = chosen(ask, given)
     assert (found, type(found)) == (value, type(value))
+
+
+def test_a_checkpoint_of_an_earlier_release_counts_the_answers_before_it_as_used():
+    lab = asked()
+    answer(lab, "ada", "price")
+    lab.begins("load")
+    lab.send(ms.Checkpointed(lab.now, "load", lab.fence("load", None), 1, NOTHING))
+    asks(lab, COLUMN)
+    lab.send(ms.AnswerQuestion(lab.now, "r/load.2", "ada", '"rooms"', "test"))
+    assert lab.state.nodes["load"].bookmark.answered == lab.state.questions[ID].number
+    assert [question.value for question in lab.task("load").questions] == ['"price"', '"rooms"']

@@ -6,24 +6,26 @@ and changes nothing. Submissions that relied on a failed attempt are taken back 
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import re
+from collections.abc import Iterable, Mapping
 from hashlib import sha256
 from typing import Any, NamedTuple
 
 from ...base.frozen import FrozenDict
+from ...base.last_answer import last_answer
 from ...dag.dag import Entry
 from ...dag.keys import reusable
 from ...dag.node import NodeSpec
-from ...runs.attempt import Input, Task
+from ...runs.attempt import Input, Task, content_of
 from ...runs.region import Reach, regions_of
 from ...runs.run import NodeRecord, NodeState, RunStatus
 from ...runs.value import Kept
-from ...votes.proposal import ProposalState
+from ...votes.proposal import Proposal, ProposalState
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
 from ..budget.limits import Purse, purse
-from ..questions.questions import ANSWERED, ask
+from ..questions.questions import answered, ask
 from ..reuse.cache_inputs import given
 from ..reuse.reuse import index, to_look_up
 from ..state import RunState
@@ -38,6 +40,7 @@ from .suspension import resume
 
 NOTHING = Kept("json", 4, sha256(b"null").hexdigest(), b"null")  #: None, which clean-up gets where there is no result
 EXECUTOR = "executor"  #: the lab's own agent: proposes for nodes that do not name one
+_NUMBERED = re.compile("(.+)-([1-9][0-9]{0,8})")
 
 
 def dispatch(step: Step, m: ms.Dispatch) -> None:
@@ -178,7 +181,7 @@ def cut_off(state: RunState, requires: Iterable[str]) -> Reach | None:
 def task_of(state: RunState, name: str) -> Task:
     """The data of a node's latest submission for the pool."""
     entry, rec = state.dag.entries[name], state.nodes[name]
-    spec = entry.spec
+    spec, questions = entry.spec, answered(state, name) if rec.decisions else ()
     return Task(
         run=state.run, node=name, fence=rec.fence, attempt=rec.started + 1, version=state.version,
         sees=rec.sees or state.version, code=spec.blob or "",
@@ -189,15 +192,27 @@ def task_of(state: RunState, name: str) -> Task:
         positional=tuple(p.name for p in spec.code.params if p.kind == "positional"), collector=spec.code.collector,
         runs=_runner(state, spec.agent),
         effects=spec.effects,
-        failure=rec.rescue, answers=_answers(state, rec),
+        failure=rec.rescue, answers=FrozenDict({q.id: q.value for q in questions}) if questions else None,
         shares=_shares(spec, rec),
+        questions=questions, proposals=_proposals(state, name) if rec.fence > 1 else (),
+        bookmark=None if rec.saved is None else rec.bookmark,
     )  # fmt: skip
 
 
-def _answers(state: RunState, rec: NodeRecord) -> FrozenDict[str | None] | None:
-    """The answers that a node has got, as JSON text."""
-    asked = [id_ for id_, decision in rec.decisions.items() if decision == ANSWERED]
-    return FrozenDict({id_: state.questions[id_].value for id_ in asked}) if asked else None
+@last_answer
+def _numbered(proposals: Mapping[str, Proposal]) -> dict[str, list[tuple[int, Proposal]]]:
+    """The proposals whose id ends in a number, by the rest of the id."""
+    found: dict[str, list[tuple[int, Proposal]]] = {}
+    for id_, proposal in proposals.items():
+        if numbered := _NUMBERED.fullmatch(id_):
+            found.setdefault(numbered[1], []).append((int(numbered[2]), proposal))
+    return found
+
+
+def _proposals(state: RunState, name: str) -> tuple[tuple[int, bytes], ...]:
+    """The number and content of each proposal that a node has made without a key."""
+    own = _numbered(state.proposals).get(f"{state.run}/{name}", ())
+    return tuple(sorted((number, content_of(proposal.sent or proposal.changeset)) for number, proposal in own))
 
 
 def _shares(spec: NodeSpec, rec: NodeRecord) -> bool:
@@ -319,9 +334,8 @@ def suspended(step: Step, m: ms.Suspended) -> None:
     step.take_back_below(m.node, f"upstream {m.node} waits for a decision")
     if premature(step, m.node, rec, "it suspended"):
         return
-    if m.asks is not None:
-        ask(step, m.node, m.proposal, m.asks)
-    step.emit(ev.NodeSuspended, node=m.node, version=step.state.version, waits_for=m.proposal, saved=m.saved)
+    waits_for = m.proposal if m.asks is None else ask(step, m.node, m.proposal, m.asks)
+    step.emit(ev.NodeSuspended, node=m.node, version=step.state.version, waits_for=waits_for, saved=m.saved)
     if m.asks is not None:
         return
     proposal = step.state.proposals.get(m.proposal)

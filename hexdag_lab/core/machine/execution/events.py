@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...base.codec import record
 from ...base.frozen import FrozenDict
-from ...runs.run import Failure
+from ...runs.run import Bookmark, Failure
 from ...runs.value import Kept
 from ..event import Event
 
@@ -149,6 +149,7 @@ class NodeCheckpointed(Event):
     fence: int
     number: int
     saved: Kept | None = None
+    bookmark: Bookmark | None = None
 
 
 @record

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ...base.frozen import FrozenDict
-from ...runs.run import NodeRecord, NodeState
+from ...runs.run import Bookmark, NodeRecord, NodeState
 from .. import events as ev
 from ..state import Moving, RunState
 from .readiness import recounted, with_downs
@@ -11,8 +11,15 @@ from .readiness import recounted, with_downs
 
 def node_checkpointed(state: RunState, e: ev.NodeCheckpointed) -> RunState:
     rec = state.nodes[e.node]
-    rec = rec._replace(movable=True, checkpoints=e.number, saved=rec.saved if e.saved is None else e.saved)
+    rec = rec._replace(movable=True, checkpoints=e.number)
+    if e.saved is not None:
+        rec = rec._replace(saved=e.saved, bookmark=e.bookmark or _after_all_answers(state, rec))
     return state._replace(nodes=state.nodes.set(e.node, rec))
+
+
+def _after_all_answers(state: RunState, rec: NodeRecord) -> Bookmark:
+    """Earlier releases journaled no bookmarks. Assume that the node had read all its answers."""
+    return Bookmark(max((state.questions[id_].number for id_ in rec.decisions if id_ in state.questions), default=0))
 
 
 def node_moving(state: RunState, e: ev.NodeMoving) -> RunState:

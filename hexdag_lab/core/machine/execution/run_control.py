@@ -109,7 +109,7 @@ def checkpointed(step: Step, m: ms.Checkpointed) -> None:
         return None
     if not rec.movable or (m.saved is not None and m.number > rec.checkpoints):
         about = {"node": m.node, "version": step.state.version, "fence": m.fence, "number": m.number}
-        step.emit(ev.NodeCheckpointed, **about, saved=m.saved)
+        step.emit(ev.NodeCheckpointed, **about, saved=m.saved, bookmark=m.bookmark)
     moving = None if m.saved is None else step.state.moves.get(m.node)  # work is handed over, not thrown away
     if moving is not None:
         _moved(step, m.node, moving.to, f"at its safe point {m.number}")

@@ -6,10 +6,12 @@ node waits for it. Once it is answered, the node is called again and finds the a
 
 from __future__ import annotations
 
+from itertools import count
+
 from ...base.errors import AlreadyDecided, InvalidAnswer, NotAllowed, Refused
 from ...votes.agent import Role
 from ...votes.ballot import BY_DEFAULT
-from ...votes.question import Ask, Question, misfit
+from ...votes.question import Ask, Question, misfit, same_question
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
@@ -22,13 +24,33 @@ ANSWERED = "ANSWERED"  #: the answer to a node that asked a question, in place o
 DEADLINE = "the deadline"  #: who has answered, if the default counts
 
 
-def ask(step: Step, node: str, id_: str, asks: Ask) -> None:
-    """A node asks; to be followed by the event that it waits."""
+def ask(step: Step, node: str, id_: str, asks: Ask) -> str:
+    """Record a node's question and return its id. The event that the node waits has to follow."""
+    id_ = id_ if asks.why else _free_id(step.state, node, id_, asks)
     step.emit(ev.QuestionAsked, node=node, version=step.state.version, question=id_, ask=asks)
     asked = step.state.questions[id_]
     for seat in step.state.seats.values():
         if _is_asked(step.state, asked, seat.id):
             step.act(ef.AskAnswer(id_, seat.id))
+    return id_
+
+
+def _free_id(state: RunState, node: str, wanted: str, asks: Ask) -> str:
+    """The id that the node wants, or the next free one.
+
+    An id never passes to a different question, because somebody may be about to answer the old one."""
+    stem, id_, numbers = wanted if asks.key else wanted.rpartition(".")[0], wanted, count(2)
+    while id_ in state.nodes[node].decisions or (
+        id_ in state.questions and not same_question(state.questions[id_].ask, asks)
+    ):
+        id_ = f"{stem}.{next(numbers)}"
+    return id_
+
+
+def answered(state: RunState, node: str) -> tuple[Question, ...]:
+    """The questions of a node that have an answer, oldest first. A node that is run again has none."""
+    found = [state.questions[id_] for id_, decision in state.nodes[node].decisions.items() if decision == ANSWERED]
+    return tuple(sorted((question for question in found if question.by), key=lambda question: question.number))
 
 
 def unanswered(state: RunState) -> list[ef.AskAnswer]:
