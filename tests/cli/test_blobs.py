@@ -147,7 +147,7 @@ def test_an_incomplete_export_can_be_ordered_and_says_what_it_lacks(shell: Shell
 
 
 def test_doctor_and_audit_name_a_missing_blob(shell: Shell, lost: str) -> None:
-    assert "".join(lost.split()) in "".join(shell("doctor", "--port", "0", code=1).split())
+    assert f"run r: {lost} is missing" in shell("doctor", "--port", "0", code=1)
     assert f"{lost} is missing" in shell("audit", "r", "--save", "r.head", code=1)
     assert Path("r.head").exists()
     assert lost in json.loads(shell("audit", "r", "--json", code=1))["findings"][0]["text"]

@@ -36,6 +36,7 @@ class CheckResult(NamedTuple):
     what: str
     found: str
     fix: str = ""
+    details: tuple[str, ...] = ()  # printed below the table, where hashes are not wrapped
 
 
 def add(commands: Commands) -> None:
@@ -51,14 +52,20 @@ def _doctor(options: argparse.Namespace) -> int:
     from rich.table import Column, Table
     from rich.text import Text
 
-    table, problems = Table.grid("", "", Column(overflow="fold"), padding=(0, 2)), 0  # never cut a hash or a path
-    for what, found, fix in findings(options.store, options.pool, options.port):
+    table, problems = Table.grid("", "", Column(overflow="fold"), padding=(0, 2)), 0  # never cut a path
+    results = list(findings(options.store, options.pool, options.port))
+    for what, found, fix, _ in results:
         table.add_row(Text("error", "bold red") if fix else Text("ok", "green"), what, Text(found))
         if fix:
             problems += 1
             table.add_row("", "", Text(f"fix: {fix}", "bold"))
     count = f"{problems} problem{'s' * (problems != 1)} found"
-    screen().print(table, count if problems else "no problems found", highlight=False)
+    console = screen()
+    console.print(table, highlight=False)
+    for result in results:
+        for line in result.details:
+            console.print(Text(line), soft_wrap=True)
+    console.print(count if problems else "no problems found", highlight=False)
     return 1 if problems else 0
 
 
@@ -198,10 +205,10 @@ async def _blobs(url: str) -> list[CheckResult]:
                     problems.append(CheckResult("blobs", f"run {run}: {error}", "restore it from a copy"))
                     continue
                 if missing:
-                    text = f"run {run}: missing in {depot.blobs!r}: {missing_blobs.listed(missing)}"
-                    problems.append(
-                        CheckResult("blobs", text, f"{missing_blobs.FIX}; hexdag-lab audit {run} lists all")
-                    )
+                    text = f"run {run} lacks {len(missing)} of its blobs in {depot.blobs!r}"
+                    fix = f"{missing_blobs.FIX}; hexdag-lab audit {run} lists all"
+                    lines = tuple(f"run {run}: {blob} is missing" for blob in missing[: missing_blobs.SHOWN])
+                    problems.append(CheckResult("blobs", text, fix, lines))
             return problems or [CheckResult("blobs", f"{depot.blobs!r} has all that the runs need")]
     except (HexdagError, OSError, ValueError) as error:
         return [CheckResult("blobs", str(error), "check access to the store and its blobs")]
