@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from .agents import Agent, HumanAgent
-    from .agents.llm import LLMAgent
     from .agents.model_config import Endpoint
     from .agents.python_source import python_source
     from .core.base.errors import (
@@ -58,6 +57,7 @@ if TYPE_CHECKING:
     from .core.votes.proposal import ProposalState
     from .lab import Lab, ProposalHandle, Run, SharedDraft
     from .lab.tools.imports import from_delayed, from_functions, from_hexdag
+    from .llm import LLMAgent
     from .runtime.agents.webhook import Webhook
     from .worker import Note, RunContext, context, question
 
@@ -77,7 +77,7 @@ __all__ = [
 
 _NAMES = {
     ".agents": "Agent HumanAgent",
-    ".agents.llm": "LLMAgent",
+    ".llm": "LLMAgent",
     ".agents.model_config": "Endpoint",
     ".agents.python_source": "python_source",
     ".core.base.errors": (
@@ -109,19 +109,21 @@ _NAMES = {
 _HOME = {name: module for module, names in _NAMES.items() for name in names.split()}
 
 
-def __getattr__(name: str) -> Any:
-    if name not in _HOME:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    value = globals()[name] = getattr(import_module(_HOME[name], __name__), name)
-    return value
+if not TYPE_CHECKING:  # a type checker would take any name for one of ours
+
+    def __getattr__(name: str) -> Any:
+        if name not in _HOME:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        value = globals()[name] = getattr(import_module(_HOME[name], __name__), name)
+        return value
 
 
-def _painted(value: Any) -> Any:
-    return import_module(".views.render.pictures", __name__).pictures_of(value)
+def _render(value: object, screen: str) -> Any:
+    return import_module(".views.screens", __name__).render(value, screen)
 
 
 import_module(".core.base.moved_modules", __name__)
-import_module(".core.base.pictures", __name__).draw_with(_painted)  # screens are loaded when something is shown
+import_module(".core.base.screens", __name__).register(_render)  # screens are loaded when something is shown
 import_module(".core.base.typed", __name__).find_kinds_with(
     lambda what: import_module(".worker.results.plain_types", __name__).kind_of(what)
 )
@@ -129,7 +131,7 @@ import_module(".core.base.typed", __name__).find_kinds_with(
 
 def load_ipython_extension(shell: Any) -> None:
     """`%load_ext hexdag_lab`: the magics %%node, %lab and %%propose."""
-    import_module(".lab.notebook.magics", __name__).register(shell)
+    import_module(".views.notebook.magics", __name__).register(shell)
 
 
 def __dir__() -> list[str]:

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.toolbox import Toolbox
+from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.cli.main import parser
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.replica.replica import Replica
@@ -58,7 +58,7 @@ def commands() -> dict[str, Any]:
 
 def offered() -> dict[str, list[str]]:
     """The actions that the product has."""
-    from hexdag_lab.agents import mcp
+    from hexdag_lab import mcp
     from hexdag_lab.views.web import api
 
     server = mcp.server_of(Toolbox(None, "scout"))

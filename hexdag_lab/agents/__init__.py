@@ -1,4 +1,4 @@
-"""Agents: plain functions, people, and language models (`llm`, which is only imported if it is used).
+"""Agents: plain functions and people, and the parts that `hexdag_lab.llm` asks a language model with.
 
 `runtime.agents.agent_runner` calls their functions."""
 

@@ -15,21 +15,24 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from math import inf
-from typing import Any, Protocol
+from typing import Any, NamedTuple
 
 from ..core.base.errors import NotAllowed
 from ..core.dag.changeset import Changeset
-from ..core.votes.agent import Caps, Role, key_of, weight_of
+from ..core.dag.dag import Dag
+from ..core.votes.agent import Caps, Role, RoleName, key_of, weight_of
 
 
-class AgentLab(Protocol):
-    """The part of a lab that an agent's own methods need. Set when the agent is added."""
+class Bench(NamedTuple):
+    """The callbacks with which an agent acts in the lab that has added it.
 
-    def propose(self, agent: str, change: Callable[[Any], Changeset], reason: str) -> Any:
-        """Propose the changeset that `change(dag)` returns for the head version."""
+    Attributes:
+        propose: Proposes, with a reason, the changeset that a function makes of the latest run's graph.
+        context: Returns the agent's context of a run; for None, of the latest run.
+    """
 
-    def context(self, agent: str, run: Any = None) -> Any:
-        """The context of a run that `vote` and `on_event` also get; default: the latest run."""
+    propose: Callable[[Callable[[Dag], Changeset], str], Any]
+    context: Callable[[object], Any]
 
 
 @dataclass(slots=True, eq=False)
@@ -48,7 +51,7 @@ class Agent:
     """
 
     id: str
-    role: str = "orchestrator"
+    role: RoleName | Role = "orchestrator"
     trust: float = 0.5
     family: str = ""
     capabilities: Iterable[str] = frozenset()
@@ -59,7 +62,7 @@ class Agent:
     run: Callable[..., Any] | None = None
     seconds: float | None = None
     catalogued: bool = False
-    bench: AgentLab | None = field(default=None, repr=False)
+    bench: Bench | None = field(default=None, repr=False)
     answer: Callable[..., Any] | None = field(default=None, kw_only=True)
 
     human = False
@@ -102,21 +105,21 @@ class Agent:
 
     # Shortcuts for an agent that has been added to a lab.
 
-    def context(self, run: Any = None, proposal: Any = None) -> Any:
+    def context(self, run: object = None, proposal: Any = None) -> Any:
         """The `context` that `vote` and `on_event` get at this moment, so that a test can call them.
 
         run       default: the lab's latest one
         proposal  the one to vote on"""
-        found = self._lab().context(self.id, run)
+        found = self._lab().context(run)
         return found if proposal is None else found._replace(proposal=found.run.proposals[proposal.id])
 
     def propose_node_addition(self, spec: Any, reason: str = "") -> Any:
         """Propose one more node in the lab's latest run."""
-        return self._lab().propose(self.id, lambda dag: Changeset.on(dag).add_node(spec), reason)
+        return self._lab().propose(lambda dag: Changeset.on(dag).add_node(spec), reason)
 
     def propose_subgraph(self, parent: str, sub: Any, reason: str = "") -> Any:
         """Propose a whole graph downstream of a node."""
-        return self._lab().propose(self.id, lambda dag: Changeset.on(dag).add_subgraph(parent, sub), reason)
+        return self._lab().propose(lambda dag: Changeset.on(dag).add_subgraph(parent, sub), reason)
 
     def wait_for_approval(self, proposal: Any, timeout: float | None = None) -> Any:
         """The final state of a proposal."""
@@ -130,7 +133,7 @@ class Agent:
         """The estimated cost of the nodes that a proposal starts."""
         return 0.0 if proposal.effect is None else float(proposal.effect.cost)
 
-    def _lab(self) -> AgentLab:
+    def _lab(self) -> Bench:
         if self.bench is None:
             raise NotAllowed(f"agent {self.id} is not in a lab", rule="no-lab", fix="add it with lab.add_agent(agent)")
         return self.bench

@@ -12,7 +12,7 @@ import tomllib
 from collections.abc import Callable, Sequence
 from difflib import unified_diff
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from ..core.base.errors import HexdagError
 from ..core.base.urls import hide_passwords, without_password
@@ -247,6 +247,7 @@ def _tables(key: str) -> tuple[Any, ...]:
     return listed, put, drop
 
 
+HostName = Literal["jupyter-ai", "claude-code", "codex", "cursor", "vscode"]
 HOSTS = {
     "jupyter-ai": Host(".jupyter/mcp_settings.json", *_in_a_list("mcp_servers")),
     "claude-code": Host(".mcp.json", *_by_name("mcpServers", type="stdio")),

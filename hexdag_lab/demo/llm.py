@@ -9,11 +9,11 @@ from typing import Any
 
 from pydantic import BaseModel, ConfigDict, Field
 
-from ..agents.llm import LLMAgent
 from ..agents.model_config import Endpoint
 from ..core.dag.catalog import Catalog, Operation
 from ..core.dag.node import NodeSpec
 from ..core.votes.agent import Caps
+from ..llm import LLMAgent
 from . import digits
 
 GOAL = (

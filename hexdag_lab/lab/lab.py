@@ -5,114 +5,160 @@ from __future__ import annotations
 import asyncio
 import sys
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Coroutine, Iterable, Mapping
 from contextlib import nullcontext, suppress
-from functools import partial
-from typing import Any, TypeVar
+from functools import partial, wraps
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Literal, Self, TypeAlias, TypedDict, TypeVar, Unpack
+from weakref import WeakValueDictionary
 
-from ..agents import Agent, HumanAgent, name_of
+from ..agents import Agent, HumanAgent, hosts, name_of
+from ..core.base import screens
+from ..core.base.encoding import composed
 from ..core.base.errors import HexdagError, LabInUse, Refused
+from ..core.base.frozen import FrozenDict
 from ..core.dag.catalog import Catalog
+from ..core.dag.code_change import with_current_code
 from ..core.dag.dag import Dag
+from ..core.dag.options import Amount, exact
 from ..core.machine import messages as ms
 from ..core.machine.state import RunState
-from ..core.votes.policies.presets import policy_of
+from ..core.runs.region import Region
+from ..core.runs.worker import Worker
+from ..core.votes.agent import Caps, RoleName, Seat
+from ..core.votes.ballot import Vote
+from ..core.votes.budget import Budget
+from ..core.votes.policies.presets import Preset, policy_of
 from ..core.votes.policy import Policy
-from ..ports import Store
+from ..core.votes.trust import Standing
+from ..ports import Blobs, Durability, Pool, Store
+from ..runtime.agents.agent_runner import Functions
 from ..runtime.agents.notifier import Notifier
 from ..runtime.agents.webhook import Webhook
-from ..runtime.journal.journal import Journal, drafts_of
+from ..runtime.artifacts.shipping import Shipping
+from ..runtime.journal.agent_keys import Keys
+from ..runtime.journal.journal import drafts_of
+from ..runtime.leader.store_retry import Asked
 from ..runtime.pools import checked_regions
-from ..runtime.publish.feed import Pin
+from ..runtime.publish.feed import Feed
+from . import runs
+from .agent_bench import bench_of
+from .agents.invitation import Invitation, command_of, invite, seat_guests
+from .agents.seats import EXECUTOR, seat_of, seats_of
 from .connection import registry
+from .connection.client import LabClient
 from .connection.connect import Entrance
+from .connection.connection import Connection
 from .connection.discovery import Announcement
 from .connection.launch import Launch
 from .connection.paths import address_of, key_of, login
-from .connection.proposal_ids import ProposalIds
-from .connection.session import Session
 from .drafts.draft import SharedDraft
-from .notebook.live_graph import LiveGraph
+from .inputs import check_start
+from .kernel import current_shell, in_kernel
+from .notebook.live_graph import notebook_name, run_name, shell_here, stop_following
 from .notifiers import Notifiers
-from .proposal import ProposalHandle, Voted
+from .plumbing import public_names
+from .proposal import BallotOptions, ProposalHandle, Voted
 from .question import QuestionHandle
 from .run import Run
-from .run_index import GOING_ON, checked_id
-from .runs import LabRuns
+from .run_index import GOING_ON, RunRow, checked_id, run_rows
 from .waiting import told_left, undecided
+
+if TYPE_CHECKING:
+    from distributed import Client
 
 DEFAULT_STORE = "sqlite:///.hexdag/lab.db"
 
 T = TypeVar("T")
+AgentT = TypeVar("AgentT", bound=Agent)
+PoolLike: TypeAlias = "Literal['dask', 'inline'] | str | Client | Pool"
+Schedule = Literal["ready", "waves"]
+Notice = Literal["needed", "reminder", "failed", "rests"]
+
+_labs: WeakValueDictionary[Connection, Lab] = WeakValueDictionary()
 
 
-class Lab(LabRuns):
-    """A lab: workers, a journal, agents, and the runs they change.
+class StartOptions(TypedDict, total=False):
+    """The arguments of `Lab.start` that `Lab.live` passes on."""
 
-    pool     "dask" (a cluster of the lab's own), "inline", a scheduler address, or a `distributed.Client`
-    store    "sqlite:///path", "memory://", "redis://host", "etcd://host,host,host", "consul://host", or a `Store`
-    blobs    an fsspec URL for large results; default: beside the store
-    policy   who decides: a policy or "solo", "pair", "owners", "committee", "autopilot"
-    workers, threads   of the lab's own pool;  standby   additional workers that replace failed ones
-    capabilities  what nodes may require of each of its own workers: {"gpu"}, or {"gpu=1"} for one such node at once
-    regions  instead of `pool`, a pool for each region: {"eu": "tcp://…", "us": "tcp://…"}; a node chooses its region
-             by requires={"region:eu"}
-    region   the region of this process
-    owner    default: the login name
-    grouping  whether several short nodes may share one task of a Dask pool
-    previews  False: screens, and agents with a language model, see no results, except for nodes with a `preview`
-             function
-    leader   None: lead if no other process does, otherwise follow; True: lead or raise `LabInUse`; False: never lead
-    controller   "here": in this process; "process": in a separate process, as `hexdag-lab up` starts it. That process
-             continues when this one ends
+    inputs: Mapping[str, Any] | None
+    schedule: Schedule
+    policy: Policy | Preset | None
+    budget: Budget | Amount | None
+
+
+class Lab:
+    """A lab: workers, a journal, agents, and the runs that they change.
 
     In one process, `Lab(...)` with the same store returns the same lab, and warns of arguments that it ignores. Use it
-    as a context manager, sync or async, or `close()` it. Raises `StoreUnavailable`, `PoolUnavailable` within 5 seconds.
+    as a context manager, sync or async, or `close` it.
+
+    Args:
+        pool: "dask" for a cluster of the lab's own, "inline" for threads of this process, a scheduler address, or a
+            `distributed.Client`.
+        store: "sqlite:///path", "memory://", "redis://host", "etcd://host,host,host", "consul://host", or a store.
+        blobs: An fsspec URL for large results. Defaults to the place that the store names, or a folder beside it.
+        policy: Whose votes decide in the runs that this lab starts. Defaults to "solo".
+        catalog: The operations that agents can build nodes from.
+        workers: The number of the lab's own workers.
+        threads: The threads of each of these workers.
+        standby: Additional workers that replace failed ones.
+        owner: The person who owns the runs. Defaults to the login name.
+        leader: True: lead or raise `LabInUse`. False: never lead. None: lead if no other process does.
+        controller: "here" for this process. "process" for a separate one, as `hexdag-lab up` starts it, which continues
+            when this process ends.
+        regions: Instead of `pool`, a pool for each region. A node chooses its region with `requires={"region:eu"}`.
+        region: The region of this process.
+        grouping: Whether several short nodes may share one Dask task.
+        previews: If False, screens and language models see no results, except of nodes with a `preview` function.
+        capabilities: What nodes may require of the lab's own workers: `{"gpu"}`, or `{"gpu=1"}` for one node at a time.
+
+    Raises:
+        StoreUnavailable: If the store does not answer within 5 seconds.
+        PoolUnavailable: If the scheduler does not answer within 5 seconds.
+        LabInUse: If this process has to lead, and another one does.
+
+    Example:
+        >>> with hx.Lab(owner="dana") as lab:
+        ...     lab.start(hx.Dag.of(load, fit)).wait()
     """
 
+    policy: Policy  #: whose votes decide in the runs that start from now on
+    _connection: Connection
     _given: dict[str, Any]  # the arguments that it was opened with
-
-    def __new__(cls, pool: Any = "dask", store: Any = DEFAULT_STORE, **_: Any) -> Lab:
-        with registry.LOCK:
-            live = registry.live(key_of(store))
-            if live is not None and live.client.broken is not None:
-                live.close()  # it has lost its lead or its pool, and the caller needs a working one
-                live = None
-            return live or super().__new__(cls)
 
     def __init__(
         self,
-        pool: Any = "dask",
+        pool: PoolLike = "dask",
         store: str | Store = DEFAULT_STORE,
         *,
-        blobs: Any = None,
-        policy: Policy | str | None = None,
+        blobs: str | Path | Blobs | None = None,
+        policy: Policy | Preset | None = None,
         catalog: Catalog | None = None,
         workers: int | None = None,
         threads: int = 1,
         standby: int = 0,
         owner: str | HumanAgent | None = None,
         leader: bool | None = None,
-        controller: str = "here",
-        regions: Mapping[str, Any] | None = None,
+        controller: Literal["here", "process"] = "here",
+        regions: Mapping[str, PoolLike] | None = None,
         region: str = "",
         grouping: bool = True,
         previews: bool = True,
         capabilities: Iterable[str] = (),
     ) -> None:
         offers = tuple(sorted([capabilities] if isinstance(capabilities, str) else capabilities))
-        given = {
-            "pool": pool, "blobs": blobs, "workers": workers, "threads": threads, "standby": standby,
-            "owner": None if owner is None else name_of(owner), "regions": regions, "region": region,
-            "grouping": grouping, "previews": previews, "capabilities": offers,
-        }  # fmt: skip
+        how: dict[str, Any] = {"region": region, "grouping": grouping, "capabilities": offers}
+        given: dict[str, Any] = {"pool": pool, "blobs": blobs, "workers": workers, "threads": threads}
+        given |= {"standby": standby, "owner": None if owner is None else name_of(owner), "regions": regions}
+        given |= {"previews": previews, **how}
         with registry.LOCK:
-            if self._open:  # the lab of this store is open: only settings for later runs can change
+            if hasattr(self, "_connection"):  # the lab of this store is open: only settings for later runs can change
                 registry.warn_of_ignored(given, {**self._given, "owner": self.owner.id}, type(self).__init__)
                 self.policy = policy_of(policy) if policy is not None else self.policy
                 self.catalog = catalog or self.catalog
                 if leader:
-                    self._must_lead("lead it")
+                    self._connection.must_lead("lead it")
                 if controller == "process" and self.leads:
                     raise LabInUse("this process leads this lab itself; close it first, then another process can lead")
                 return
@@ -120,174 +166,577 @@ class Lab(LabRuns):
                 raise ValueError(f'controller is "here", or "process" and no leader=; not {controller!r}, {leader!r}')
             if regions is not None:
                 checked_regions(regions, region, pool)
-                pool = regions
             self.policy = policy_of("solo" if policy is None else policy)
-            self.catalog = catalog or Catalog()
-            self._given = given
-            self._agents: dict[str, Agent] = {}
+            self._given, self._store_key = given, key_of(store)
             self._drafts: dict[str, SharedDraft] = {}
-            self.live_graphs: dict[str, LiveGraph] = {}  # by run: it follows the cells of this notebook
-            self.proposal_ids = ProposalIds()
-            self.given: dict[str, Dag] = {}  # by run: the graph that it was started with, if its code had changed
-            self.owner: Agent = HumanAgent(owner or login()) if not isinstance(owner, Agent) else owner
-            self._store_key, self._address = key_of(store), address_of(store)
-            own = (pool, store, blobs, workers, threads, standby)
-            how: dict[str, Any] = {"region": region, "grouping": grouping, "capabilities": offers}
-            launch = Launch.of(*own, self.owner.id, **how) if controller == "process" else None
-            may_lead = leader is not False and launch is None
-            self._entrance = Entrance.of(*own, may_lead, launch=launch, **how)
-            self._store, self.shipping, self.keys = self._entrance.store, self._entrance.shipping, self._entrance.keys
-            self.shipping.previews = previews
             self._notifiers = Notifiers(self._watched)
-            self._session = Session(self._entrance, leader, Announcement(store, self.owner.id))
-            self._journal = Journal(self._store, self._entrance.blobs, self.shipping.key)
-            self._here: dict[str, Pin | None] = {}
-            self._finished: dict[str, float] = {}  # when runs of `_here` were first seen to be (monotonic)
-            self._open = True
+            person = owner if isinstance(owner, Agent) else HumanAgent(owner or login())
+            own = (regions or pool, store, blobs, workers, threads, standby)
+            launch = Launch.of(*own, person.id, **how) if controller == "process" else None
+            entrance = Entrance.of(*own, leader is not False and launch is None, launch=launch, **how)
+            entrance.shipping.previews = previews
+            self._connection = Connection(
+                entrance,
+                leader=leader,
+                announced=Announcement(store, person.id),
+                address=address_of(store),
+                owner=person,
+                catalog=catalog or Catalog(),
+            )
+            _labs[self._connection] = self
             registry.opened(self, self._store_key)
-            self._session.look_after(lambda: bool(self.going_on()))
-            self._session.look_out()
             if isinstance(owner, Agent) and (self.leads or launch is not None):
                 self.add_agent(owner)
             if leader is not False:
-                with suppress(HexdagError, OSError):  # an invited agent takes its seat when it proposes, at the latest
-                    self._take_in()
+                seat_guests(self._connection)
 
-    # -- drafts
-
-    def draft(self, name: str, of: Dag | Run | None = None) -> SharedDraft:
-        """The draft of that name, to be edited with others; a new one begins with a graph, or with a run's.
-
-        Raises `Refused` where others began it with another graph."""
-        self._check_open()
-        return self._draft(checked_id(name, "the name of a draft")).join(of)
-
-    def drafts(self) -> list[SharedDraft]:
-        """All drafts of this store, by name. Editing one joins it."""
-        return [self._draft(name) for name in self.in_store(drafts_of)]
-
-    def _draft(self, name: str) -> SharedDraft:
+    def __new__(cls, pool: object = "dask", store: object = DEFAULT_STORE, **_: object) -> Self:
         with registry.LOCK:
-            return self._drafts.setdefault(name, SharedDraft(self, name))
+            live = registry.live(key_of(store))
+            if isinstance(live, cls) and live._connection.client.broken is None:
+                return live
+            if isinstance(live, Lab):
+                live.close()  # it has lost its lead or its pool, and the caller needs a working one
+            return super().__new__(cls)
+
+    wraps(__init__, assigned=())(__new__)  # so that `hx.Lab?` shows all parameters
+
+    # -- runs
+
+    def start(
+        self,
+        dag: Dag,
+        inputs: Mapping[str, Any] | None = None,
+        run_id: str | None = None,
+        schedule: Schedule = "ready",
+        *,
+        policy: Policy | Preset | None = None,
+        budget: Budget | Amount | None = None,
+    ) -> Run:
+        """Start a run, and return while it works in the background.
+
+        It runs the code that the functions have now, even if a helper or a constant has changed since `dag` was made.
+
+        Args:
+            dag: The graph.
+            inputs: Values for parameters that no node fills, by "parameter" or "node.parameter".
+            run_id: The run's name. Defaults to the next free "run-N".
+            schedule: "ready" starts a node when its inputs are there. "waves" waits for the whole wave before it.
+            policy: Whose votes decide. Defaults to the lab's policy.
+            budget: Limits of time, money and nodes; a number limits money. At a limit, the run pauses and asks.
+
+        Returns:
+            The run.
+
+        Raises:
+            UnboundParameter: For unknown or missing inputs.
+            SchemaError: For code that cannot be sent to workers.
+
+        Example:
+            >>> run = lab.start(hx.Dag.of(load, fit), inputs={"path": "cars.csv"})
+        """
+        if not isinstance(dag, Dag):
+            raise TypeError(f"start takes a Dag, not {type(dag).__name__}: hx.Dag.of(…)")
+        connection, shipping = self._connection, self._connection.shipping
+        given, now = {composed(name): value for name, value in (inputs or {}).items()}, with_current_code(dag)
+        check_start(now, given, schedule, {EXECUTOR, *self.agents})
+        connection.must_be_led("start a run")
+        id_ = runs.start(
+            connection,
+            shipping.dag(now),
+            run_id=run_id,
+            inputs=FrozenDict({name: shipping.keep(value) for name, value in given.items()}),
+            schedule=schedule,
+            policy=shipping.policy(self.policy if policy is None else policy_of(policy)),
+            budget=budget if budget is None or isinstance(budget, Budget) else Budget(cost=exact(budget, "budget")),
+        )
+        if now is not dag:
+            connection.given[id_] = dag
+        return self._watch_cells(Run(connection, id_))
+
+    def live(self, run_id: str | None = None, **start: Unpack[StartOptions]) -> Run:
+        """Return this notebook's own run, whose graph follows its cells: see `Run.follow`.
+
+        It continues the run of an earlier session, so that *Restart and run all* repeats nothing.
+
+        Args:
+            run_id: The run's name. Defaults to the name of the notebook.
+            **start: `inputs`, `schedule`, `policy` and `budget` of `Lab.start`, for a new run.
+
+        Raises:
+            Refused: Outside of a notebook.
+
+        Example:
+            >>> run = lab.live("housing")
+        """
+        id_ = checked_id(run_id or run_name(notebook_name(shell_here())))
+        known = {row.id for row in self.runs()}
+        run = self.attach(id_) if id_ in known else self.start(Dag.of(), run_id=id_, **start)
+        return run.follow()
+
+    def attach(self, run_id: str) -> Run:
+        """Return a run of this store. If its controller has ended, this process continues it.
+
+        Agents that were added to this lab become members of the run.
+
+        Args:
+            run_id: The run's name, as `runs` lists it.
+
+        Raises:
+            Refused: If there is no such run.
+        """
+        runs.attach(self._connection, run_id)
+        return self._watch_cells(Run(self._connection, run_id))
+
+    def open_run(self, run_id: str) -> Run:
+        """Return a run to look at. Unlike `attach`, this never continues a run whose controller has ended.
+
+        If the journal is damaged, the run shows what comes before the damage.
+
+        Args:
+            run_id: The run's name, as `runs` lists it.
+
+        Raises:
+            Refused: If there is no such run.
+        """
+        runs.load(self._connection, run_id)
+        return Run(self._connection, run_id)
+
+    def runs(self) -> list[RunRow]:
+        """Return the runs of this store, the latest last."""
+        connection = self._connection
+        connection.check_open()
+        return connection.run(run_rows(connection.store, connection.held.ids() if connection.leads else None))
+
+    def _watch_cells(self, run: Run) -> Run:
+        if current_shell() is not None:
+            screens.show(self, "cells")
+        return run
+
+    # -- members
+
+    @property
+    def owner(self) -> Agent:
+        """The person who owns the runs that this lab starts."""
+        return self._connection.owner
+
+    @owner.setter
+    def owner(self, owner: Agent) -> None:
+        self._connection.owner = owner
+
+    @property
+    def catalog(self) -> Catalog:
+        """The operations that agents can build nodes from."""
+        return self._connection.catalog
+
+    @catalog.setter
+    def catalog(self, catalog: Catalog) -> None:
+        self._connection.catalog = catalog
+
+    @property
+    def agents(self) -> Mapping[str, Agent]:
+        """The lab's agents by name, including its owner."""
+        return {self.owner.id: self.owner, **self._connection.guests, **self._connection.agents}
+
+    def add_agent(self, agent: AgentT, past: bool = False) -> AgentT:
+        """Add an agent to the runs that this lab has started or attached, and to later ones.
+
+        Its functions are called in this process while the process lives, even if another one leads the lab.
+
+        Args:
+            agent: An `Agent`, a `HumanAgent` or an `LLMAgent`.
+            past: Whether it first gets the earlier events of these runs, in order. `context.past` is true for them.
+
+        Returns:
+            The agent.
+
+        Example:
+            >>> lab.add_agent(hx.Agent("scout", role="executor", on_event=scout))
+        """
+        if not isinstance(agent, Agent):
+            raise TypeError(f"add_agent takes an Agent or a HumanAgent, not {type(agent).__name__}")
+        connection = self._connection
+        connection.must_be_led("add an agent")
+        seat = seat_of(agent, connection.shipping, connection.keys, connection.client.desk_id)
+        connection.agents[agent.id] = agent
+        if agent == self.owner:
+            self.owner = agent
+        agent.bench = bench_of(connection, agent.id)
+        connection.register(agent.id, Functions(agent.vote, agent.on_event, agent.seconds, agent.answer))
+        joins = ms.Join(time.time(), seat, past and agent.on_event is not None)
+        unfinished = connection.held.unfinished()
+        late = [run for run in unfinished if agent.id not in connection.feed(run).state.hooks]
+        for run in unfinished:
+            connection.command(run, joins)
+        if late and agent.on_event is not None and not past and in_kernel():
+            print(f"{agent.id} hears events from now on; lab.add_agent(agent, past=True) starts with the earlier ones")
+        return agent
+
+    def invite(
+        self,
+        agent: str,
+        into: hosts.HostName | None = "jupyter-ai",
+        *,
+        role: RoleName = "executor",
+        caps: Caps | None = None,
+        rows: bool = False,
+        folder: str | Path = ".",
+    ) -> Invitation:
+        """Invite a coding assistant, or an agent of JupyterLab's chat.
+
+        This adds the lab to the assistant's settings, and prints the change. The invitation outlives the kernel and the
+        lab, until it is withdrawn.
+
+        Args:
+            agent: The name that it gets in this lab.
+            into: The program whose settings are changed. None changes no file.
+            role: An "executor" can look and propose. An "orchestrator" also votes.
+            caps: Limits on the number and cost of its proposals.
+            rows: Whether it may see the rows of results, and not only their shapes and types.
+            folder: The project folder that has the settings.
+
+        Returns:
+            The invitation, which has `withdraw()`.
+
+        Raises:
+            HexdagError: If the settings file is damaged, read-only or shared. The file is not changed.
+
+        Example:
+            >>> lab.invite("claude", "claude-code")
+        """
+        connection, where = self._connection, Path(folder)
+        connection.check_open()
+        edit = None if into is None else hosts.added(into, where, agent, command_of(connection, agent), self.address)
+        invite(connection, agent, role, caps, rows)
+        if edit is not None:
+            print(edit)
+            edit.write()
+        return Invitation(connection, agent, [] if into is None else [(into, where)])
+
+    def trust(self, agent: Agent | str) -> Standing:
+        """Return the trust that an agent has earned over all runs of this store. Print it to see the evidence.
+
+        `LogOdds` weighs ballots by it. Other policies use the `trust` that the agent was added with.
+
+        Args:
+            agent: The agent or its name.
+        """
+        return self.standings([name_of(agent)])[name_of(agent)]
+
+    def standings(self, agents: Iterable[str]) -> dict[str, Standing]:
+        """Return the `trust` of several agents, which takes no longer than that of one.
+
+        Args:
+            agents: Their names.
+        """
+        return runs.standings(self._connection, agents)
 
     # -- deciding
 
-    def proposal(self, proposal: str) -> ProposalHandle:
-        """The proposal of an id such as "run-1/p2"."""
-        run, slash, _ = str(proposal).rpartition("/")
-        if not slash:
-            text = f"{proposal!r} is not the id of a proposal; those look like 'run-1/p2'"
-            raise Refused(text, rule="unknown-proposal", fix="see lab.inbox()")
-        return self.open_run(run).proposal(proposal)
+    def inbox(self) -> list[ProposalHandle | QuestionHandle]:
+        """Return the open proposals and questions of all runs, the most urgent first.
 
-    def vote(
-        self, proposal: str, by: Agent | str, choice: Any, reason: str = "", via: str = "notebook", **about: Any
-    ) -> Voted | None:
-        """Cast a ballot on a proposal by its id: see `ProposalHandle.vote`, which also lists the errors."""
-        return self.proposal(proposal).vote(by, choice, reason, via, **about)
-
-    def question(self, question: str) -> QuestionHandle:
-        """The question of an id such as "run-1/load.1"."""
-        return self.open_run(str(question).rpartition("/")[0]).question(question)
-
-    def answer(self, question: str, by: Agent | str, value: Any, via: str = "notebook", seen: int = 0) -> Voted | None:
-        """Answer a question by its id: see `QuestionHandle.answer`, which also lists the errors."""
-        return self.question(question).answer(by, value, via, seen=seen)
-
-    def judge(self, proposal: str, good: bool, by: Agent | str | None = None, reason: str = "") -> None:
-        """Record how a decided proposal turned out, or would have if it was rejected. Voters earn their trust from
-        this.
-
-        Only a person who did not propose it can do this. Raises `NotAllowed`, `Refused`."""
-        if not isinstance(good, bool):
-            raise TypeError(f"good is True or False, not {good!r}")
-        run = self.proposal(proposal)._run
-        self.command(run, ms.Judge(time.time(), proposal, name_of(by or self.owner), good, reason))
-
-    def inbox(self) -> list[Any]:
-        """Open questions and proposals of all unfinished runs, the most urgent first, including runs without a leader.
-        Those that a deadline has decided are left out."""
+        Runs without a leader are included. What a deadline has decided is left out.
+        """
         found, now = list[ProposalHandle | QuestionHandle](), time.time()
         for row in self.runs():
             if row.status in GOING_ON and row.open:
                 with nullcontext() if row.led else suppress(HexdagError):  # an old run that is damaged hides no other
                     run = self.open_run(row.id)
-                    state = run.view.state
+                    state = run.state
                     found += [run.proposal(p.id) for p in state.open_proposals() if undecided(state, p, now)]
                     found += [run.question(q.id) for q in state.open_questions() if q.due is None or q.due > now]
         return sorted(found, key=lambda p: (-p.priority, p.at))
 
+    def proposal(self, proposal: str) -> ProposalHandle:
+        """Return a proposal by its id, such as "run-1/p2".
+
+        Raises:
+            Refused: If there is no such proposal.
+        """
+        run_id, slash, _ = str(proposal).rpartition("/")
+        if not slash:
+            text = f"{proposal!r} is not the id of a proposal; those look like 'run-1/p2'"
+            raise Refused(text, rule="unknown-proposal", fix="see lab.inbox()")
+        runs.load(self._connection, run_id)
+        return ProposalHandle(self._connection, run_id, proposal)
+
+    def question(self, question: str) -> QuestionHandle:
+        """Return a question by its id, such as "run-1/load.1".
+
+        Raises:
+            Refused: If there is no such question.
+        """
+        return self.open_run(str(question).rpartition("/")[0]).question(question)
+
+    def vote(
+        self,
+        proposal: str,
+        by: Agent | str,
+        choice: Vote,
+        reason: str = "",
+        via: str = "notebook",
+        **about: Unpack[BallotOptions],
+    ) -> Voted | None:
+        """Cast a ballot on a proposal by its id. `ProposalHandle.vote` describes the other arguments and the errors.
+
+        Example:
+            >>> lab.vote("run-1/p2", "dana", "approve")
+        """
+        return self.proposal(proposal).vote(by, choice, reason, via, **about)
+
+    def answer(self, question: str, by: Agent | str, value: Any, via: str = "notebook", seen: int = 0) -> Voted | None:
+        """Answer a question by its id. `QuestionHandle.answer` describes the other arguments and the errors.
+
+        Example:
+            >>> lab.answer("run-1/load.1", "marie", "price")
+        """
+        return self.question(question).answer(by, value, via, seen=seen)
+
+    def judge(self, proposal: str, good: bool, by: Agent | str | None = None, reason: str = "") -> None:
+        """Record how a proposal turned out, by its id. `ProposalHandle.judge` describes the other arguments."""
+        self.proposal(proposal).judge(good, by, reason)
+
     def notify(
-        self, where: Webhook | str, *, to: Agent | str | None = None, about: Iterable[str] | None = None,
+        self,
+        where: Webhook | str | None = None,
+        *,
+        to: Agent | str | None = None,
+        about: Iterable[Notice] | None = None,
         link: str = "",
-    ) -> Notifier:  # fmt: skip
-        """Notify people when a run needs them, again before the deadline (`HumanAgent.remind`), and when a run ends.
+        webhook: Webhook | None = None,
+    ) -> Notifier:
+        """Notify people when a run needs them, again before the deadline, and when a run ends.
 
-        where  an address of apprise, "slack://…" or "mailto://…", or a `Webhook`
-        to     only notices for this person
-        about  of "needed", "reminder", "failed", "rests": default all, for a `Webhook` the first two
-        link   the address of a dashboard; the message links to the card there, and opening it decides nothing
+        This covers the runs that this process leads, or has started or attached, until the lab is closed. No run waits
+        for a notice.
 
-        It is about the runs that this process leads, or has started or attached, until the lab is closed. What comes of
-        it is counted: `.sent`, `.failed`, `.lost`, `.trouble`. No run waits for it."""
-        self._check_open()
-        return self._notifiers.to(where, None if to is None else name_of(to), about, link)
+        Args:
+            where: An address of apprise, such as "slack://…" or "mailto://…", or a `Webhook`.
+            to: Send only the notices for this person.
+            about: The kinds of notices. Defaults to all, and for a `Webhook` to "needed" and "reminder".
+            link: The address of a dashboard. A message links to the card there; opening it decides nothing.
+            webhook: Another name for `where`.
+
+        Returns:
+            The notifier, which counts `sent`, `failed` and `lost`, and has the last `trouble`.
+
+        Example:
+            >>> lab.notify("mailto://localhost?to=marie@example.org", to="marie")
+        """
+        self._connection.check_open()
+        target = webhook if where is None else where
+        if target is None or (where is not None and webhook is not None):
+            raise TypeError('notify takes one address or Webhook, as in lab.notify("slack://…")')
+        return self._notifiers.to(target, None if to is None else name_of(to), about, link)
 
     def _watched(self) -> list[RunState]:
-        """The current states of the runs that people get notices about."""
-        led = self.client.runs() if self.leads else ()
-        states = dict(self._states_here()) | {run: self.feed(run).state for run in led}
+        """Return the current states of the runs that people get notices about."""
+        connection = self._connection
+        led = connection.client.runs() if connection.leads else ()
+        states = connection.held.states() | {run: connection.feed(run).state for run in led}
         return [state for state in states.values() if state.started]
 
     def dashboard(self) -> Any:
-        """The dashboard's pages in a cell; `hexdag-lab serve` serves the same in a browser."""
-        from ..views.notebook.widget import WorkbenchWidget
-        from ..views.session.user_session import Identity
+        """Return the dashboard's pages as a widget for a cell. `hexdag-lab serve` shows the same in a browser."""
+        return screens.show(self, "dashboard")
 
-        return WorkbenchWidget(self, Identity(self.owner.id, "notebook"))
+    # -- drafts
 
-    # -- the end
+    def draft(self, name: str, of: Dag | Run | None = None) -> SharedDraft:
+        """Open a draft, to edit a graph with others before anybody votes.
+
+        Args:
+            name: The draft's name in this store.
+            of: The graph or the run that a new draft begins with.
+
+        Raises:
+            Refused: If others began the draft with another graph.
+        """
+        self._connection.check_open()
+        return self._draft(checked_id(name, "the name of a draft")).join(of)
+
+    def drafts(self) -> list[SharedDraft]:
+        """Return all drafts of this store, sorted by name. Editing one joins it."""
+        return [self._draft(name) for name in self._connection.in_store(drafts_of)]
+
+    def _draft(self, name: str) -> SharedDraft:
+        with registry.LOCK:
+            return self._drafts.setdefault(name, SharedDraft(self._connection, name))
+
+    # -- leader, store and workers
+
+    @property
+    def leads(self) -> bool:
+        """Whether this process leads the lab."""
+        return self._connection.leads
+
+    @property
+    def led(self) -> bool:
+        """Whether any process leads the lab now, or stands by to do so."""
+        self._connection.check_open()
+        return self._connection.led
+
+    @property
+    def durability(self) -> Durability:
+        """The faults that a saved commit survives: a killed process, a power cut, the loss of the leading server."""
+        return self._connection.store.durability
+
+    @property
+    def address(self) -> str:
+        """The store as other processes open it, from any directory; "" for a lab in memory."""
+        return self._connection.address
+
+    @property
+    def cut_off(self) -> str | None:
+        """Why nothing can be decided here, if this region is cut off from the store; otherwise None."""
+        return self._connection.cut_off
+
+    def workers(self) -> list[Worker]:
+        """Return the workers as they are now, with their state, node, capabilities and memory."""
+        return self._connection.client.workers()
+
+    def regions(self) -> list[Region]:
+        """Return the regions as seen from here: which is home, which are cut off, and how far each is behind."""
+        connection = self._connection
+        connection.check_open()
+        return connection.client.regions() if self.leads or connection.outlook is None else connection.outlook.regions()
+
+    def drain(self, worker: str, timeout: float | None = None) -> None:
+        """Stop a worker after it has finished its running nodes and handed its results to other workers.
+
+        Args:
+            worker: Its id, as `workers` lists it.
+            timeout: The most seconds to wait.
+
+        Raises:
+            TimeoutError: After `timeout` seconds. The worker continues to drain.
+            Refused: If the worker does not exist or answer, or has results that no other worker can take.
+        """
+        self._connection.drain(worker, timeout)
+
+    async def adrain(self, worker: str) -> None:
+        """`drain` a worker without blocking the event loop."""
+        await asyncio.to_thread(self.drain, worker)
+
+    # -- closing
 
     def close(self, wait: bool = True) -> None:
         """Close this lab, and end everything that it started. Unfinished runs can be attached again.
 
-        It waits until large results are written, and prints how many are left. Ctrl-C, or `wait=False`, stops waiting:
-        the nodes of lost results run again when the run continues."""
+        Args:
+            wait: Whether to wait until large results are written. If not, or after Ctrl-C, the nodes of lost results
+                run again when the run continues.
+        """
         try:
-            if wait and self._open:
-                self._session.keep_results(told_left(partial(print, "hexdag-lab:", file=sys.stderr), "Ctrl-C"))
+            if wait and self._connection.open:
+                self._connection.keep_results(told_left(partial(print, "hexdag-lab:", file=sys.stderr), "Ctrl-C"))
         finally:
             self._end()
 
     def _end(self) -> None:
-        for live in list(self.live_graphs.values()) if self._open else ():
-            live.stop()
-        for draft in list(self._drafts.values()) if self._open else ():
+        stop_following(self._connection)
+        for draft in list(self._drafts.values()) if self._connection.open else ():
             draft.leave()
         with registry.LOCK:
-            if not self._open:
+            if not self._connection.open:
                 return
-            self._open = False
+            self._connection.open = False
             registry.closed(self)
         self._notifiers.end()
-        self._session.close()
+        self._connection.close()
 
     async def aclose(self, wait: bool = True) -> None:
-        """`close`, for an event loop."""
+        """`close` the lab without blocking the event loop."""
         await asyncio.to_thread(self.close, wait)
 
-    def __enter__(self) -> Lab:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    async def __aenter__(self) -> Lab:
+    async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:
         await self.aclose()
 
+    def __dir__(self) -> list[str]:
+        return public_names(self)
+
     def __repr__(self) -> str:
-        role = "closed" if not self._open else "leads" if self.leads else "watches"
+        role = "closed" if not self._connection.open else "leads" if self.leads else "watches"
         return f"<Lab of {self.owner}, {role} {self._store_key or 'a store in memory'}>"
+
+    # -- released plumbing and old names, hidden from completion and the manual
+
+    @property
+    def client(self) -> LabClient:
+        """:meta private:"""
+        return self._connection.client
+
+    doors = client
+
+    @property
+    def shipping(self) -> Shipping:
+        """:meta private:"""
+        return self._connection.shipping
+
+    @property
+    def keys(self) -> Keys:
+        """:meta private:"""
+        return self._connection.keys
+
+    def attached(self, run_id: str) -> Run:
+        """:meta private:"""
+        return self.open_run(run_id)
+
+    def command(self, run: str, message: ms.Message) -> Any:
+        """:meta private:"""
+        return self._connection.command(run, message)
+
+    def feed(self, run: str) -> Feed:
+        """:meta private:"""
+        return self._connection.feed(run)
+
+    def fork(self, state: RunState, run_id: str | None = None) -> Run:
+        """:meta private:"""
+        return Run(self._connection, runs.fork(self._connection, state, run_id))
+
+    def going_on(self) -> tuple[str, ...]:
+        """:meta private:"""
+        return self._connection.held.active()
+
+    def unfinished(self) -> tuple[str, ...]:
+        """:meta private:"""
+        return self._connection.held.unfinished()
+
+    def in_store(self, work: Callable[[Store], Coroutine[Any, Any, T]]) -> T:
+        """:meta private:"""
+        return self._connection.in_store(work)
+
+    def in_store_apart(self, work: Callable[[Asked], Coroutine[Any, Any, None]]) -> None:
+        """:meta private:"""
+        self._connection.in_store_apart(work)
+
+    def seats(self) -> tuple[Seat, ...]:
+        """:meta private:"""
+        return seats_of(self._connection)
+
+
+def open_labs() -> list[Lab]:
+    """Return the open labs of this process, the latest last."""
+    return [lab for lab in registry.entries() if isinstance(lab, Lab)]
+
+
+def connection_of(lab: Lab) -> Connection:
+    """Return a lab's connection, for the package's own screens and tools."""
+    return lab._connection
+
+
+def lab_of(run: Run) -> Lab:
+    """Return the lab of a run. Raises `HexdagError` if it was closed and nobody holds it."""
+    if (lab := _labs.get(run._connection)) is None:
+        raise HexdagError(f"the lab of run {run.id} is closed; hx.Lab(…).attach({run.id!r}) opens it again")
+    return lab

@@ -4,26 +4,31 @@ from __future__ import annotations
 
 import time
 from collections.abc import Generator, Iterable
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypedDict, Unpack
 
 from ..agents import Agent, name_of
 from ..core.base.errors import Refused
+from ..core.dag.changeset import Changeset
+from ..core.dag.node import NodeRef
 from ..core.dag.node import name_of as node_name
 from ..core.machine import messages as ms
 from ..core.machine.proposals.other_results import set_in_name_of
 from ..core.machine.state import RunState
-from ..core.votes.ballot import ceiling, choice_of, which_counts
-from ..core.votes.proposal import ProposalState
+from ..core.votes.ballot import Vote, ceiling, choice_of, which_counts
+from ..core.votes.budget import Budget
+from ..core.votes.proposal import Proposal, ProposalState
+from ..core.votes.steer import Steer
 from ..runtime.publish.results_shown import Receipt, receipt
 from ..runtime.publish.run_view import ProposalView, RunView
-from .connection.session import Waits
-from .handle import LiveHandle
+from .connection.connection import Connection, Waits
+from .plumbing import public_names
+from .run_index import unknown_id
 from .trial import TrialHandle
 from .waiting import awaited, needed, wait
 
 
 class Voted(NamedTuple):
-    """A remark on a ballot, in a sentence; `waits`: it is saved until the run continues."""
+    """A remark on a ballot. If `waits` is true, the ballot is saved until the run continues."""
 
     text: str
     waits: bool = False
@@ -35,51 +40,82 @@ class Voted(NamedTuple):
         return self.text
 
 
-class ProposalHandle(LiveHandle):
-    """A proposal of a run: look at it, vote on it, wait for it (`p.wait()`, or `await p`).
+class BallotOptions(TypedDict, total=False):
+    """The keyword arguments of `ProposalHandle.vote`."""
 
-    It has all that a `ProposalView` has, as it is at this moment:
+    nodes: Iterable[NodeRef]
+    seen: str
+    most_lost: float | None
+    most_cost: float | None
 
-    state, why, version, decided_by      where it is and why, the version it became, who decided
-    by, reason, changeset, base, at      who wants what, why, against which version, since when
-    kind, summary, apply_from, waits     what it is; when it is applied, and what it still waits for
-    checks, effect                       facts, each with rule, node and fix; what it does to the work
-    preview, waves                       what becomes of each node; the waves that would be left
-    tally, feedback, deadline            who voted how, what is still needed; asked changes; when it settles by itself
-    requests, in_reply_to                changes asked for, with their nodes; the proposal that it takes the place of
-    conflict, other                      why it no longer fits; the proposal that was quicker, or takes its place
-    judged, receipt                      what a person has said of it since; what it has brought
+
+class ProposalOptions(TypedDict, total=False):
+    """The optional fields of `messages.Propose`."""
+
+    priority: int
+    apply_from: str
+    in_reply_to: str
+    raises: Budget | None
+    steers: Steer | None
+
+
+class ProposalHandle(ProposalView):
+    """A proposal of a run. Each attribute shows the proposal as it is now.
+
+    Example:
+        >>> p = run.set_params("fit", {"depth": 6}, by="scout")
+        >>> print(p.effect)
+        >>> p.vote("dana", "approve")
+        >>> p.wait()  # or: await p
     """
+
+    def __init__(self, connection: Connection, run_id: str, id_: str) -> None:
+        self._connection, self._run_id, self._id = connection, run_id, id_
+        self._pin = connection.feed(run_id).pin()  # keeps the run in memory
+        self._viewer = connection.owner.id
+        if id_ not in self._state.proposals:
+            raise unknown_id("proposal", id_, run_id, self._state.proposals)
+
+    @property
+    def _state(self) -> RunState:
+        return self._connection.feed(self._run_id).state
+
+    @property
+    def _proposal(self) -> Proposal:
+        return self._state.proposals[self._id]
 
     @property
     def view(self) -> ProposalView:
-        """The proposal at this moment."""
-        state = self.run_state
-        return ProposalView(state.proposals[self.id], state, self._lab.owner.id)
+        """A read-only snapshot of the proposal."""
+        state = self._state
+        return ProposalView(state.proposals[self._id], state, self._viewer)
 
     @property
-    def state(self) -> ProposalState:
-        """Where it is: OPEN, APPLIED, REJECTED, …"""
-        return self.view.state
+    def run_state(self) -> RunState:
+        """The current state of its run.
+
+        :meta private:"""
+        return self._state
 
     @property
     def why(self) -> str:
-        """Why it is where it is; while it is open and this region is cut off: that, and since when."""
+        """Why the proposal is in its state. While it is open and this region is cut off, the text says so."""
         view = self.view
-        return view.why if view.terminal else self._lab.cut_off or view.why
+        return view.why if view.terminal else self._connection.cut_off or view.why
 
     @property
     def priority(self) -> int:
         """The order in queue and inbox, higher first."""
-        return int(self.run_state.proposals[self.id].priority)
+        return int(self._proposal.priority)
 
     @property
     def receipt(self) -> Receipt | None:
         """The outcome since it was applied: work, cost, and the run's best metric before and after."""
-        proposal, state = self.run_state.proposals[self.id], self.run_state
+        state = self._state
+        proposal = state.proposals[self._id]
         if proposal.version is None or proposal.effect is None or proposal.version < 2:
             return None
-        read, old = self._lab.client.reader(self._run), state.versions[proposal.version - 2]
+        read, old = self._connection.client.reader(self._run_id), state.versions[proposal.version - 2]
         before = RunView(state._replace(dag=old.dag, nodes=old.nodes), read)
         effect = proposal.effect
         ran = sorted({*effect.start, *effect.restart, *effect.rerun})
@@ -88,90 +124,207 @@ class ProposalHandle(LiveHandle):
     @property
     def trial(self) -> TrialHandle | None:
         """The results of a trial of its nodes before the vote; None if there was no trial."""
-        there = self.id in self.run_state.trials
-        return TrialHandle(self._lab, self._run, self.id) if there else None
+        return TrialHandle(self._connection, self._run_id, self._id) if self._id in self._state.trials else None
 
     def try_out(
         self, by: Agent | str | None = None, *, sample: bool = True, via: str = "notebook", seen: str = ""
     ) -> TrialHandle:
-        """Run its nodes once before the vote, on their real inputs. Look at their code first. Returns immediately.
+        """Run the proposed nodes once before the vote, on their real inputs. Read their code first.
 
-        Only a person whose vote would be enough may do this. It is her signed approval of this one execution, and its
-        cost counts. If the proposal is applied, the results are used, unless an input has changed.
+        This is a signed approval of one execution, and its cost counts. If the proposal is applied, the results are
+        used, unless an input has changed.
 
-        sample  nodes with `@hx.node(sample=fn)` run on the reduced inputs that `fn` returns; such results are not used
-        seen    the `effect_digest` that was looked at, so that nothing runs if the proposal has changed since
+        Args:
+            by: A person whose vote would be enough. Defaults to the lab's owner.
+            sample: Whether nodes with `@hx.node(sample=fn)` run on the reduced inputs that `fn` returns. Such results
+                are not used later.
+            via: Where the request was made, for the audit.
+            seen: The `effect_digest` that the person saw. If the proposal has changed since, nothing runs.
 
-        Raises `NotAllowed`, `AlreadyDecided`, `Refused`."""
-        who = name_of(by or self._lab.owner)
-        self._lab.command(
-            self._run, ms.TryOut(time.time(), self.id, who, via, seen or self.view.effect_digest or "", sample)
-        )
-        return TrialHandle(self._lab, self._run, self.id)
+        Returns:
+            The trial, which has only just started.
+
+        Raises:
+            NotAllowed: If that person's vote would not be enough.
+            AlreadyDecided: If the proposal is not open.
+            Refused: If the proposal has changed since `seen`, or cannot be tried.
+        """
+        who = name_of(by or self._connection.owner)
+        self._command(ms.TryOut(time.time(), self._id, who, via, seen or self.effect_digest or "", sample))
+        return TrialHandle(self._connection, self._run_id, self._id)
 
     def vote(
-        self, by: Agent | str, choice: Any, reason: str = "", via: str = "notebook", *, nodes: Iterable[Any] = (),
-        seen: str = "", most_lost: float | None = None, most_cost: float | None = None,
-    ) -> Voted | None:  # fmt: skip
-        """Cast a ballot: "approve", "reject", "abstain" or "request_changes". Raises `NotAllowed`, `AlreadyDecided`.
+        self,
+        by: Agent | str,
+        choice: Vote,
+        reason: str = "",
+        via: str = "notebook",
+        *,
+        nodes: Iterable[NodeRef] = (),
+        seen: str = "",
+        most_lost: float | None = None,
+        most_cost: float | None = None,
+    ) -> Voted | None:
+        """Cast a ballot. While the vote is open, the last ballot of each voter counts.
 
-        While the vote is open, the last ballot of each voter counts, and the return value says so to a voter who had
-        already voted. If the lab has no leader, the ballot is saved, and counts when the run continues.
+        Args:
+            by: The voter.
+            choice: "approve", "reject", "abstain" or "request_changes". True approves, and False rejects.
+            reason: The voter's reason, which the proposer can read.
+            via: Where the ballot was cast, for the audit.
+            nodes: The nodes that a request for changes is about.
+            seen: The `effect_digest` that the voter saw. If the effect has changed since, the ballot is refused.
+            most_lost: For a yes, the most seconds of work that the change may discard when it is applied.
+            most_cost: For a yes, the most that the change may cost. Above either limit, the voter is asked again.
 
-        `nodes`: the subject of a request for changes; `seen`: the `effect_digest` that the voter has looked at, so that
-        the ballot is refused if the proposal's effect has changed since.
+        Returns:
+            None, or a remark: that this ballot replaces an earlier one, or that it is saved until the lab has a leader.
 
-        `most_lost`, `most_cost`: the limits of a yes, in seconds of discarded work, and in money. The voter is asked
-        again only if the proposal would exceed them when it is applied."""
+        Raises:
+            NotAllowed: If `by` has no vote on this proposal.
+            AlreadyDecided: If the proposal is not open.
+
+        Example:
+            >>> p.vote("dana", "approve", "cheap enough")
+        """
         about, said = tuple(node_name(node) for node in nodes), choice_of(choice)
         limits = ceiling(most_lost, "most_lost", said), ceiling(most_cost, "most_cost", said)
-        message = ms.CastBallot(time.time(), self.id, name_of(by), said, reason or "", via, about, seen, None, *limits)
-        proposal = self.run_state.proposals.get(self.id)
-        old = None if proposal is None else proposal.cast().get(message.by)
-        said = self._lab.command(self._run, message)
-        if isinstance(said, Waits):
-            return Voted(str(said), waits=True)
+        message = ms.CastBallot(time.time(), self._id, name_of(by), said, reason or "", via, about, seen, None, *limits)
+        old = self._proposal.cast().get(message.by)
+        answer = self._command(message)
+        if isinstance(answer, Waits):
+            return Voted(str(answer), waits=True)
         return None if old is None or not old.present else Voted(which_counts(message.by, message.choice, old))
 
     def judge(self, good: bool, by: Agent | str | None = None, reason: str = "") -> None:
-        """Record how it turned out, or would have: `lab.judge`."""
-        self._lab.judge(self.id, good, by, reason)
+        """Record how the decided proposal turned out, or would have if it was rejected. Voters earn trust from this.
+
+        Args:
+            good: Whether the change was good.
+            by: A person who did not propose it. Defaults to the lab's owner.
+            reason: The reason for the judgement.
+
+        Raises:
+            NotAllowed: If `by` is not a person, or is the proposer.
+            Refused: If the proposal is still open.
+        """
+        if not isinstance(good, bool):
+            raise TypeError(f"good is True or False, not {good!r}")
+        self._command(ms.Judge(time.time(), self._id, name_of(by or self._connection.owner), good, reason))
 
     def propose_again(self, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
-        """Propose the same once more, after it was rejected or has expired. A run that rests wakes for it.
+        """Propose the same change again, after it was rejected or has expired. A resting run wakes for it.
 
-        `by`: default, the lab's owner."""
-        old = self.run_state.proposals[self.id]
+        Args:
+            by: The proposer. Defaults to the lab's owner.
+            reason: Defaults to the reason of this proposal.
+
+        Returns:
+            The new proposal.
+
+        Raises:
+            Refused: If this proposal is still open, or was applied.
+        """
+        old = self._proposal
         if not old.terminal:
-            text = f"{self.id} is {old.state}: it is not decided yet"
+            text = f"{self._id} is {old.state}: it is not decided yet"
             raise Refused(text, rule="undecided", fix="vote on it, or withdraw it first")
         if old.state is ProposalState.APPLIED:
-            raise Refused(f"{self.id} was applied", rule="applied", fix="run.rerun(node) runs a node again")
-        how = {"raises": old.raises, "steers": old.steers, "priority": old.priority, "apply_from": old.apply_from}
-        run = self._lab.open_run(self._run)
-        who = name_of(by or self._lab.owner)
-        new: ProposalHandle = run.proposed(who, set_in_name_of(old.changeset, who), reason or old.reason, **how)
-        return new
+            raise Refused(f"{self._id} was applied", rule="applied", fix="run.rerun(node) runs a node again")
+        who = name_of(by or self._connection.owner)
+        return submit(
+            self._connection,
+            self._run_id,
+            set_in_name_of(old.changeset, who),
+            by=who,
+            reason=reason or old.reason,
+            raises=old.raises,
+            steers=old.steers,
+            priority=old.priority,
+            apply_from=old.apply_from,
+        )
 
     def withdraw(self, by: Agent | str | None = None) -> None:
-        """Take the proposal back."""
-        self._lab.command(self._run, ms.Withdraw(time.time(), self.id, name_of(by or self.by)))
+        """Withdraw the proposal.
+
+        Args:
+            by: Defaults to the proposer.
+
+        Raises:
+            NotAllowed: If `by` may not withdraw it.
+            AlreadyDecided: If it is decided.
+        """
+        self._command(ms.Withdraw(time.time(), self._id, name_of(by or self.by)))
 
     def wait(self, timeout: float | None = None) -> ProposalState:
-        """The final state. Raises TimeoutError, and `WouldBlock` in a cell when only a click could end it."""
-        wait(self._lab.feed(self._run), self._decided, timeout, self._needed)
+        """Wait until the proposal is decided. `await p` does the same.
+
+        Args:
+            timeout: The most seconds to wait.
+
+        Returns:
+            The final state.
+
+        Raises:
+            TimeoutError: After `timeout` seconds.
+            WouldBlock: In a cell, if only a click could decide it.
+        """
+        wait(self._connection.feed(self._run_id), self._decided, timeout, self._needed)
         return self.state
-
-    def _needed(self, state: RunState) -> str:
-        return needed(state, state.proposals[self.id])
-
-    def _decided(self, state: RunState) -> bool:
-        proposal = state.proposals.get(self.id)
-        return proposal is not None and proposal.terminal
 
     def __await__(self) -> Generator[Any, None, ProposalState]:
         return self._awaited().__await__()
 
     async def _awaited(self) -> ProposalState:
-        await awaited(self._lab.feed(self._run), self._decided, self._needed)
+        await awaited(self._connection.feed(self._run_id), self._decided, self._needed)
         return self.state
+
+    def _needed(self, state: RunState) -> str:
+        return needed(state, state.proposals[self._id])
+
+    def _decided(self, state: RunState) -> bool:
+        proposal = state.proposals.get(self._id)
+        return proposal is not None and proposal.terminal
+
+    def _command(self, message: ms.Message) -> object:
+        return self._connection.command(self._run_id, message)
+
+    def __dir__(self) -> list[str]:
+        return public_names(self)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, ProposalHandle) and (self._connection, self._id) == (other._connection, other._id)
+
+    def __hash__(self) -> int:
+        return hash(self._id)
+
+
+def submit(
+    connection: Connection,
+    run_id: str,
+    changeset: Changeset,
+    *,
+    by: Agent | str | None,
+    reason: str,
+    **options: Unpack[ProposalOptions],
+) -> ProposalHandle:
+    """Propose a changeset whose code is already stored."""
+    who, feed = name_of(by or connection.owner), connection.feed(run_id)
+    while True:
+        known = feed.state.proposals
+        with connection.proposal_ids.next(run_id, known, len(known)) as id_:
+            accepted = _accepted(connection, run_id, ms.Propose(time.time(), id_, changeset, who, reason, **options))
+            feed.wait(lambda state: id_ in state.proposals, 30)  # ours, or that of a process that took the id
+        if accepted:
+            return ProposalHandle(connection, run_id, id_)
+
+
+def _accepted(connection: Connection, run_id: str, message: ms.Propose) -> bool:
+    """Send a proposal. Returns False if another one has its id."""
+    try:
+        connection.command(run_id, message)
+    except Refused as refused:
+        if refused.rule != "id-taken":
+            raise
+        return False
+    return True

@@ -9,57 +9,117 @@ from typing import Any
 from ..agents import Agent, name_of
 from ..core.machine import messages as ms
 from ..core.machine.state import RunState
+from ..core.votes.question import Question
 from ..runtime.publish.question_view import QuestionView
-from .connection.session import Waits
-from .handle import LiveHandle
+from .connection.connection import Connection, Waits
+from .plumbing import public_names
 from .proposal import Voted
+from .run_index import unknown_id
 from .waiting import awaited, to_answer, wait
 
 
-class QuestionHandle(LiveHandle):
-    """A question of a node to people or agents: `question.answer("marie", "price")`, `question.wait()`.
+class QuestionHandle(QuestionView):
+    """A question of a node to people or agents. Each attribute shows the question as it is now.
 
-    It has all that a `QuestionView` has, as it is at this moment:
-
-    text, options, form, default   what it asks, and what an answer may be
-    node, at, to, deadline, why    the node that asks, the time, the recipients, the deadline, the reason for a repeat
-    state, value, answered_by      OPEN, ANSWERED or CLOSED; the answer, and whose it is
+    Example:
+        >>> question = lab.question("run-1/load.1")
+        >>> question.answer("marie", "price")
     """
 
     priority = 0  #: its place in the inbox, among proposals
 
+    def __init__(self, connection: Connection, run_id: str, id_: str) -> None:
+        self._connection, self._run_id, self._id = connection, run_id, id_
+        self._pin = connection.feed(run_id).pin()  # keeps the run in memory
+        if id_ not in self._state.questions:
+            raise unknown_id("question", id_, run_id, self._state.questions)
+
+    @property
+    def _state(self) -> RunState:
+        return self._connection.feed(self._run_id).state
+
+    @property
+    def _question(self) -> Question:
+        return self._state.questions[self._id]
+
     @property
     def view(self) -> QuestionView:
-        """The question at this moment."""
-        state = self.run_state
-        return QuestionView(state.questions[self.id], state)
+        """A read-only snapshot of the question."""
+        state = self._state
+        return QuestionView(state.questions[self._id], state)
+
+    @property
+    def run_state(self) -> RunState:
+        """The current state of its run.
+
+        :meta private:"""
+        return self._state
+
+    @property
+    def open(self) -> bool:
+        """Whether it can be answered."""
+        return self.view.open
+
+    @property
+    def state(self) -> str:
+        """OPEN, ANSWERED, or CLOSED if its node no longer waits."""
+        return self.view.state
 
     def answer(self, by: Agent | str, value: Any, via: str = "notebook", *, seen: int = 0) -> Voted | None:
-        """Answer it with an option, a text, or the data of its form, as a dict, JSON text or an instance.
+        """Answer the question. The first answer counts.
 
-        The first answer counts. Raises `InvalidAnswer`, `NotAllowed`, `AlreadyDecided`. If the lab has no leader, the
-        answer is saved, and counts when the run continues.
+        Args:
+            by: The person or agent who answers.
+            value: An option, a text, or the data of its form as a dict, JSON text or an instance.
+            via: Where the answer was given, for the audit.
+            seen: The `number` of the question that was shown, if it may have been asked again since.
 
-        `seen`: the `number` of the question that was looked at, if it may have been asked again since."""
-        text = self.view.written(value)
-        message = ms.AnswerQuestion(time.time(), self.id, name_of(by), text, via, seen)
-        said = self._lab.command(self._run, message)
-        return Voted(str(said), waits=True) if isinstance(said, Waits) else None
+        Returns:
+            None, or a remark that the answer is saved until the lab has a leader.
+
+        Raises:
+            InvalidAnswer: If the value does not fit the options or the form.
+            NotAllowed: If `by` was not asked.
+            AlreadyDecided: If the question is not open.
+        """
+        message = ms.AnswerQuestion(time.time(), self._id, name_of(by), self.written(value), via, seen)
+        answer = self._connection.command(self._run_id, message)
+        return Voted(str(answer), waits=True) if isinstance(answer, Waits) else None
 
     def wait(self, timeout: float | None = None) -> Any:
-        """The answer, once there is one; None if the default counts, or its node does not wait any more."""
-        wait(self._lab.feed(self._run), self._closed, timeout, self._needed)
+        """Wait for the answer. `await question` does the same.
+
+        Args:
+            timeout: The most seconds to wait.
+
+        Returns:
+            The answer; None if the default counts, or if the node no longer waits.
+
+        Raises:
+            TimeoutError: After `timeout` seconds.
+            WouldBlock: In a cell, if only a click could answer it.
+        """
+        wait(self._connection.feed(self._run_id), self._closed, timeout, self._needed)
         return self.value
 
     def __await__(self) -> Generator[Any, None, Any]:
         return self._awaited().__await__()
 
     async def _awaited(self) -> Any:
-        await awaited(self._lab.feed(self._run), self._closed, self._needed)
+        await awaited(self._connection.feed(self._run_id), self._closed, self._needed)
         return self.value
 
     def _closed(self, state: RunState) -> bool:
-        return self.id in state.questions and not QuestionView(state.questions[self.id], state).open
+        return self._id in state.questions and not QuestionView(state.questions[self._id], state).open
 
     def _needed(self, state: RunState) -> str:
-        return to_answer(state, state.questions[self.id])
+        return to_answer(state, state.questions[self._id])
+
+    def __dir__(self) -> list[str]:
+        return public_names(self)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, QuestionHandle) and (self._connection, self._id) == (other._connection, other._id)
+
+    def __hash__(self) -> int:
+        return hash(self._id)

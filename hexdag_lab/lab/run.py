@@ -6,250 +6,878 @@ import asyncio
 import pdb
 import time
 import warnings
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Iterable, Mapping
+from contextlib import suppress
+from fractions import Fraction
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any, Self, Unpack
 
-from ..core.base.errors import HexdagError, RunFailed
+from ..agents import Agent, name_of
+from ..core.base import screens
+from ..core.base.encoding import composed
+from ..core.base.errors import DagError, HexdagError, RunFailed, SchemaError, UnknownNode
+from ..core.dag.changeset import Changeset
+from ..core.dag.code_change import nodes_of, reloaded
+from ..core.dag.code_text import TEXT_PARAMS, is_text
+from ..core.dag.dag import Dag
+from ..core.dag.diff import Diff
+from ..core.dag.node import NodeLike, NodeRef
 from ..core.dag.node import name_of as node_name
+from ..core.dag.options import Amount, exact
 from ..core.machine import messages as ms
+from ..core.machine.events import Event
+from ..core.machine.evolve import replayed
 from ..core.machine.execution.lost_results import lost
 from ..core.machine.explain.causal_order import OrderedEvent, chronicle
 from ..core.machine.explain.story import story
-from ..core.machine.state import RunState
+from ..core.machine.proposals import other_results
+from ..core.machine.state import RunState, Version
 from ..core.runs.run import RunStatus
+from ..core.runs.worker import Worker
+from ..core.votes.agent import Seat
+from ..core.votes.budget import Budget
+from ..core.votes.steer import GRACE, End, Move
+from ..runtime.publish.feed import Feed
 from ..runtime.publish.node_output import Line
 from ..runtime.publish.results_shown import Comparison, comparison, nodes_compared, refused
-from ..runtime.publish.run_view import RunView
+from ..runtime.publish.run_view import NodeView, RunView
 from ..runtime.publish.tracing import TracedSpans
-from .handle import current
-from .inputs import inputs_of
-from .notebook.show import run_bundle
-from .proposal import ProposalHandle
+from ..worker.calls import as_model
+from ..worker.results.preview import Preview
+from . import runs
+from .connection.connection import Connection
+from .inputs import checked_place, inputs_of
+from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of
+from .plumbing import public_names
+from .proposal import ProposalHandle, ProposalOptions, submit
 from .question import QuestionHandle
-from .run_changes import RunChanges
-from .source_change import source_of
+from .run_changes import changeset_of, state_after
+from .source_change import source_of, with_source
 from .waiting import awaited, people_only, wait
 
+if TYPE_CHECKING:
+    from opentelemetry.trace import TracerProvider
 
-class Run(RunChanges):
-    """A run of a lab: `run.status`, `run.nodes["fit"]`, `run.propose(...)`, `run.wait()` or `await run`.
+STORED_WITHIN = 10.0  #: seconds that going back waits for results which are being stored
 
-    What it shows is what the controller has published: it never waits for it. It has all that a `RunView` has:
 
-    status, dag, versions, diff(1, 2)    where it is, and what became of the graph
-    nodes, why("fit")                    each node's state, why, attempt, version, worker, seconds, code_hash
-    result("fit"), results()             what has finished; never waits
-    agents, seq                          who takes part, and the number of the last event
-    budget, spent, limits, used          what it may cost and has cost; the same with time and nodes
+class Run:
+    """A run of a graph. `Lab.start`, `Lab.live` and `Lab.attach` return one.
+
+    Its attributes show what the controller has published, and never wait for it. Each change is a proposal, which the
+    run's policy decides. Under the policy "solo", the owner's own changes are applied immediately. A change wakes a
+    resting run.
+
+    Attributes:
+        id: The run's name in its lab.
+
+    Example:
+        >>> run = lab.start(hx.Dag.of(load, fit))
+        >>> run.wait()["fit"]  # or: await run
+        >>> run.set_params("fit", {"depth": 6}).wait()
     """
 
-    def __getattr__(self, name: str) -> Any:
-        if name.startswith("_"):
-            raise AttributeError(name)
-        return current(lambda: self.view, name)
+    def __init__(self, connection: Connection, id_: str) -> None:
+        self._connection, self.id = connection, id_
+        self._pin = connection.feed(id_).pin()  # keeps the run in memory
 
-    def __dir__(self) -> list[str]:
-        return sorted({*super().__dir__(), *(name for name in dir(RunView) if not name.startswith("_"))})
+    # -- its state
 
-    def why(self, node: Any) -> str | None:
-        """Why a node does not move, in one sentence; None while it moves or is done."""
-        name = node_name(node)
-        self.view.node(name)
-        return self.view.why(name)
+    @property
+    def view(self) -> RunView:
+        """A read-only snapshot of the run."""
+        feed = self.feed
+        return self._view_of(feed.state, feed)
+
+    @property
+    def status(self) -> RunStatus:
+        """The current status: RUNNING, PAUSED, SUCCEEDED, FAILED or CANCELLED."""
+        return self.view.status
+
+    @property
+    def resting(self) -> bool:
+        """Whether all nodes are settled and no proposal is open. The run continues when something changes."""
+        return self.view.resting
+
+    @property
+    def dag(self) -> Dag:
+        """The graph of the latest version."""
+        return self.view.dag
+
+    @property
+    def nodes(self) -> Mapping[str, NodeView]:
+        """The nodes of the latest version by name, sorted."""
+        return self.view.nodes
+
+    @property
+    def stale(self) -> dict[str, str]:
+        """The nodes whose results are older than their code or inputs, with the reason for each."""
+        return self.view.stale
+
+    @property
+    def versions(self) -> tuple[Version, ...]:
+        """The versions of the graph, first to last."""
+        return self.view.versions
 
     @property
     def proposals(self) -> dict[str, ProposalHandle]:
         """All proposals by id, in the order they were made."""
-        return {id_: self.proposal(id_) for id_ in self.view.proposals}
+        return {id_: ProposalHandle(self._connection, self.id, id_) for id_ in self.view.proposals}
 
     @property
     def questions(self) -> dict[str, QuestionHandle]:
         """All questions of its nodes by id, in the order they were asked."""
-        found = sorted(self.feed.state.questions.values(), key=lambda question: question.number)
-        return {question.id: self.question(question.id) for question in found}
+        found = sorted(self.state.questions.values(), key=lambda question: question.number)
+        return {question.id: QuestionHandle(self._connection, self.id, question.id) for question in found}
 
-    # -- waiting
+    @property
+    def agents(self) -> Mapping[str, Seat]:
+        """The members of the run by name."""
+        return self.view.agents
+
+    @property
+    def seq(self) -> int:
+        """The number of the latest event."""
+        return self.view.seq
+
+    @property
+    def limits(self) -> Budget | None:
+        """The limits of time, money and nodes; None if there are none."""
+        return self.view.limits
+
+    @property
+    def used(self) -> Budget:
+        """The time, money and nodes used so far."""
+        return self.view.used
+
+    @property
+    def budget(self) -> Fraction | None:
+        """The limit of the cost; None if there is none."""
+        return self.view.budget
+
+    @property
+    def spent(self) -> Fraction:
+        """The cost of all attempts so far, by the nodes' own estimates."""
+        return self.view.spent
+
+    def node(self, name: NodeRef) -> NodeView:
+        """Return the state of one node, also of one that was removed.
+
+        Args:
+            name: The node's name or function.
+
+        Raises:
+            UnknownNode: If no version has such a node.
+        """
+        return self.view.node(node_name(name))
+
+    def why(self, node: NodeRef) -> str | None:
+        """Explain in one sentence why a node does not move.
+
+        Args:
+            node: The node's name or function.
+
+        Returns:
+            The sentence; None while the node runs or is done.
+        """
+        return self.node(node).why
+
+    def version(self, number: int) -> Version:
+        """Return a version of the graph.
+
+        Args:
+            number: 1 for the first version.
+
+        Raises:
+            UnknownNode: If there is no such version.
+        """
+        return self.view.version(number)
+
+    def proposal(self, id_: str) -> ProposalHandle:
+        """Return a proposal by its id, such as "run-1/p2".
+
+        Raises:
+            Refused: If the run has no such proposal.
+        """
+        return ProposalHandle(self._connection, self.id, id_)
+
+    def question(self, id_: str) -> QuestionHandle:
+        """Return a question by its id, such as "run-1/load.1".
+
+        Raises:
+            Refused: If the run has no such question.
+        """
+        return QuestionHandle(self._connection, self.id, id_)
+
+    # -- results
+
+    def result(self, name: NodeRef) -> Any:
+        """Return a node's result, without waiting.
+
+        Args:
+            name: The node's name or function.
+
+        Raises:
+            NotFinished: If the node has no result.
+            UnknownNode: If there is no such node.
+        """
+        return self.view.result(node_name(name))
+
+    def results(self) -> dict[str, Any]:
+        """Return the results so far, by node."""
+        return self.view.results()
+
+    def result_preview(self, name: NodeRef) -> Preview:
+        """Return the preview of a node's result, without waiting or loading the result.
+
+        Args:
+            name: The node's name or function.
+
+        Returns:
+            The preview. While the node runs, it has the metrics that were reported so far.
+        """
+        return self.view.result_preview(node_name(name))
+
+    @property
+    def metrics(self) -> dict[str, dict[str, float]]:
+        """The metrics by node: `run.metrics["fit"]["accuracy"]`. A result that is a number is called "value"."""
+        return self.view.metrics
+
+    def table(self) -> Any:
+        """Return a pandas DataFrame with a row for each node: state, seconds, version, params.x and metrics.x."""
+        return self.view.table()
 
     def wait(self, timeout: float | None = None) -> dict[str, Any]:
-        """The results, by node, as soon as nothing is left to do: of a run that rests, at once.
+        """Wait until nothing is left to do. `await run` does the same.
 
-        Raises `RunFailed`, TimeoutError, and `WouldBlock` in a cell when only a click could end it."""
+        Args:
+            timeout: The most seconds to wait.
+
+        Returns:
+            The results by node.
+
+        Raises:
+            RunFailed: If a node has failed, or the run was cancelled.
+            TimeoutError: After `timeout` seconds.
+            WouldBlock: In a cell, if only a click could let the run continue.
+
+        Example:
+            >>> lab.start(hx.Dag.of(load, fit)).wait(60)["fit"]
+        """
         state = wait(self.feed, _rests, timeout, people_only)
-        if self._made_again(state):
+        if self._remake_lost(state):
             wait(self.feed, _has_all, timeout, people_only)
-        return self._outcome()
+        return _outcome(self.view)
 
     def __await__(self) -> Generator[Any, None, dict[str, Any]]:
         return self._awaited().__await__()
 
     async def _awaited(self) -> dict[str, Any]:
         state = await awaited(self.feed, _rests, people_only)
-        if await asyncio.to_thread(self._made_again, state):
+        if await asyncio.to_thread(self._remake_lost, state):
             await awaited(self.feed, _has_all, people_only)
-        return await asyncio.to_thread(self._outcome)
+        return await asyncio.to_thread(_outcome, self.view)
 
-    def _made_again(self, state: RunState) -> bool:
-        """Compute results again that were lost with their workers, because a person wants them now. Returns whether
-        there are any."""
+    def _remake_lost(self, state: RunState) -> bool:
+        """Ask for the results that were lost with their workers. Returns whether there are any."""
         gone = lost(state)
         if not gone or state.finished:
             return False
-        return self._lab.command(self.id, ms.Want(time.time(), self._lab.owner.id, gone)) is True
+        return self._connection.command(self.id, ms.Want(time.time(), self._connection.owner.id, gone)) is True
 
-    def _outcome(self) -> dict[str, Any]:
-        view = self.view
-        if view.status is RunStatus.SUCCEEDED:
-            for name in view.state.cleanups:
-                if (node := view.node(name)).state == "FAILED":
-                    warnings.warn(f"run {self.id}: its clean-up {name} failed: {node.failure}", stacklevel=3)
-            return view.results()
-        bad = [f"{name}: {node.failure}" for name, node in view.nodes.items() if node.state == "FAILED"]
-        text = f"run {self.id} is {view.status}" + (f" ({'; '.join(bad)})" if bad else "")
-        raise RunFailed(text, self._partial(view))
+    # -- changing the graph
 
-    def _partial(self, view: RunView) -> dict[str, Any]:
-        """The results of a failed run; lost ones are left out."""
-        found = {}
-        for name, node in view.nodes.items():
-            if node.state == "SUCCEEDED":
-                try:
-                    found[name] = view.result(name)
-                except (HexdagError, OSError):
-                    continue
-        return found
+    def follow(self, *, repeat: float = REPEAT_AT_ONCE, take_over: bool = False) -> Self:
+        """Make the graph follow this notebook: its `@hx.node` functions are the nodes, in any order of the cells.
 
-    # -- looking back
+        A second after the last cell, or when a cell reads from the run, the difference is proposed as one change. A
+        changed helper or constant only marks results as stale.
 
-    def events(self, after: int = 0) -> tuple[Any, ...]:
-        """The events with seq > after, in order."""
+        Args:
+            repeat: A changed function runs again by itself if that repeats less than this many seconds of work.
+            take_over: Follow this notebook even if the run follows another one.
+
+        Returns:
+            This run.
+
+        Raises:
+            Refused: Outside of a notebook, or if the run follows another notebook.
+        """
+        LiveGraph(self._connection, self.id, repeat=repeat, take_over=take_over).update()
+        return self
+
+    def propose(
+        self,
+        change: Changeset | Dag,
+        by: Agent | str | None = None,
+        reason: str = "",
+        priority: int = 0,
+        apply_from: str = "now",
+        *,
+        in_reply_to: ProposalHandle | str = "",
+    ) -> ProposalHandle:
+        """Put a change to the vote, and return without waiting for it.
+
+        Args:
+            change: A changeset, or a graph that was made from a version of this run.
+            by: The proposer. Defaults to the lab's owner.
+            reason: Why the change is wanted, for the voters.
+            priority: The order in queue and inbox, higher first.
+            apply_from: When an approved change is applied: "now"; "after:NODE", when that node is done; or "wave", when
+                the current wave is done.
+            in_reply_to: An earlier proposal of the same proposer that this one replaces.
+
+        Returns:
+            The proposal. If the change fails a check, the proposal is REJECTED, and its `checks` say why.
+
+        Raises:
+            StaleBase: If the graph was not made from a version of this run.
+            NotAllowed: If `by` may not propose.
+            DagError: If the change is empty or invalid.
+
+        Example:
+            >>> run.propose(run.dag.add_node(report), reason="for Monday's meeting").wait()
+        """
+        if apply_from not in ("now", "wave") and not str(apply_from).startswith("after:"):
+            raise ValueError(f'apply_from is "now", "wave" or "after:NODE", not {apply_from!r}')
+        if isinstance(priority, bool) or not isinstance(priority, int):
+            raise TypeError(f"priority is a whole number, not {priority!r}")
+        changeset = changeset_of(self.state, change, self._connection.given.get(self.id))
+        if changeset.empty:
+            raise DagError("this change changes nothing")
+        shipped, why = self._connection.shipping.changeset(changeset), reason or changeset.reason
+        old = (in_reply_to.id if isinstance(in_reply_to, ProposalHandle) else in_reply_to) or changeset.in_reply_to
+        return self.proposed(by, shipped, why, priority=priority, apply_from=apply_from, in_reply_to=old)
+
+    def reload(
+        self, fn: NodeLike, by: Agent | str | None = None, reason: str = "", *, rerun: bool | None = None
+    ) -> ProposalHandle:
+        """Propose new code for the node with the function's name, and for nodes made from it with `as_node`.
+
+        Running nodes finish with the old code. Failed ones run again, even if the code is the same. A finished node
+        keeps its result, which is then stale.
+
+        Args:
+            fn: The function as it is now.
+            by: The proposer. Defaults to the lab's owner.
+            reason: Why the change is wanted.
+            rerun: Whether a finished node runs again, with all nodes that depend on it.
+
+        Raises:
+            UnknownNode: If no node has this function.
+            UnboundParameter: If the function lacks a parameter that an edge fills.
+
+        Example:
+            >>> run.reload(fit, rerun=True).wait()
+        """
+        state = self.state
+        change = reloaded(state.dag, fn, bool(rerun))
+        if not change.empty:
+            return self.propose(change, by=by, reason=reason or f"new code for {', '.join(change.changed)}")
+        again = other_results.run_again(state, nodes_of(state.dag, fn), bool(rerun))
+        return self.proposed(by, self._connection.shipping.restoring(state.dag, fn, again), reason or "once more")
+
+    def rewrite(
+        self,
+        node: NodeRef,
+        source: str,
+        by: Agent | str | None = None,
+        reason: str = "",
+        *,
+        after: Iterable[NodeRef] = (),
+        params: Mapping[str, Any] | None = None,
+        rerun: bool = True,
+    ) -> ProposalHandle:
+        """Propose code as text, for a node or a new node.
+
+        The card shows the text as a diff. If an agent proposes it, a person has to vote for it under every policy. The
+        node keeps its options, parameters and edges.
+
+        Args:
+            node: The node's name or function.
+            source: Python text that defines the node's function. It can use all names that the old function used.
+            by: The proposer. Defaults to the lab's owner.
+            reason: Why the change is wanted.
+            after: For a new node, upstream nodes besides those that its parameters name.
+            params: Values for the function's parameters.
+            rerun: Whether a finished node runs again, with all nodes that depend on it.
+
+        Raises:
+            SchemaError: If the text cannot be this node's function.
+        """
+        name, ups = composed(node_name(node)), [node_name(up) for up in after]
+        change = with_source(self.dag, name, source, self._connection.shipping, ups, params or {}, rerun)
+        return self.propose(change, by=by, reason=reason or f"new code for {name}")
+
+    def set_params(
+        self, node: NodeRef, params: Mapping[str, Any], by: Agent | str | None = None, reason: str = ""
+    ) -> ProposalHandle:
+        """Propose other parameter values. A finished node runs again, with all nodes that depend on it.
+
+        Args:
+            node: The node's name or function.
+            params: The new values by parameter. Other parameters keep theirs.
+            by: The proposer. Defaults to the lab's owner.
+            reason: Why the change is wanted.
+
+        Raises:
+            UnboundParameter: If the node's function has no such parameter.
+
+        Example:
+            >>> run.set_params("fit", {"depth": 6}).wait()
+        """
+        name, dag = self._known(node), self.dag
+        spec = dag.nodes[name]
+        if is_text(spec) and (text := sorted(TEXT_PARAMS & params.keys())):
+            raise SchemaError(f"{name}: {text[0]} belongs to its code; run.rewrite({name!r}, …) changes that")
+        change = Changeset.on(dag).replace_node(name, spec.but(params={**spec.params, **params}), finished="rerun")
+        return self.propose(change, by=by, reason=reason or f"{name} with other parameters")
+
+    # -- changing results
+
+    def retry(self, node: NodeRef | None = None, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
+        """Propose to run a failed or cancelled node again.
+
+        Args:
+            node: The node's name or function. Defaults to all such nodes.
+            by: The proposer. Defaults to the lab's owner.
+            reason: Why it should run again.
+
+        Raises:
+            UnknownNode: If the run has no such node.
+        """
+        name = None if node is None else self._known(node)
+        return self.proposed(by, other_results.retried(self.state, name), reason or "once more")
+
+    def rerun(self, node: NodeRef, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
+        """Propose to run a finished node again. Downstream results are kept and marked stale.
+
+        Args:
+            node: The node's name or function.
+            by: The proposer. Defaults to the lab's owner.
+            reason: Why it should run again.
+
+        Raises:
+            UnknownNode: If the run has no such node.
+
+        Example:
+            >>> run.rerun("fit").wait()
+        """
+        return self.proposed(by, other_results.rerun(self.state, [self._known(node)]), reason)
+
+    def run_stale(self, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
+        """Propose to run all `stale` nodes again, with the nodes that depend on them.
+
+        Args:
+            by: The proposer. Defaults to the lab's owner.
+            reason: Why they should run again.
+        """
+        return self.proposed(by, other_results.rerun_stale(self.state), reason or "their results are stale")
+
+    def set_result(self, node: NodeRef, value: Any, reason: str = "", by: Agent | str | None = None) -> ProposalHandle:
+        """Propose a value as a node's result. It is marked as set by hand, and is never reused from the cache.
+
+        Args:
+            node: The node's name or function.
+            value: The value that replaces what the function returns.
+            reason: Why the value is right.
+            by: The proposer. Defaults to the lab's owner.
+
+        Raises:
+            SchemaError: If the node's `out_model` refuses the value, or if it cannot be stored.
+        """
+        name, who, shipping = self._known(node), name_of(by or self._connection.owner), self._connection.shipping
+        spec = self.dag.nodes[name]
+        if spec.out_model is not None:
+            value = as_model(shipping.node_code(spec).out_model, value, f"{name}: the value to be set")
+        return self.proposed(by, other_results.set_by_hand(self.state, name, shipping.keep(value), who, reason), reason)
+
+    def revert(self, to: int, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
+        """Propose to go back to a version: to its graph, and to the results that it had.
+
+        No node runs again, except for results that were only in the memory of workers.
+
+        Args:
+            to: The number of the version.
+            by: The proposer. Defaults to the lab's owner.
+            reason: Why the run should go back.
+
+        Example:
+            >>> run.revert(to=2).wait()
+        """
+        with suppress(TimeoutError):  # for example if the disk is full: nodes whose results cannot be stored run again
+            self.feed.wait(lambda state: not other_results.unstored(state, to), STORED_WITHIN)
+        return self.proposed(by, other_results.reverted(self.state, to), reason or f"back to v{to}")
+
+    # -- where and whether it runs
+
+    def raise_budget(
+        self,
+        *,
+        seconds: float | None = None,
+        cost: Amount | None = None,
+        nodes: int | None = None,
+        by: Agent | str | None = None,
+        reason: str = "",
+    ) -> ProposalHandle:
+        """Propose to raise the budget. If the budget has paused the run, approval lets it continue.
+
+        Args:
+            seconds: The time to add.
+            cost: The money to add.
+            nodes: The number of nodes to add.
+            by: The proposer. Defaults to the lab's owner.
+            reason: Why more is needed.
+
+        Raises:
+            Refused: For an amount that the run's budget does not limit.
+        """
+        raises = Budget(seconds, None if cost is None else exact(cost, "cost"), nodes)
+        return self.proposed(by, Changeset.on(self.dag), reason, raises=raises)
+
+    def migrate(
+        self,
+        node: NodeRef,
+        to: Worker | str | None = None,
+        by: Agent | str | None = None,
+        reason: str = "",
+        *,
+        grace: float = GRACE,
+        restart: bool = False,
+    ) -> ProposalHandle:
+        """Propose to move a node to another worker.
+
+        A node moves at a safe point: where it yields, or calls `ctx.checkpoint(state)`.
+
+        Args:
+            node: The node's name or function.
+            to: A worker's id, or its row in `lab.workers()`. Defaults to any other worker.
+            by: The proposer. Defaults to the lab's owner.
+            reason: Why it should move.
+            grace: If the node reaches no safe point within this many seconds, it continues elsewhere from the last one.
+            restart: Whether the node may start over. A plain function has no safe points, so it needs this.
+
+        Raises:
+            Refused: If the worker does not exist, or cannot run the node.
+        """
+        name = node_name(node)
+        place = checked_place(self._connection.client.workers(), to, self.dag.nodes.get(name))
+        return self.proposed(by, Changeset.on(self.dag), reason, steers=Move(name, place, float(grace), restart))
+
+    def pause(self, by: Agent | str | None = None) -> None:
+        """Start no more nodes until `resume`. Running nodes finish.
+
+        Args:
+            by: Defaults to the lab's owner.
+        """
+        self._connection.command(self.id, ms.Pause(time.time(), name_of(by or self._connection.owner)))
+
+    def resume(self, by: Agent | str | None = None) -> None:
+        """Continue after `pause`.
+
+        Args:
+            by: Defaults to the lab's owner.
+        """
+        self._connection.command(self.id, ms.Resume(time.time(), name_of(by or self._connection.owner)))
+
+    def cancel(self, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
+        """Propose to end the run now. Finished results stay.
+
+        Args:
+            by: The proposer. Defaults to the lab's owner.
+            reason: Why the run should end.
+        """
+        return self.proposed(by, Changeset.on(self.dag), reason, steers=End())
+
+    def finish(self, by: Agent | str | None = None) -> None:
+        """Finish the run for good, so that it takes no further changes.
+
+        Args:
+            by: Defaults to the lab's owner.
+
+        Raises:
+            Refused: While the run is active.
+        """
+        self._connection.command(self.id, ms.Finish(time.time(), name_of(by or self._connection.owner)))
+
+    def fork(
+        self,
+        at: int | Changeset | Dag | NodeLike | None = None,
+        run_id: str | None = None,
+        *,
+        version: int | None = None,
+        change: Changeset | Dag | NodeLike | None = None,
+    ) -> Run:
+        """Start a new run with this run's graph, inputs and finished results.
+
+        Args:
+            at: Start from the state after this event. Any other value is taken as `change`.
+            run_id: The new run's name. Defaults to the next free "run-N".
+            version: Start from the graph and the results of this version.
+            change: A changeset, a graph, or a function with new code. It is applied before any node starts.
+
+        Returns:
+            The new run.
+
+        Example:
+            >>> run.fork(version=2, change=fit).wait()
+        """
+        if at is not None and not isinstance(at, int):
+            at, change = None, at
+        state = self.state if at is None else self.at(at).state
+        if version is not None:
+            state = self._in_version(state, version)
+        if change is not None:
+            if isinstance(change, Changeset | Dag):
+                changeset = changeset_of(self.state, change, self._connection.given.get(self.id))
+            else:
+                changeset = reloaded(state.dag, change)
+            state = state_after(state, self._connection.shipping.changeset(changeset))
+        return Run(self._connection, runs.fork(self._connection, state, run_id))
+
+    # -- history
+
+    def events(self, after: int = 0) -> tuple[Event, ...]:
+        """Return the run's events in the order of the journal.
+
+        Args:
+            after: Leave out the events up to this `seq`.
+        """
         return tuple(self.feed.events[max(0, after) :])
 
-    def log(self, node: Any = None) -> tuple[Line, ...]:
-        """The last lines that a node, or all nodes, have said or printed, in the order they came.
+    def chronicle(self) -> tuple[OrderedEvent, ...]:
+        """Return the events of all regions in the order in which they happened.
 
-        Each has `.at .node .attempt .text .stream`; as text it is "fit | epoch 3". They are bounded and not in the
-        journal: `.left_out` says how many lines of that node before this one are not here."""
-        name = None if node is None else node_name(node)
-        if name is not None:
-            self.view.node(name)
-        found: tuple[Line, ...] = self.feed.log.lines(name)
-        return found
+        Returns:
+            For each event: `event`, `region`, `at`, and `late`, the seconds by which it was reported late.
+        """
+        return chronicle(self.events())
+
+    def story(self, node: NodeRef) -> list[str]:
+        """Return the history of a node, one line for each event.
+
+        Args:
+            node: The node's name or function.
+        """
+        return story(self.events(), self.node(node).name)
+
+    def log(self, node: NodeRef | None = None) -> tuple[Line, ...]:
+        """Return the last lines that nodes have printed or reported. They are not in the journal.
+
+        Args:
+            node: The node's name or function. Defaults to all nodes.
+
+        Returns:
+            Lines with `at`, `node`, `attempt`, `text`, `stream`, and `left_out`, the number of that node's lines that
+            were dropped before this one. As text, a line is "fit | epoch 3".
+        """
+        return self.feed.log.lines(None if node is None else self.node(node).name)
 
     def observe(self, fn: Callable[[Any], None], *, notes: bool = False) -> Callable[[], None]:
-        """Call `fn(event)` for each event from now on, on another thread; the returned function ends that.
+        """Call a function for each event from now on, on another thread. A slow or failing function stalls nobody.
 
-        `notes`: also for each `Note`, which is what running nodes tell and print: `.node .at .text .fraction .stream`,
-        in order, and `.left_out`, how many before it were too many. Where another process leads, they come twice a
-        second, and of progress the last. A slow or failing function stalls nobody."""
-        stop: Callable[[], None] = self.feed.observe(fn, notes)
-        return stop
+        Args:
+            fn: Gets each event, in order.
+            notes: Whether it also gets each `Note`: what running nodes report and print. If another process leads,
+                notes come twice a second, and of progress only the last.
 
-    def trace(self, provider: Any = None) -> Callable[[], None]:
-        """Make OpenTelemetry spans of what has happened and will: the run, attempts of nodes, proposals, votes.
+        Returns:
+            A function that ends the calls.
 
-        `provider`: an OpenTelemetry tracer provider; default: the process's own. The returned function ends it."""
+        Example:
+            >>> stop = run.observe(print)
+        """
+        return self.feed.observe(fn, notes)
+
+    def trace(self, provider: TracerProvider | None = None) -> Callable[[], None]:
+        """Make OpenTelemetry spans of the run's past and future: attempts, proposals and votes.
+
+        Args:
+            provider: Defaults to the tracer provider of this process.
+
+        Returns:
+            A function that ends the tracing.
+        """
         spans = TracedSpans(self.events, provider)
         stop = self.observe(spans)
         spans.catch_up()
         return stop
 
-    def chronicle(self) -> tuple[OrderedEvent, ...]:
-        """The events of all regions in the order in which they happened, each with `.event .region .at .late`; those
-        that were heard of late say by how many seconds. `events()` are in the order in which they were journaled."""
-        return chronicle(self.events())
-
-    def story(self, node: Any) -> list[str]:
-        """The history of a node, one line for each event."""
-        name = node_name(node)
-        self.view.node(name)
-        return story(self.events(), name)
-
-    def source(self, node: Any) -> str:
-        """The text of a node's function, as it was when the node was added or changed; empty if it is not known."""
-        name = node_name(node)
-        spec = self.view.dag.nodes.get(name)
-        return source_of(spec, self._lab.shipping) if spec is not None else ""
-
     def at(self, seq: int) -> RunView:
-        """The run as it was after event `seq`; nothing is executed again."""
-        return RunView(self._at(seq), self._lab.client.reader(self.id), self._lab.owner.id)
+        """Return the run as it was after an event. Nothing is executed again.
 
-    def compare(self, a: Any, b: Any = None) -> Comparison:
-        """The differences in graph, parameters, metrics and previews: of two versions, of two nodes, or from another
-        run.
+        Args:
+            seq: The number of the event.
 
-        `run.compare(1, 7)`, `run.compare("fit_1", "fit_2")`, `run.compare(other_run)`. Print it. "v7" is a version,
-        unless a node has that name."""
-        a, b = self._version_or(a), self._version_or(b)
-        if b is None and isinstance(a, Run):
-            return comparison(a.view, self.view, (a.id, self.id))
+        Raises:
+            ValueError: If there is no such event.
+        """
+        events = self.events()
+        if not 1 <= seq <= len(events):
+            raise ValueError(f"run {self.id} has events 1 to {len(events)}, and no {seq}")
+        return self._view_of(replayed(events[:seq]))
+
+    def diff(self, old: int, new: int) -> Diff:
+        """Return the differences between two versions of the graph.
+
+        Args:
+            old: The number of one version.
+            new: The number of the other.
+        """
+        return self.view.diff(old, new)
+
+    def compare(self, a: Run | NodeRef | int, b: Run | NodeRef | int | None = None) -> Comparison:
+        """Compare graph, parameters, metrics and previews of two versions, two nodes or two runs.
+
+        Args:
+            a: A version, as 7 or "v7", a node, or another run.
+            b: The second of the same kind. For runs, it defaults to this run.
+
+        Example:
+            >>> print(run.compare(1, 7), run.compare("fit_1", "fit_2"), run.compare(other_run))
+        """
+        a, b = self._as_version(a), self if b is None and isinstance(a, Run) else self._as_version(b)
         if isinstance(a, Run) and isinstance(b, Run):
             return comparison(a.view, b.view, (a.id, b.id))
         if type(a) is int and type(b) is int:
-            return comparison(self._version(a), self._version(b), (f"v{a}", f"v{b}"))
-        names = [node_name(node) for node in (a, b) if not isinstance(node, int | Run) and node is not None]
-        if len(names) != 2:
+            one, two = (self._view_of(self._in_version(self.state, number)) for number in (a, b))
+            return comparison(one, two, (f"v{a}", f"v{b}"))
+        if isinstance(a, int | Run | None) or isinstance(b, int | Run | None):
             raise refused((a, b))
-        for name in names:
-            self.view.node(name)
-        return nodes_compared(self.view, *names)
-
-    def _version_or(self, what: Any) -> Any:
-        """The number of a version that is written as "v7"; all else as it is."""
-        named = isinstance(what, str) and what[:1] == "v" and what[1:].isdecimal()
-        return int(what[1:]) if named and what not in self.feed.state.nodes else what
-
-    def _version(self, number: int) -> RunView:
-        """The graph of a version, with the outcomes of its nodes when the next version replaced it."""
-        found, state = self.view.version(number), self.feed.state
-        moment = state._replace(dag=found.dag, nodes=found.nodes or state.nodes)
-        return RunView(moment, self._lab.client.reader(self.id), self._lab.owner.id)
+        return nodes_compared(self.view, self.node(a).name, self.node(b).name)
 
     def report(self, path: str | Path) -> Path:
-        """Write all of the run as it is now into one HTML file, with a slider over time; where it is.
+        """Write the whole run into one HTML file, with a slider over time. The file needs no server.
 
-        The file asks no server for anything, and nothing can be decided in it. Raises `OSError`."""
-        from ..views.render.report import report
+        Args:
+            path: The file to write.
 
-        standings = self._lab.standings(self.feed.state.seats)
+        Returns:
+            Its path.
+
+        Raises:
+            OSError: If the file cannot be written.
+        """
         file = Path(path)
-        file.write_text(report(self.events(), self.feed.log.lines(), standings, self._lab.owner.id), "utf-8")
+        file.write_text(screens.show(self, "report"), "utf-8")
         return file
 
-    def inputs(self, node: Any) -> dict[str, Any]:
-        """The values that a node gets: its params, the run's inputs, and the results of its upstreams.
+    # -- debugging
 
-        Raises `NotFinished` where an upstream has no result."""
-        name = node_name(node)
-        self.view.node(name)
-        return inputs_of(self.view, name, self._lab.shipping.params, self._lab.shipping.read)
+    def source(self, node: NodeRef) -> str:
+        """Return the text of a node's function, as it was when the node was added or changed.
 
-    def debug(self, node: Any, call: Callable[..., Any] = pdb.runcall) -> Any:
-        """Run a node here, on its real inputs, under pdb; its result. Nothing of the run changes.
+        Args:
+            node: The node's name or function.
 
-        `call(fn, *args, **kwargs)` runs it another way: a profiler, or a plain call."""
-        name = node_name(node)
-        values = self.inputs(name)
-        spec = self.view.dag.nodes[name]
-        fn = spec.fn or self._lab.shipping.node_code(spec).fn
+        Returns:
+            The text; empty if it is not known.
+        """
+        spec = self.dag.nodes.get(node_name(node))
+        return source_of(spec, self._connection.shipping) if spec is not None else ""
+
+    def inputs(self, node: NodeRef) -> dict[str, Any]:
+        """Return the values that a node gets: its params, the run's inputs, and the results of its upstreams.
+
+        Args:
+            node: The node's name or function.
+
+        Raises:
+            NotFinished: If an upstream has no result.
+        """
+        shipping = self._connection.shipping
+        return inputs_of(self.view, self.node(node).name, shipping.params, shipping.read)
+
+    def debug(self, node: NodeRef, call: Callable[..., Any] = pdb.runcall) -> Any:
+        """Run a node in this process, on its real inputs, under pdb. The run does not change.
+
+        Args:
+            node: The node's name or function.
+            call: Called as `call(fn, *args, **kwargs)` instead of pdb, such as a profiler.
+
+        Returns:
+            The result of the call.
+        """
+        values, spec = self.inputs(node), self.dag.nodes[node_name(node)]
+        fn = spec.fn or self._connection.shipping.node_code(spec).fn
         positional = [values.pop(p.name) for p in spec.code.params if p.kind == "positional" and p.name in values]
         many = [values.pop(p.name) for p in spec.code.params if p.kind == "many" and p.name in values]
         return call(fn, *positional, **values, **(many[0] if many else {}))
 
-    def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
-        return run_bundle(self)
+    # -- plumbing, hidden from completion and the manual
+
+    @property
+    def feed(self) -> Feed:
+        """The published states of the run. In a followed notebook, the cells above are applied first.
+
+        :meta private:"""
+        if (live := live_graph_of(self._connection, self.id)) is not None:
+            live.update_in_cell()
+        return self._connection.feed(self.id)
+
+    @property
+    def state(self) -> RunState:
+        """The state of the run's state machine.
+
+        :meta private:"""
+        return self.feed.state
+
+    def proposed(
+        self, by: Agent | str | None, changeset: Changeset, reason: str, **how: Unpack[ProposalOptions]
+    ) -> ProposalHandle:
+        """Propose a changeset whose code is already stored.
+
+        :meta private:"""
+        return submit(self._connection, self.id, changeset, by=by, reason=reason, **how)
+
+    def in_state(self, state: RunState) -> RunView:
+        """Return the run in another state.
+
+        :meta private:"""
+        return self._view_of(state)
+
+    def seen_by(self, viewer: str) -> RunView:
+        """Return the run as an agent may see it.
+
+        :meta private:"""
+        return self.view.seen_by(viewer)
+
+    def _view_of(self, state: RunState, feed: Feed | None = None) -> RunView:
+        read, viewer = self._connection.client.reader(self.id), self._connection.owner.id
+        return RunView(state, read, viewer) if feed is None else RunView(state, read, viewer, feed.measured)
+
+    def _in_version(self, state: RunState, number: int) -> RunState:
+        """Return a state with the graph of a version, and the outcomes of its nodes when the next one replaced it."""
+        found = self.version(number)
+        return state._replace(dag=found.dag, nodes=found.nodes or state.nodes)
+
+    def _as_version(self, what: Any) -> Any:
+        """Return 7 for "v7", unless a node has that name. Other values are returned as they are."""
+        named = isinstance(what, str) and what[:1] == "v" and what[1:].isdecimal()
+        return int(what[1:]) if named and what not in self.state.nodes else what
+
+    def _known(self, node: NodeRef) -> str:
+        name, nodes = node_name(node), self.state.nodes
+        if name not in nodes:
+            raise UnknownNode(f"there is no node {name!r} in run {self.id}; there is {', '.join(sorted(nodes)[:5])}")
+        return name
+
+    def __dir__(self) -> list[str]:
+        return public_names(self)
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Run) and (self._lab, self.id) == (other._lab, other.id)
+        return isinstance(other, Run) and (self._connection, self.id) == (other._connection, other.id)
 
     def __hash__(self) -> int:
         return hash(self.id)
 
     def __repr__(self) -> str:
-        view = self.view
-        done = sum(node.state == "SUCCEEDED" for node in view.nodes.values())
-        return f"<Run {self.id}: {view.status}, v{view.state.version}, {done}/{len(view.nodes)} nodes>"
+        state = self.state
+        done = sum(rec.state == "SUCCEEDED" for rec in state.nodes.values())
+        return f"<Run {self.id}: {state.status}, v{state.version}, {done}/{len(state.nodes)} nodes>"
+
+    def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
+        return screens.bundle(self, repr(self))
 
 
 def _rests(state: RunState) -> bool:
@@ -258,3 +886,19 @@ def _rests(state: RunState) -> bool:
 
 def _has_all(state: RunState) -> bool:
     return state.resting and not lost(state)
+
+
+def _outcome(view: RunView) -> dict[str, Any]:
+    """Return the results of a resting run. Raises `RunFailed`, with the results that can be read."""
+    if view.status is RunStatus.SUCCEEDED:
+        for name in view.state.cleanups:
+            if (node := view.node(name)).state == "FAILED":
+                warnings.warn(f"run {view.id}: its clean-up {name} failed: {node.failure}", stacklevel=3)
+        return view.results()
+    partial = {}
+    for name, node in view.nodes.items():
+        if node.state == "SUCCEEDED":
+            with suppress(HexdagError, OSError):
+                partial[name] = view.result(name)
+    bad = [f"{name}: {node.failure}" for name, node in view.nodes.items() if node.state == "FAILED"]
+    raise RunFailed(f"run {view.id} is {view.status}" + (f" ({'; '.join(bad)})" if bad else ""), partial)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
 from ..core.base.errors import Refused
@@ -76,6 +76,13 @@ def checked_id(id_: Any, what: str = "a run id") -> str:
     if not isinstance(id_, str) or not 0 < len(id_) <= 100 or not all(c.isalnum() or c in "-_." for c in id_):
         raise ValueError(f"{what} has letters, digits, '-', '_' and '.', at most 100; not {id_!r}")
     return id_
+
+
+def unknown_id(kind: str, id_: str, run: str, known: Iterable[str]) -> Refused:
+    """Return the error for a "proposal" or "question" that a run does not have."""
+    last = ", ".join(list(known)[-3:])
+    fix = f"use one of run.{kind}s, such as {last}" if last else f"it has no {kind}s"
+    return Refused(f"there is no {kind} {id_!r} in run {run}", rule=f"unknown-{kind}", fix=fix)
 
 
 async def summary_of(store: Store, run: str) -> dict[str, Any]:

@@ -10,8 +10,9 @@ from ..core.base.safe_text import safe_line
 from ..core.machine.state import RunState
 from ..core.runs.run import NodeState
 from ..core.runs.trial import Trial, Tried
-from ..runtime.publish.results_shown import preview
+from ..runtime.publish.run_view import preview
 from ..worker.results.preview import Preview
+from .connection.connection import Connection
 from .waiting import wait
 
 
@@ -22,14 +23,13 @@ class TrialHandle(Mapping[str, Any]):
     nodes      what each node has come to: .state .seconds .why .failure .sampled
     """
 
-    def __init__(self, lab: Any, run: str, proposal: str) -> None:
-        self._lab, self._run, self._proposal = lab, run, proposal
-        self._pin = lab.feed(run).pin()  # keeps the run in memory
+    def __init__(self, connection: Connection, run: str, proposal: str) -> None:
+        self._connection, self._run, self._proposal = connection, run, proposal
+        self._pin = connection.feed(run).pin()  # keeps the run in memory
 
     @property
     def _trial(self) -> Trial:
-        trial: Trial = self._lab.feed(self._run).state.trials[self._proposal]
-        return trial
+        return self._connection.feed(self._run).state.trials[self._proposal]
 
     @property
     def by(self) -> str:
@@ -63,7 +63,7 @@ class TrialHandle(Mapping[str, Any]):
         def over(state: RunState) -> bool:
             return state.trials[self._proposal].over
 
-        wait(self._lab.feed(self._run), over, timeout, lambda state: "")
+        wait(self._connection.feed(self._run), over, timeout, lambda state: "")
 
     def preview(self, node: str) -> Preview:
         """The preview of a node's result, as `run.result_preview` returns it."""
@@ -71,7 +71,7 @@ class TrialHandle(Mapping[str, Any]):
         return preview(self._read, node, tried)
 
     def _read(self, node: str, fence: int, kept: Any) -> Any:
-        return self._lab.shipping.read(kept, f"the result of {node} in the trial")
+        return self._connection.shipping.read(kept, f"the result of {node} in the trial")
 
     def __getitem__(self, node: str) -> Any:
         self._wait()

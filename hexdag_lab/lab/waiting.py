@@ -24,7 +24,7 @@ from ..core.votes.question import Question
 from ..runtime.artifacts.results import Tell
 from ..runtime.publish.feed import Feed
 from ..runtime.thread import result
-from ..views.notebook.kernel import deaf_in_cells, in_main_thread
+from .kernel import deaf_in_cells, in_main_thread
 
 POLL_INTERVAL = 0.2  #: seconds between looks whether only people are missing
 FIRST_WORD, NEXT_WORD = 1.0, 5.0  #: seconds until a message shows how many are left, and between two such messages

@@ -17,7 +17,7 @@ import hexdag_lab as hx
 lab = hx.Lab(pool="inline", store="memory://")
 lab.add_agent(hx.Agent("voter", vote=lambda context: True))
 lab.close()
-if importing := [name for name in ("pydantic_ai", "openai", "hexdag_lab.agents.llm") if name in sys.modules]:
+if importing := [name for name in ("pydantic_ai", "openai", "hexdag_lab.llm") if name in sys.modules]:
     sys.exit(f"loaded: {importing}")
 hx.LLMAgent
 if importing := [name for name in ("pydantic_ai", "openai") if name in sys.modules]:

@@ -11,7 +11,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.toolbox import Toolbox
+from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.core.votes.trust import SAME_MODEL, STRANGERS, expected
 from hexdag_lab.lab.agents.invitation import Guest
 from tests import servers

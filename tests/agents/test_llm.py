@@ -186,7 +186,7 @@ def test_a_key_is_sent_to_the_endpoint_and_is_in_no_journal_log_or_repr(
     agent = reviewer(endpoint.url, key="MY_KEY")
     proposal, run = voted(room, agent)
     assert endpoint.asked[0].headers["authorization"] == "Bearer sk-very-secret"
-    store = room.lab._store
+    store = room.lab._connection.store
     everything = [repr(agent), repr(run.events()), repr(vars(store)), caplog.text, repr(said(proposal))]
     assert not [text for text in everything if "very-secret" in text]
 
@@ -359,7 +359,7 @@ def test_it_runs_a_node_by_its_docstring_its_inputs_and_its_model(room: Room, se
 
 
 def test_a_hidden_result_is_hidden_from_models_too():
-    from hexdag_lab.agents.llm import _previews
+    from hexdag_lab.llm import _previews
 
     with hx.Lab(pool="inline", store="memory://") as lab:
         run = lab.start(

@@ -95,7 +95,7 @@ class Client:
 async def over_http(url: str, token: str) -> AsyncIterator[Client]:
     from mcp import ClientSession
 
-    from hexdag_lab.agents.mcp import connected
+    from hexdag_lab.mcp import connected
 
     async with connected(url, token) as streams, ClientSession(*streams[:2]) as session:
         await session.initialize()
@@ -119,7 +119,7 @@ async def over_stdio(folder: Path, *words: str, **variables: str) -> AsyncIterat
 
 def served_to(lab: hx.Lab, *agents: str) -> Any:
     """A server of the lab for some agents."""
-    from hexdag_lab.agents.mcp import served  # takes a second, which only these tests have to pay
+    from hexdag_lab.mcp import served  # takes a second, which only these tests have to pay
 
     return served(lab, *agents)
 
@@ -310,7 +310,7 @@ def test_the_bridge_adds_the_http_headers_that_the_protocol_requires(
     from mcp.shared.message import SessionMessage
     from mcp_types import CLIENT_CAPABILITIES_META_KEY, CLIENT_INFO_META_KEY, PROTOCOL_VERSION_META_KEY, JSONRPCRequest
 
-    from hexdag_lab.agents import mcp as door
+    from hexdag_lab import mcp as door
 
     meta = {
         PROTOCOL_VERSION_META_KEY: "2026-07-28",

@@ -12,9 +12,9 @@ from typing import NamedTuple, get_args
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents import mcp
-from hexdag_lab.agents.node_text import NodePart
-from hexdag_lab.agents.toolbox import Toolbox
+from hexdag_lab import mcp
+from hexdag_lab.agent_tools.node_text import NodePart
+from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.lab.agents.invitation import Guest
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.worker.results.preview import Preview

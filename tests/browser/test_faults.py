@@ -22,6 +22,7 @@ from bokeh.document.events import SessionCallbackAdded
 from bokeh.models import ImportedStyleSheet
 
 import hexdag_lab as hx
+from hexdag_lab.lab.lab import lab_of
 from hexdag_lab.views.notebook.widget import RunWidget
 from hexdag_lab.views.session.user_session import Identity, UserSession
 from hexdag_lab.views.session.workbench import Workbench
@@ -218,7 +219,7 @@ def test_closed_tabs_leave_nothing_behind(served: Served, pages: Pages) -> None:
 
 
 def test_a_closed_cell_leaves_nothing_behind(served: Served) -> None:
-    before, here = served.held(), UserSession(served.run._lab, Identity("dana", "notebook"))
+    before, here = served.held(), UserSession(lab_of(served.run), Identity("dana", "notebook"))
     cells = [RunWidget(served.run, here) for _ in range(5)]
     for cell in cells:
         cell.bench.receive({"t": "hello"})  # as the page of a cell does

@@ -91,7 +91,7 @@ def assert_all_is_well(lab, run):
     state = run.feed.state
     events = [loads(dumps(event)) for event in run.events()]
     assert replayed(events).seq >= state.seq
-    assert asyncio.run(audited(lab._store, run.id)).findings == ()
+    assert asyncio.run(audited(lab._connection.store, run.id)).findings == ()
     Log.unpack(run.feed.log.pack())
     run.chronicle()
     json.dumps(asked(state, "dana"), allow_nan=False, default=str)

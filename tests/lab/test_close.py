@@ -138,7 +138,7 @@ def test_the_folder_of_a_lab_in_memory_does_not_come_back_for_what_is_still_writ
 
     monkeypatch.setattr(blobs, "_write_durably", slowly)
     with hx.Lab(pool="inline", store="memory://") as lab:
-        home = lab._entrance.home
+        home = lab._connection._entrance.home
         lab.start(LARGE).wait(PATIENCE)
         assert begun.wait(PATIENCE)
         assert home.exists()
@@ -149,17 +149,17 @@ def test_the_folder_of_a_lab_in_memory_does_not_come_back_for_what_is_still_writ
 
 def test_a_result_that_its_worker_has_kept_meanwhile_is_there_for_another_process(url):
     with hx.Lab(pool="inline", store=url) as lab:
-        run, doors = lab.start(LARGE), lab._session.client
+        run, doors = lab.start(LARGE), lab._connection.client
         run.wait(PATIENCE)
 
         def forgotten():
             try:
-                return lab._session.run(doors._pool.value(run.id, "large_0", 1)) is None
+                return lab._connection.run(doors._pool.value(run.id, "large_0", 1)) is None
             except NotFinished:
                 return True
 
         until(forgotten, "the pool lets go of what is kept")
-        assert lab._session.run(doors._results.keep(run.id, "large_0", 1)).result.where == "blob"
+        assert lab._connection.run(doors._results.keep(run.id, "large_0", 1)).result.where == "blob"
 
 
 class Full(FileBlobs):

@@ -48,8 +48,8 @@ def test_a_look_asks_the_store_once_and_an_edit_of_what_was_seen_once_more(
 ) -> None:
     dana, arun = labs[0].draft("next", of=hx.Dag.of(load)), labs[1].draft("next")
     dana.add_node(hx.NodeSpec("report", extra).after("load"))
-    asked, in_store = list[Any](), labs[1].in_store
-    monkeypatch.setattr(labs[1], "in_store", lambda work: asked.append(work) or in_store(work))
+    asked, in_store = list[Any](), labs[1]._connection.in_store
+    monkeypatch.setattr(labs[1]._connection, "in_store", lambda work: asked.append(work) or in_store(work))
     monkeypatch.setattr(arun._link, "tell", lambda *_: None)  # now and then, by the clock
     seen = arun.dag
     assert (set(seen), len(asked)) == ({"load", "report"}, 1)
@@ -84,7 +84,7 @@ def test_offline_edits_wait_and_go_when_the_store_is_back(
         raise StoreUnavailable("the store is away")
 
     with monkeypatch.context() as offline:
-        offline.setattr(labs[1], "in_store", away)
+        offline.setattr(labs[1]._connection, "in_store", away)
         arun.replace_node("fit", hx.NodeSpec("fit", extra, params={"k": 1}))
         assert arun.unsent > 0
         dana.replace_node("fit", hx.NodeSpec("fit", extra, params={"k": 2}))
@@ -161,7 +161,7 @@ def test_a_lab_that_is_closed_without_its_store_says_which_draft_loses_how_much(
 
     with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
         draft = lab.draft("next", of=hx.Dag.of(load))
-        monkeypatch.setattr(lab, "in_store", away)
+        monkeypatch.setattr(lab._connection, "in_store", away)
         draft.add_node(hx.NodeSpec("report", extra))
         assert draft.unsent == 1
     assert "draft next: the store has not taken its last changes (1)" in caplog.text
@@ -219,7 +219,7 @@ def test_a_conflict_is_settled_for_both(labs: tuple[hx.Lab, hx.Lab]) -> None:
 def _at_once(dana: Any, arun: Any) -> None:
     """Both change `fit` without having read what the other wrote."""
     change = hx.Changeset.on(arun.dag).replace_node("fit", hx.NodeSpec("fit", extra, params={"k": 1}))
-    shipped = arun._lab.shipping.changeset(change)
+    shipped = arun._connection.shipping.changeset(change)
     dana.replace_node("fit", hx.NodeSpec("fit", extra, params={"k": 2}))
     from hexdag_lab.core.replica.draft import edit
 

@@ -56,7 +56,7 @@ def test_who_is_offline_is_behind_by_so_many_changes_since_the_first_of_them(
 ) -> None:
     dana, arun = labs[0].draft("next", of=hx.Dag.of(load, fit)), labs[1].draft("next")
     with monkeypatch.context() as offline:
-        offline.setattr(labs[1], "in_store", away)
+        offline.setattr(labs[1]._connection, "in_store", away)
         assert arun.dag == dana.dag
         assert arun.offline
         first = int(time.time() * 1000)

@@ -139,7 +139,7 @@ def disputed(labs: Labs, run: hx.Run) -> Any:
     dana.replace_node("last", lambda held: held + " of dana")
     hers, arun._replica = arun._replica, before
     assert hers == before
-    change = arun._lab.shipping.changeset(hx.Changeset.on(arun._view.dag).replace_node("last", of_arun))
+    change = arun._connection.shipping.changeset(hx.Changeset.on(arun._view.dag).replace_node("last", of_arun))
     arun._write({"last": change.nodes["last"].new}, "arun")
     assert len(dana.conflicts) == 1
     return dana

@@ -9,6 +9,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base import limits
+from hexdag_lab.lab.lab import lab_of
 
 MANUAL = Path(__file__).parents[2] / "docs" / "guarantees.md"
 
@@ -50,7 +51,7 @@ def test_a_large_graph_and_many_open_proposals(run, monkeypatch):
     with pytest.raises(hx.Refused, match="the graph would have 3 nodes, and a run takes at most 2"):
         run.propose(change)
     with pytest.raises(hx.Refused, match="use several runs"):
-        run._lab.start(change.target)
+        lab_of(run).start(change.target)
     monkeypatch.setattr(limits, "MOST_OPEN", 1)
     run.propose(more(run), by="scout")
     with pytest.raises(hx.Refused, match="decide or withdraw some"):

@@ -16,13 +16,13 @@ def add(run: hx.Run, name: str) -> hx.ProposalHandle:
 
 def counted(lab: hx.Lab, monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The ids of the proposals that a lab sends to its leader, as they come."""
-    command, ids = lab.command, []
+    command, ids = lab._connection.command, []
 
     def noted(run: str, message: Any) -> Any:
         ids.append(message.id)
         return command(run, message)
 
-    monkeypatch.setattr(lab, "command", noted)
+    monkeypatch.setattr(lab._connection, "command", noted)
     return ids
 
 
@@ -44,7 +44,7 @@ def test_who_is_far_behind_does_not_try_each_id_that_others_have_taken(
     first, second = labs
     here = first.start(slow_dag, run_id="r")
     run = second.attach("r")
-    ids, command = counted(second, monkeypatch), second.command
+    ids, command = counted(second, monkeypatch), second._connection.command
 
     def late(run_id: str, message: Any) -> Any:
         if not ids:
@@ -52,7 +52,7 @@ def test_who_is_far_behind_does_not_try_each_id_that_others_have_taken(
                 add(here, f"n{number}")
         return command(run_id, message)
 
-    monkeypatch.setattr(second, "command", late)
+    monkeypatch.setattr(second._connection, "command", late)
     assert add(run, "late").state == "APPLIED"
     assert len(ids) < 6
     assert len(here.proposals) == 11

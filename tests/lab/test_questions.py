@@ -11,7 +11,7 @@ import pytest
 from pydantic import BaseModel, field_validator
 
 import hexdag_lab as hx
-from hexdag_lab.agents.toolbox import Toolbox
+from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.runtime.journal.audit import audited
 from tests.lab.conftest import until
 
@@ -229,7 +229,7 @@ def test_answers_are_signed_and_an_audit_lists_them(labs):
     run, question = asking(lab, "Which?", options=["price", "rooms"])
     lab.question(question.id).answer("dana", "price")
     run.wait(20)
-    report = asyncio.run(audited(lab._store, run.id))
+    report = asyncio.run(audited(lab._connection.store, run.id))
     assert report.findings == ()
     (vote,) = report.votes
     assert (vote.who, vote.said, vote.proof[:6]) == ("dana", '"price"', "signed")

@@ -8,7 +8,6 @@ import pytest
 from IPython.core.interactiveshell import InteractiveShell
 
 import hexdag_lab as hx
-from hexdag_lab.lab.notebook import cells
 from tests.lab import gates
 from tests.lab.conftest import until
 
@@ -76,4 +75,3 @@ def test_a_cell_that_defines_a_node_anew_is_answered_with_how_to_reload_it(
             assert run.wait(10) == {"slow": "OLD"}
     finally:
         InteractiveShell.clear_instance()
-        cells._watched.clear()

@@ -17,7 +17,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.lab import runs
+from hexdag_lab.lab.connection import held_runs
 from hexdag_lab.ports import StoreAway
 from hexdag_lab.runtime.free_memory import return_free_memory
 from hexdag_lab.runtime.journal import store_schema
@@ -358,7 +358,7 @@ def test_a_refusal_that_was_handled_keeps_no_run_in_memory(url: str, dag: hx.Dag
 @pytest.mark.slow
 def test_a_lab_holds_its_runs_until_they_are_finished(url: str, dag: hx.Dag, monkeypatch: Any) -> None:
     monkeypatch.setattr(followed_runs, "REMEMBERED", 0.02)
-    monkeypatch.setattr(runs, "KEPT_FOR", 0.0)
+    monkeypatch.setattr(held_runs, "KEPT_FOR", 0.0)
     with two_labs(url) as (lab, other):
         with monkeypatch.context() as ahead:  # the clock was wrong then, and was set back
             ahead.setattr(time, "time", lambda now=time.time: now() + 3600)

@@ -8,8 +8,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import AlreadyDecided, Refused, RunFailed, SchemaError
-from hexdag_lab.lab.connection import registry
-from hexdag_lab.lab.notebook.cells import offers
+from hexdag_lab.views.notebook.reload_offers import offers, reloadable
 from tests.lab.conftest import two_labs
 
 WAIT = 30
@@ -201,12 +200,12 @@ def test_a_cell_with_new_code_for_a_run_that_rests_is_told_how_to_reload_it():
         with pytest.raises(RunFailed):
             run.wait(WAIT)
         again = "def clean(load):\n    return load\n"
-        offered = list(offers(again, {"clean": cell(sorted)}, registry.reloadable()))
+        offered = list(offers(again, {"clean": cell(sorted)}, reloadable()))
         assert offered == [
             "r: the code of clean has changed; run.reload(clean) proposes it, and running nodes finish first"
         ]
         run.finish()
-        assert list(offers(again, {"clean": cell(sorted)}, registry.reloadable())) == []
+        assert list(offers(again, {"clean": cell(sorted)}, reloadable())) == []
 
 
 def test_what_has_expired_or_was_rejected_can_be_proposed_again(lab):
@@ -327,7 +326,7 @@ def test_an_agent_with_a_model_hears_the_past_as_one_list():
 
 
 def test_in_a_notebook_an_agent_that_comes_late_says_so_once(monkeypatch, capsys):
-    monkeypatch.setattr("hexdag_lab.lab.agents.lab_agents.in_kernel", lambda: True)
+    monkeypatch.setattr("hexdag_lab.lab.lab.in_kernel", lambda: True)
     with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
         lab.add_agent(hx.Agent("early", on_event=lambda event, context: None))
         run = lab.start(hx.Dag.of(load))

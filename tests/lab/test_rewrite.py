@@ -9,6 +9,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.lab.lab import lab_of
 from hexdag_lab.views.model import card_model
 
 FACTOR = 10
@@ -99,7 +100,7 @@ def test_a_new_node_comes_after_those_that_its_parameters_name(run):
 
 def test_a_person_votes_on_it_under_every_policy(run):
     waits = hx.question("ok", "Go on?")  # so that the run does not rest, which needs a person as well
-    free = run._lab.start(hx.Dag.of(load, waits), policy=hx.Deadline(600, "approve"))
+    free = lab_of(run).start(hx.Dag.of(load, waits), policy=hx.Deadline(600, "approve"))
     assert free.rewrite("more", "def more(load): return 1", by="scout").state == "OPEN"
     assert (
         free.propose(Changeset.on(free.dag).add_node(hx.NodeSpec("plain", len).after("load")), by="scout").state

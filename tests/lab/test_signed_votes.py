@@ -112,7 +112,7 @@ def test_of_two_processes_that_sign_for_one_agent_the_slower_one_is_heard_too(
 ) -> None:
     first, second = labs
     run = first.start(slow_dag)
-    slow, client = second.attach(run.id), second._session.client
+    slow, client = second.attach(run.id), second._connection.client
     asked, faster = client.command, []
 
     def late(run_id: str, message: Any) -> Any:

@@ -108,7 +108,7 @@ def test_what_was_learned_is_in_the_store_and_survives_the_process(tmp_path: Pat
         lab.judge(p.id, False, reason="it was not needed")
     with hx.Lab(pool="inline", store=store, owner="dana", leader=False) as remote:
         assert [point.sign for point in remote.trust("yes").evidence] == [-1]
-        written = remote._session.run(remote._store.get(store_schema.lessons("run-1")))
+        written = remote._connection.run(remote._connection.store.get(store_schema.lessons("run-1")))
         said = [(lesson.good, lesson.yes, lesson.no) for lesson in loads(written.data)]
         assert said == [(False, ("yes",), ("no",)), (True, ("dana",), ())], "of her own ballot, what the facts say"
 
@@ -174,7 +174,7 @@ def test_what_another_process_judges_counts_though_its_run_rests_and_nobody_has_
     with hx.Lab(pool="inline", store=store, owner="dana") as lab:
         message = ms.Judge(time.time(), p.id, "dana", True, "from afar")
         _, data = store_schema.pack_command("run-1", message, lab.shipping.key)
-        lab._session.run(lab._store.commit(append={store_schema.INBOX: [data]}))
+        lab._connection.run(lab._connection.store.commit(append={store_schema.INBOX: [data]}))
         until(lambda: lab.trust("yes").evidence)
         assert lab.trust("yes").evidence[0].why == "approved, and dana calls it good: from afar"
 
@@ -185,6 +185,6 @@ def test_who_watches_a_run_reads_no_journal_for_trust(
     lab, other = labs
     voting(lab)
     run = other.attach(lab.start(hx.Dag.of(load, held.after("load"))).id)
-    monkeypatch.setattr(other, "_journal", None)
+    monkeypatch.setattr(other._connection, "journal", None)
     assert sorted(run.feed.state.seats) == sorted(other.standings(run.feed.state.seats))
     gates.open_gate("held")

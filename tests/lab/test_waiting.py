@@ -11,7 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.views.notebook import kernel as kernels
+from hexdag_lab.lab import kernel as kernels
 from tests.lab import gates
 from tests.lab.conftest import report, until
 

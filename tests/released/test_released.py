@@ -18,6 +18,9 @@ pytestmark = [
 RELEASES = sorted(path for path in Path(__file__).parent.iterdir() if (path / "programs").is_dir())
 PROGRAMS = [program for release in RELEASES for program in sorted((release / "programs").glob("*.py"))]
 SURFACES = [surface for release in RELEASES for surface in sorted(release.glob("surface*.json"))]
+# The two releases name the first parameter of `notify` differently, and only one name can be in the first place.
+# Calls by position and by either name work: see tests/lab/test_notify.py.
+RENAMED = {"surface-c121443.json": ["names / hexdag_lab.Lab: notify: the parameter webhook is not at place 1 any more"]}
 
 
 @pytest.mark.parametrize("program", PROGRAMS, ids=lambda program: f"{program.parents[1].name}-{program.stem}")
@@ -33,7 +36,11 @@ def test_what_was_stored_opens_whole_and_goes_on(release):
 
 @pytest.mark.parametrize("surface", SURFACES, ids=lambda surface: f"{surface.parent.name}-{surface.stem}")
 def test_every_released_name_argument_command_route_and_tool_is_still_there(surface):
-    check(surface.with_name("check_surface.py"), surface)
+    command = [sys.executable, surface.with_name("check_surface.py"), surface]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    *differences, count = done.stdout.splitlines()
+    assert differences == RENAMED.get(surface.name, []), done.stderr
+    assert count.endswith(f" passed, {len(differences)} failed")
 
 
 def check(*command):

@@ -155,7 +155,7 @@ def test_a_commit_that_fails_leaves_nothing_done_and_tells_everybody(
 def test_a_graph_that_is_too_large_for_the_store_is_refused_alone(lab: hx.Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("hexdag_lab.runtime.stores.LARGEST", 10_000)
     large = hx.Dag.of(*(hx.NodeSpec(f"n{n}", one) for n in range(200)))
-    lab._session.thread.loop.call_soon_threadsafe(time.sleep, 0.05)  # so that both come in one step
+    lab._connection.thread.loop.call_soon_threadsafe(time.sleep, 0.05)  # so that both come in one step
     answers = [
         lab.doors.command(f"run-{n}", started(lab, f"run-{n}", dag)) for n, dag in ((1, large), (2, hx.Dag.of(one)))
     ]
@@ -186,11 +186,11 @@ async def taken_over(lab: hx.Lab, store: Watched) -> Lease:
 
 def test_a_leader_whose_lease_another_one_has_steps_down(lab: hx.Lab, store: Watched, gate: Path) -> None:
     run = lab.start(holding(gate))
-    other = lab._session.run(taken_over(lab, store))
+    other = lab._connection.run(taken_over(lab, store))
     with pytest.raises(LabInUse, match="another process leads this lab now"):
         run.pause()
     until(lambda: lab.doors._down.done(), "it has stepped down")
-    assert lab._session.run(store.renew(other)), "the other one's lease is left alone"
+    assert lab._connection.run(store.renew(other)), "the other one's lease is left alone"
     assert isinstance(lab.doors.broken, LabInUse)
     open_gate(gate)
 
@@ -202,7 +202,7 @@ def test_a_leader_that_notices_only_when_it_renews_steps_down_too(
     with hx.Lab(pool="inline", store=store) as lab:
         run = lab.start(holding(gate))
         until(lambda: run.nodes["held"].state == "RUNNING")
-        lab._session.run(taken_over(lab, store))
+        lab._connection.run(taken_over(lab, store))
         with pytest.raises(LabInUse):
             run.wait(30)
         open_gate(gate)
@@ -215,8 +215,8 @@ def test_a_leader_that_was_asleep_goes_on_if_nobody_else_has_led(
     with hx.Lab(pool="inline", store=store) as lab:
         run = lab.start(holding(gate))
         until(lambda: run.nodes["held"].state == "RUNNING")
-        lab._session.thread.loop.call_soon_threadsafe(time.sleep, 0.6)  # as a laptop that is shut
-        until(lambda: lab._session.run(store.holder(store_schema.LEADER)) is None or lab.doors._lead.lease.token > 1)
+        lab._connection.thread.loop.call_soon_threadsafe(time.sleep, 0.6)  # as a laptop that is shut
+        until(lambda: lab._connection.run(store.holder(store_schema.LEADER)) is None or lab.doors._lead.lease.token > 1)
         open_gate(gate)
         assert run.wait(30) == {"held": 1}
         assert lab.doors.broken is None
@@ -224,7 +224,7 @@ def test_a_leader_that_was_asleep_goes_on_if_nobody_else_has_led(
 
 def test_a_lease_that_ran_out_before_a_commit_is_taken_again_for_it(lab: hx.Lab, store: Watched, gate: Path) -> None:
     run = lab.start(holding(gate))
-    lab._session.run(store.release(lab.doors._lead.lease))
+    lab._connection.run(store.release(lab.doors._lead.lease))
     run.pause()
     run.resume()
     open_gate(gate)
@@ -244,7 +244,7 @@ def test_a_leader_that_was_asleep_steps_down_if_another_one_has_led_meanwhile(
             assert await other.take()
             await other.give_back()
 
-        lab._session.run(meanwhile())
+        lab._connection.run(meanwhile())
         open_gate(gate)
         with pytest.raises(LabInUse):
             run.wait(30)

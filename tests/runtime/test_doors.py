@@ -304,12 +304,15 @@ def test_a_command_for_a_run_that_nobody_leads_counts_when_somebody_does(url: st
         lab.start(hx.Dag.of(hx.NodeSpec("held", held, params={"gate": str(gate)})), run_id="left")
     with hx.Lab(pool="inline", store=url) as lab:  # leads, but not that run
         id_, row = store_schema.pack_command("left", ms.Pause(time.time(), lab.owner.id), lab.shipping.key)
-        lab._session.run(lab._store.commit(append={store_schema.INBOX: [row]}))
+        lab._connection.run(lab._connection.store.commit(append={store_schema.INBOX: [row]}))
         until(lambda: lab.doors._consumer.heard == 1)
-        assert lab._session.run(lab._store.get(store_schema.reply_key(id_))) is None
+        assert lab._connection.run(lab._connection.store.get(store_schema.reply_key(id_))) is None
         run = lab.attach("left")
         until(lambda: run.status == "PAUSED")
-        assert store_schema.unpack_reply(lab._session.run(lab._store.get(store_schema.reply_key(id_))).data) is True
+        assert (
+            store_schema.unpack_reply(lab._connection.run(lab._connection.store.get(store_schema.reply_key(id_))).data)
+            is True
+        )
         run.resume()
     with hx.Lab(pool="inline", store=url) as lab:
         run = lab.attach("left")
@@ -337,13 +340,13 @@ def test_answered_commands_are_deleted_and_others_wait(
             ids, rows = zip(*(store_schema.pack_command(run, pause, lab.shipping.key) for run in runs), strict=True)
             answers.extend(store_schema.reply_key(id_) for id_ in ids)
             nobodys = json.dumps({"mac": "", "body": json.dumps({"id": "me", "run": "led", "message": "{}"})}).encode()
-            lab._session.run(lab._store.commit(append={store_schema.INBOX: [b"damaged", nobodys, *rows]}))
+            lab._connection.run(lab._connection.store.commit(append={store_schema.INBOX: [b"damaged", nobodys, *rows]}))
 
         def places() -> list[int]:
-            return [row.seq for row in lab._session.run(lab._store.read(store_schema.INBOX))]
+            return [row.seq for row in lab._connection.run(lab._connection.store.read(store_schema.INBOX))]
 
         def answered() -> list[bool]:
-            return [lab._session.run(lab._store.get(key)) is not None for key in answers]
+            return [lab._connection.run(lab._connection.store.get(key)) is not None for key in answers]
 
         sent(*["led"] * 5, "left", *["led"] * 5)
         until(lambda: places() == [*range(8, 14)], "the eighth waits until somebody leads its run")
@@ -362,7 +365,7 @@ def test_an_answer_stays_as_long_as_its_command(monkeypatch: pytest.MonkeyPatch,
     store = MemoryStore()
     with hx.Lab(pool="inline", store=store) as lab:
         lab.start(hx.Dag.of(hx.NodeSpec("held", held, params={"gate": str(tmp_path / "gate")})), run_id="led")
-        consumer, do = lab.doors._consumer, lab._session.run
+        consumer, do = lab.doors._consumer, lab._connection.run
         sent = [store_schema.pack_command("led", ms.Pause(time.time(), lab.owner.id), lab.shipping.key) for _ in "123"]
         do(store.commit(append={store_schema.INBOX: [row for _, row in sent]}))
         until(lambda: consumer.offset == 3)
@@ -393,7 +396,9 @@ def test_a_command_that_nobody_answers_says_so(url: str, monkeypatch: pytest.Mon
 
 def test_a_journal_that_cannot_be_read_is_told_to_who_waits(url: str) -> None:
     with hx.Lab(pool="inline", store=url) as lab, apart(url) as other:
-        lab._session.run(lab._store.commit(append={store_schema.journal("odd"): [b'{"!": "FromTheFuture"}']}))
+        lab._connection.run(
+            lab._connection.store.commit(append={store_schema.journal("odd"): [b'{"!": "FromTheFuture"}']})
+        )
         with pytest.raises(SchemaError, match="FromTheFuture"):
             other.doors.feed("odd").until(lambda state: state.over).result(30)
 

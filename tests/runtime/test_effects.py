@@ -194,7 +194,7 @@ def test_closing_the_lab_waits_for_effects_that_are_under_way(blobs):
 
 def test_a_leader_that_steps_down_does_no_more_effects_and_tells_who_waits(lab, blobs, gate):
     answer = cancelled_while_its_cache_is_read(lab, blobs, gate)
-    lab._session.thread.loop.call_soon_threadsafe(lab.doors.fail, HexdagError("another process leads"))
+    lab._connection.thread.loop.call_soon_threadsafe(lab.doors.fail, HexdagError("another process leads"))
     assert "another process leads" in str(answer.exception(PATIENCE))
     until(lambda: lab.doors._down.done())
     blobs.go_on.set()

@@ -188,7 +188,7 @@ def test_a_dask_worker_gets_nothing_that_does_not_carry_the_labs_key(
 
 
 def sent(lab: hx.Lab, row: bytes) -> None:
-    lab._session.run(lab._store.commit(append={store_schema.INBOX: [row]}))
+    lab._connection.run(lab._connection.store.commit(append={store_schema.INBOX: [row]}))
 
 
 def test_a_command_without_the_labs_key_is_refused_and_its_sender_is_told(url: str, tmp_path: Path) -> None:
@@ -197,7 +197,7 @@ def test_a_command_without_the_labs_key_is_refused_and_its_sender_is_told(url: s
         run = lab.start(hx.Dag.of(hx.NodeSpec("held", held, params={"gate": str(gate)})))
         id_, row = store_schema.pack_command(run.id, ms.Pause(time.time(), lab.owner.id), Seal())
         sent(lab, row)
-        answer = until(lambda: lab._session.run(lab._store.get(store_schema.reply_key(id_))))
+        answer = until(lambda: lab._connection.run(lab._connection.store.get(store_schema.reply_key(id_))))
         refused = store_schema.unpack_reply(answer.data)
         assert isinstance(refused, NotAllowed)
         assert "is not signed with the lab's key, so it is not executed" in str(refused)

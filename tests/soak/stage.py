@@ -162,4 +162,4 @@ def stage(kind: str, folder: Path) -> Iterator[tuple[Service, Any, str]]:
         while service.leader is None:
             assert time.monotonic() < give_up, "nobody leads the lab"
             time.sleep(0.1)
-        yield service, server, service._store
+        yield service, server, service._connection.store

@@ -9,6 +9,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.explain.story import seen_by, sentence
+from hexdag_lab.lab.lab import lab_of
 from hexdag_lab.views.model import card_model, models, outcomes, wording
 from tests.lab import gates
 from tests.lab.conftest import fit, held, load, report, until
@@ -154,7 +155,7 @@ def test_a_card_of_hostile_words_is_one_line_each(run: hx.Run) -> None:
 
 def sealed_run(run: hx.Run) -> tuple[hx.Run, hx.ProposalHandle]:
     """A run with a sealed vote that critic has answered."""
-    other = run._lab.start(hx.Dag.of(load, held.after("load")), policy=hx.Supermajority(1 / 3, sealed=True))
+    other = lab_of(run).start(hx.Dag.of(load, held.after("load")), policy=hx.Supermajority(1 / 3, sealed=True))
     p = other.propose(other.dag.add_node(report.after("load")), by="worker")
     p.vote("critic", "reject", reason="too dear")
     return other, p

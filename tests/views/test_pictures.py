@@ -11,7 +11,7 @@ from xml.etree import ElementTree
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.core.base import pictures as hook
+from hexdag_lab.core.base import screens as hook
 from hexdag_lab.views.render import pictures
 
 NASTY = "<script>alert(1)</script>"
@@ -114,11 +114,11 @@ def test_versions_of_a_run_show_what_differs(dag: hx.Dag) -> None:
 
 
 def test_without_anybody_who_draws_there_is_the_text(dag: hx.Dag, monkeypatch: pytest.MonkeyPatch) -> None:
-    def cannot(value: Any) -> Any:
+    def cannot(value: Any, screen: str) -> Any:
         raise ImportError("no screens here")
 
     for painter in (None, cannot):
-        monkeypatch.setattr(hook, "_painter", painter)
+        monkeypatch.setattr(hook, "_render", painter)
         assert dag._repr_mimebundle_() == {"text/plain": str(dag)}
 
 

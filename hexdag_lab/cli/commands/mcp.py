@@ -13,6 +13,7 @@ from ...agents import hosts
 from ...core.base.errors import Refused
 from ...lab.agents.invitation import Guest, command_of, invite, with_password, withdraw
 from ...lab.connection.paths import address_of
+from ...lab.lab import connection_of
 from ..loading import load
 from ..parser import Commands, watched
 
@@ -42,7 +43,7 @@ def add(commands: Commands) -> None:
 
 
 def _mcp(options: argparse.Namespace) -> int:
-    from ...agents import mcp
+    from ... import mcp
     from ...core.dag.catalog import Catalog
 
     if options.url is not None:
@@ -63,7 +64,7 @@ def _mcp(options: argparse.Namespace) -> int:
     with watched(with_password(options.store, agents[0])) as lab:
         lab.catalog = catalog or lab.catalog
         if not options.http:
-            guest = Guest.of(lab, agents[0])
+            guest = Guest.of(connection_of(lab), agents[0])
             mcp.stdio(lab, agents[0], guest, guest is not None and guest.rows)
             return 0
         with mcp.served(lab, *agents, port=options.port) as server, contextlib.suppress(KeyboardInterrupt):
@@ -80,11 +81,12 @@ def _install(options: argparse.Namespace, agent: str) -> int:
         if _agreed(options, edit := hosts.removed(options.install, folder, agent, address_of(options.store))):
             edit.write()
             with contextlib.suppress(Refused, ValueError), watched(options.store) as lab:
-                withdraw(lab, agent)
+                withdraw(connection_of(lab), agent)
         return 0
     with watched(options.store) as lab:
-        if _agreed(options, edit := hosts.added(options.install, folder, agent, command_of(lab, agent), lab.address)):
-            invite(lab, agent, "executor", None, rows=False)
+        command = command_of(connection_of(lab), agent)
+        if _agreed(options, edit := hosts.added(options.install, folder, agent, command, lab.address)):
+            invite(connection_of(lab), agent, "executor", None, rows=False)
             edit.write()
     return 0
 

@@ -15,7 +15,10 @@ from typing import Any
 _HOME = __name__.partition(".")[0] + "."
 
 MOVED = {
+    "agents.llm": "llm",
+    "agents.mcp": "mcp",
     "agents.mind": "agents.model_config",
+    "agents.toolbox": "agent_tools.toolbox",
     "core.votes.delegate": "core.votes.policies.delegate",
     "core.votes.logodds": "core.votes.policies.log_odds",
     "core.votes.own": "core.votes.policies.custom",
@@ -24,7 +27,8 @@ MOVED = {
     "core.votes.weighing": "core.votes.policies.weights",
     "lab.draft": "lab.drafts.draft",
     "lab.imports": "lab.tools.imports",
-    "lab.magics": "lab.notebook.magics",
+    "lab.magics": "views.notebook.magics",
+    "lab.notebook.magics": "views.notebook.magics",
     "lab.rows": "lab.run_index",
     "runtime.view": "runtime.publish.run_view",
     "runtime.webhook": "runtime.agents.webhook",

@@ -18,7 +18,7 @@ from ..base.errors import DuplicateNode
 from ..base.gc_pause import in_bulk
 from ..base.persistent.merkle import MerkleMap
 from ..base.persistent.overlay import Overlay
-from ..base.pictures import bundle
+from ..base.screens import bundle
 from .code_text import is_text, own_params
 from .conflict import Conflict
 from .node import Node, NodeSpec, name_of, spec_of

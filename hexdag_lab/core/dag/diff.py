@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ..base.pictures import bundle
+from ..base.screens import bundle
 from .changeset import Changeset
 from .dag import Dag
 from .structure.entry import Edge

@@ -11,9 +11,10 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import MISSING, dataclass, field, fields, replace
 from functools import update_wrapper
 from hashlib import sha256
+from inspect import Signature, signature
 from operator import attrgetter
 from types import FunctionType
-from typing import Any, Generic, ParamSpec, TypeVar, overload
+from typing import Any, Generic, Literal, ParamSpec, TypeVar, get_overloads, overload
 
 from ..base.canon import canonical, joined
 from ..base.encoding import composed
@@ -25,7 +26,7 @@ from .code.function_code import Code, Param, code_of
 from .code.models import Model
 from .code.params import params_of
 from .code.source_text import source_of
-from .options import RULES, SHARED, check_name, exact, names_of_errors, shared_identity
+from .options import RULES, SHARED, Amount, check_name, exact, names_of_errors, shared_identity
 
 CALLBACKS = ("when", "on_error")  #: fields that are functions beside the node's own
 MODELS = ("in_model", "out_model")  #: fields that are pydantic models
@@ -303,12 +304,88 @@ def _rebuild_node(fn: Callable[..., Any], options: Mapping[str, Any]) -> Node[..
     return Node(fn, options)
 
 
+NodeLike = Node[..., Any] | NodeSpec | Callable[..., Any]
+"""Anything that can be a node: a `@node`, a spec, or a plain function."""
+NodeRef = NodeLike | str
+"""A node or its name."""
+
+
 @overload
 def node(fn: Callable[P, R], /) -> Node[P, R]: ...
 @overload
-def node(**options: Any) -> Callable[[Callable[P, R]], Node[P, R]]: ...
+def node(
+    *,
+    name: str | None = None,
+    params: Mapping[str, Any] | None = None,
+    deps: Iterable[NodeRef] = (),
+    requires: Iterable[str] = (),
+    retries: int = 0,
+    backoff: float = 1.0,
+    retry_on: type[BaseException] | Iterable[type[BaseException] | str] | None = None,
+    timeout: float | None = None,
+    version: str | int | None = None,
+    agent: str | None = None,
+    in_model: type | None = None,
+    out_model: type | None = None,
+    cache: bool | None = None,
+    effects: bool = False,
+    durable: bool | None = None,
+    exclusive: str | None = None,
+    cost: Amount = 0,
+    when: Callable[..., Any] | None = None,
+    on_error: Callable[..., Any] | None = None,
+    optional: bool = False,
+    always: bool = False,
+    concurrency: int | None = None,
+    preview: bool | Callable[[Any], Any] | None = None,
+    sample: Callable[..., Any] | None = None,
+    metric: str | None = None,
+    best: Literal["max", "min"] = "max",
+) -> Callable[[Callable[P, R]], Node[P, R]]: ...
 def node(fn: Callable[..., Any] | None = None, /, **options: Any) -> Any:
-    """Make a node from a function: `@node`, or `@node(retries=3, timeout=120)` with the fields of `NodeSpec`."""
+    """Make a node from a function. A parameter that is named like another node gets that node's result.
+
+    Args:
+        fn: The function: sync, async, or a generator, whose result is what it returns or else last yields.
+        name: The node's name. Defaults to the function's.
+        params: Values for its parameters: plain data, dates, paths, enums, dataclasses, pydantic models.
+        deps: Upstream nodes besides those that its parameters name.
+        requires: Capabilities that a worker must have, such as `{"gpu"}`.
+        retries: How many times a failure is retried.
+        backoff: Seconds before the first retry, doubled each time.
+        retry_on: The exception classes that are retried. Defaults to all.
+        timeout: Seconds for one attempt.
+        version: Replaces the code's content as its identity.
+        agent: The agent that runs the node, or in whose name it proposes with `ctx.propose`.
+        in_model: A pydantic model of its input.
+        out_model: A pydantic model of its result.
+        cache: If True, a result of the same code and inputs is reused, also from another run.
+        effects: Whether it changes something outside the run. Its results are then never reused.
+        durable: True: it is finished only when the result is saved. False: the result is never saved. None: it is saved
+            in the background.
+        exclusive: The name of a lease that the node holds while it runs.
+        cost: The estimated money or units for one attempt.
+        when: A function of some of the node's parameters. If it returns something false, the node is skipped.
+        on_error: A function of the failure and some of the parameters. Its return value replaces the missing result.
+        optional: Whether the run can succeed if this node fails.
+        always: Whether it cleans up: it runs when nothing above it is left to do, even after a failure.
+        concurrency: How many nodes of the same function may run at once in a run.
+        preview: False shows nothing of the result. A function shows what it returns for a copy of the result.
+        sample: A function that reduces the node's parameters, for a trial before the vote.
+        metric: The metric that is shown on the node.
+        best: Whether higher or lower values of that metric are better.
+
+    Returns:
+        The node, which can still be called like the function.
+
+    Raises:
+        SchemaError: For an unknown option or an invalid value.
+
+    Example:
+        >>> @hx.node(retries=3, timeout=120)
+        ... def fit(load, depth=4): ...
+    """
+    options = {name: value for name, value in options.items() if value is not None or name != "params"}
     if unknown := set(options) - _OPTIONS:
         raise SchemaError(f"@node has no option {min(unknown)!r}; it takes {', '.join(sorted(_OPTIONS))}")
 
@@ -326,6 +403,15 @@ def node(fn: Callable[..., Any] | None = None, /, **options: Any) -> Any:
         return Node(inner.__hexdag_fn__, {"name": inner.name, **inner._options, **options})
 
     return make if fn is None else make(fn)
+
+
+def _spell_out(function: Any) -> None:
+    """Let `help` show the options of the last overload. The function takes `**options` to see which were given."""
+    (fn, rest), options = signature(function).parameters.values(), signature(get_overloads(function)[-1]).parameters
+    function.__signature__ = Signature([fn, *options.values(), rest])
+
+
+_spell_out(node)
 
 
 def spec_of(value: Any) -> NodeSpec:

@@ -6,6 +6,7 @@ import builtins
 import keyword
 import re
 from collections.abc import Callable, Iterable
+from decimal import Decimal
 from fractions import Fraction
 from functools import lru_cache
 from math import isfinite
@@ -34,6 +35,10 @@ def check_name(name: Any) -> None:
             f"{name!r} is not a valid node name; use at most 128 letters, digits, _ and -, begin with a letter or _, "
             "and avoid Python keywords (for a lambda, write NodeSpec('name', lambda …))"
         )
+
+
+Amount = float | Fraction | Decimal
+"""Money, or other units of cost."""
 
 
 def exact(value: Any, what: str) -> Fraction:

@@ -123,6 +123,18 @@ def _join(step: Step, m: ms.Join) -> None:
     return step.reply(m.seat.id)
 
 
+def _leave(step: Step, m: ms.Leave) -> None:
+    """Withdraw an agent's proposals, let no vote wait for it, and take its seat."""
+    if m.agent in step.state.seats and m.agent != step.state.owner and not step.state.finished:
+        why = f"{m.by} withdrew the invitation of {m.agent}"
+        for id_ in [p.id for p in step.state.proposals.values() if p.by == m.agent and not p.terminal]:
+            apply_proposal.end(step, ev.ProposalWithdrawn, id_, why, m.by)
+        for id_ in [p.id for p in step.state.open_proposals()]:
+            proposals.voter_absent(step, ms.VoterAbsent(at=m.at, proposal=id_, agent=m.agent, why=why))
+        step.emit(ev.SeatLeft, agent=m.agent, by=m.by)
+    step.reply(True)
+
+
 def _attach(step: Step, m: ms.Attach) -> None:
     known = lost_results.lost(step.state)
     gone, again = tuple(n for n in lost_results.only_in_pool(step.state) if n not in known), tuple[str, ...]()
@@ -188,6 +200,7 @@ def _dispatch(step: Step, m: ms.Dispatch) -> None:
 _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.StartRun: _start,
     ms.Join: _join,
+    ms.Leave: _leave,
     ms.Attach: _attach,
     ms.Pause: _pause,
     ms.Resume: _resume,

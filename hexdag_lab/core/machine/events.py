@@ -158,6 +158,14 @@ class SeatTaken(Event):
 
 
 @record
+class SeatLeft(Event):
+    """An agent lost its seat, because `by` withdrew its invitation."""
+
+    agent: str
+    by: str
+
+
+@record
 class PoolOffered(Event):
     """The slots of the pool, its lookahead, and the capabilities of each worker."""
 
@@ -236,5 +244,5 @@ class AgentSuspended(Event):
 UNHOOKED = (
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,
-    NodeCheckpointed, ResultsLost, AnswerMissing,
+    NodeCheckpointed, ResultsLost, AnswerMissing, SeatLeft,
 )  # fmt: skip

@@ -62,6 +62,15 @@ class Join:
 
 
 @record
+class Leave:
+    """An agent loses its seat, because `by` has withdrawn its invitation."""
+
+    at: float
+    agent: str
+    by: str
+
+
+@record
 class Propose:
     """Put a changeset to the vote. `id` is made by the proposer; the same id again is the same proposal.
 
@@ -425,7 +434,7 @@ class Dispatch:
 
 Message = (
     StartRun | Join | Propose | CastBallot | AnswerQuestion | TryOut | Judge | Withdraw | Pause | Resume | Finish | Want
-    | Attach
+    | Attach | Leave
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
     | ResultKept | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | Called | Tick | Dispatch
@@ -439,4 +448,5 @@ ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Called)
 DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
+    Leave,
 )  # fmt: skip

@@ -6,7 +6,7 @@ from dataclasses import field
 from enum import StrEnum
 from fractions import Fraction
 from math import isfinite
-from typing import Any
+from typing import Any, Literal
 
 from ..base.codec import enum, record
 from ..base.limits import MOST_PROPOSALS, MOST_PROPOSED
@@ -21,6 +21,9 @@ class Role(StrEnum):
     ORCHESTRATOR = "orchestrator"
     EXECUTOR = "executor"
     OBSERVER = "observer"
+
+
+RoleName = Literal["orchestrator", "executor", "observer"]
 
 
 @record

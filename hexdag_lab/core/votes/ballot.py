@@ -6,6 +6,7 @@ import re
 from enum import StrEnum
 from fractions import Fraction
 from math import inf
+from typing import Literal
 
 from ..base.codec import enum, record
 from ..base.safe_text import safe_line
@@ -24,6 +25,8 @@ class Choice(StrEnum):
     SEALED = "sealed"  # shown instead of the choice to voters who have not voted yet; never cast
 
 
+Vote = Literal["approve", "reject", "abstain", "request_changes"] | Choice | bool
+"""What a voter may give as a choice."""
 BY_DEFAULT = "default"  #: value of `Ballot.via` if it was cast at the deadline, for a seat with `otherwise`
 CHOICES = (Choice.APPROVE, Choice.REJECT, Choice.ABSTAIN, Choice.REQUEST_CHANGES)
 

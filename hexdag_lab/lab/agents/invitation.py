@@ -12,10 +12,10 @@ import json
 import secrets
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
-from typing import Any
 
 from ...agents import Agent, hosts
 from ...core.base.codec import record
@@ -24,12 +24,13 @@ from ...core.base.frozen import FrozenDict
 from ...core.base.serial import dumps, loads
 from ...core.base.urls import without_password
 from ...core.machine import messages as ms
-from ...core.votes.agent import Caps
+from ...core.votes.agent import Caps, Role, RoleName
 from ...ports import CommitRefused, Store
 from ...runtime.journal import store_schema
-from ...runtime.journal.hmac_key import make_secret, secret_of
+from ...runtime.journal.hmac_key import Seal, make_secret, secret_of
+from ..connection.connection import Connection
 from ..connection.paths import home_of
-from ..run_index import checked_id
+from ..run_index import checked_id, run_rows
 from .seats import EXECUTOR, seat_of
 
 LIMITS = Caps(proposals=100, nodes=20, depth=10)  #: of an agent that is invited without others
@@ -51,68 +52,101 @@ class Invited:
     def seat(self) -> Agent:
         """The agent that sits there. Those with one first name, as claude and claude-code, err alike: one family."""
         family = self.agent.partition("-")[0]
-        return Agent(self.agent, self.role, family=family, capabilities={"llm"}, caps=self.caps)
+        return Agent(self.agent, Role(self.role), family=family, capabilities={"llm"}, caps=self.caps)
 
 
 class Invitation:
-    """An agent's invitation to a lab, as its host holds it: `.agent`, `.command`, and `.withdraw()`."""
+    """An agent's invitation to a lab. `Lab.invite` returns it.
 
-    def __init__(self, lab: Any, agent: str, files: list[tuple[str, Path]]) -> None:
-        self._lab, self.agent, self._files = lab, agent, files
+    Attributes:
+        agent: The name of the invited agent.
+    """
+
+    def __init__(self, connection: Connection, agent: str, files: list[tuple[str, Path]]) -> None:
+        self._connection, self.agent, self._files = connection, agent, files
 
     @property
     def command(self) -> list[str]:
         """The command that starts the agent's MCP server, for a program that is not in the list of known ones."""
-        return command_of(self._lab, self.agent)
+        return command_of(self._connection, self.agent)
 
     def withdraw(self) -> None:
-        """Take the seat back, also while the agent works, and take the lab out of the settings."""
-        withdraw(self._lab, self.agent)
+        """Take the agent's seats back, also while it works, and take the lab out of its settings.
+
+        Its open proposals are withdrawn, and no vote waits for it any longer.
+        """
+        withdraw(self._connection, self.agent)
         for host, folder in self._files:
-            hosts.removed(host, folder, self.agent, self._lab.address).write()
+            hosts.removed(host, folder, self.agent, self._connection.address).write()
 
     def __repr__(self) -> str:
-        return f"<Invitation of {self.agent} to {without_password(self._lab.address)}>"
+        return f"<Invitation of {self.agent} to {without_password(self._connection.address)}>"
 
 
-def invite(lab: Any, agent: str, role: str, caps: Caps | None, rows: bool) -> None:
+def invite(connection: Connection, agent: str, role: RoleName, caps: Caps | None, rows: bool) -> None:
     """Give an agent a seat and a token. Raises `Refused` for a lab that no other process can open, and for a name that
     is already taken."""
-    path = _token_file(lab, checked_id(agent, "the name of an agent"))
-    if agent == EXECUTOR or ((known := lab.agents.get(agent)) is not None and known.human):
+    path = _token_file(connection, checked_id(agent, "the name of an agent"))
+    if agent in (EXECUTOR, connection.owner) or (agent in connection.agents and connection.agents[agent].human):
         raise _taken(agent)
     if not path.exists():  # an agent that is invited again keeps its token
         make_secret(path, f"the token of {agent}")
-    made = Invited(agent, role, _digest(path, agent), lab.owner.id, time.time(), caps or LIMITS, rows)
-    made.seat  # noqa: B018  # raises for a role that there is not
-    _keep_password(lab, agent, lab.address)
-    lab.in_store(lambda store: _changed(store, lab.shipping.key, lambda found: {**found, agent: made}))
+    Agent(agent, role)  # raises for an unknown role
+    made = Invited(agent, role, _digest(path, agent), connection.owner.id, time.time(), caps or LIMITS, rows)
+    _keep_password(connection, agent, connection.address)
+    connection.in_store(lambda store: _changed(store, connection.shipping.key, lambda found: {**found, agent: made}))
+    seat_guests(connection, connection.held.unfinished())
 
 
-def withdraw(lab: Any, agent: str) -> None:
+def withdraw(connection: Connection, agent: str) -> None:
     """Take an invitation back; from now on every call of the agent is refused."""
 
     def without(found: dict[str, Invited]) -> dict[str, Invited]:
         old = found.get(agent)
         if old is None:
             raise Refused(f"{agent} is not invited", rule="not-invited", fix="lab.invite(…) invites an agent")
-        return {**found, agent: Invited(agent, old.role, "", lab.owner.id, time.time(), old.caps, old.rows)}
+        return {**found, agent: Invited(agent, old.role, "", connection.owner.id, time.time(), old.caps, old.rows)}
 
-    lab.in_store(lambda store: _changed(store, lab.shipping.key, without))
-    _token_file(lab, agent).unlink(missing_ok=True)
-    _keep_password(lab, agent, "")
+    connection.in_store(lambda store: _changed(store, connection.shipping.key, without))
+    _token_file(connection, agent).unlink(missing_ok=True)
+    _keep_password(connection, agent, "")
+    led = [row.id for row in connection.run(run_rows(connection.store, None)) if row.led]
+    seat_guests(connection, {*connection.held.unfinished(), *led})  # other runs follow when they are attached
 
 
-def invited(lab: Any) -> dict[str, Invited]:
+def seat_guests(connection: Connection, run_ids: Iterable[str] = ()) -> None:
+    """Read the invitations, and give or take the seats of invited agents in these runs.
+
+    Errors are ignored, because an invited agent is checked and seated at each of its own calls."""
+    with suppress(HexdagError, OSError):
+        guests = {name: found for name, found in invited(connection).items() if name not in connection.agents}
+        connection.guests = {name: found.seat for name, found in guests.items() if found.token}
+        for run_id in run_ids if guests else ():
+            with suppress(HexdagError):
+                _seat_in(connection, run_id, guests)
+
+
+def _seat_in(connection: Connection, run_id: str, guests: dict[str, Invited]) -> None:
+    state = connection.read(run_id)
+    for name, found in guests.items() if not state.finished else ():
+        seat = state.seats.get(name)
+        if seat is not None and (seat.human or "llm" not in seat.capabilities or seat.votes or seat.hooks):
+            continue  # a program has added an agent of the same name
+        if found.token and seat != (wanted := seat_of(found.seat, connection.shipping, connection.keys)):
+            connection.command(run_id, ms.Join(time.time(), wanted))
+        elif not found.token and seat is not None:
+            connection.command(run_id, ms.Leave(time.time(), name, found.by))
+
+
+def invited(connection: Connection) -> dict[str, Invited]:
     """All invitations to a lab by agent, also those that were taken back."""
-    found: dict[str, Invited] = lab.in_store(lambda store: _invited(store, lab.shipping.key))
-    return found
+    return connection.in_store(lambda store: _invited(store, connection.shipping.key))
 
 
-def command_of(lab: Any, agent: str) -> list[str]:
+def command_of(connection: Connection, agent: str) -> list[str]:
     """The command that starts the MCP server of an invited agent, from any directory."""
-    return [sys.executable, "-m", "hexdag_lab", "--store", without_password(lab.address), "mcp", "--agent", agent,
-            "--directory", str(_token_file(lab, agent).parents[2])]  # fmt: skip
+    store, folder = without_password(connection.address), str(_token_file(connection, agent).parents[2])
+    return [sys.executable, "-m", "hexdag_lab", "--store", store, "mcp", "--agent", agent, "--directory", folder]
 
 
 def with_password(store: str, agent: str) -> str:
@@ -130,21 +164,21 @@ def with_password(store: str, agent: str) -> str:
 
 
 class Guest:
-    """An invited agent in the process that serves it; see `agents.toolbox.Guest`."""
+    """An invited agent in the process that serves it."""
 
-    def __init__(self, lab: Any, agent: str) -> None:
-        self._lab, self._agent = lab, agent
-        self._token = _digest(_token_file(lab, agent), agent)
+    def __init__(self, connection: Connection, agent: str) -> None:
+        self._connection, self._agent = connection, agent
+        self._token = _digest(_token_file(connection, agent), agent)
 
     @classmethod
-    def of(cls, lab: Any, agent: str) -> Guest | None:
+    def of(cls, connection: Connection, agent: str) -> Guest | None:
         """The guest of that name; None if the agent was never invited, but added by a program. Raises `NotAllowed`."""
-        found = invited(lab).get(agent)
+        found = invited(connection).get(agent)
         if found is None:
             return None
         if not found.token:
             raise _taken_back(found)
-        return cls(lab, agent)
+        return cls(connection, agent)
 
     @property
     def rows(self) -> bool:
@@ -155,17 +189,17 @@ class Guest:
         """Raise `NotAllowed` if its invitation was taken back."""
         self._now()
 
-    def join(self, run: Any) -> None:
+    def join(self, run_id: str) -> None:
         """Take its seat in a run that does not have it yet, for example one that started after the invitation."""
-        seat = run.agents.get(self._agent)
+        seat = self._connection.feed(run_id).state.seats.get(self._agent)
         if seat is not None and seat.human:  # the name of a person is no name for an agent
             raise _taken(self._agent)
         if seat is None:
-            seat = seat_of(self._now().seat, self._lab.shipping, self._lab.keys)
-            self._lab.command(run.id, ms.Join(time.time(), seat))
+            seat = seat_of(self._now().seat, self._connection.shipping, self._connection.keys)
+            self._connection.command(run_id, ms.Join(time.time(), seat))
 
     def _now(self) -> Invited:
-        found = invited(self._lab)[self._agent]
+        found = invited(self._connection)[self._agent]
         if not secrets.compare_digest(found.token, self._token):
             raise _taken_back(found)
         return found
@@ -181,12 +215,12 @@ def _taken_back(found: Invited) -> NotAllowed:
     return NotAllowed(text, rule="not-invited", fix=f"ask {found.by}: lab.invite({found.agent!r}) gives a new one")
 
 
-def _token_file(lab: Any, agent: str) -> Path:
-    key: Path | None = lab.keys.path(agent)
-    if key is None or not lab.address:
+def _token_file(connection: Connection, agent: str) -> Path:
+    key = connection.keys.path(agent)
+    if key is None or not connection.address:
         text = "other processes cannot open a lab in memory, so external agents cannot be invited"
         raise Refused(text, rule="in-memory", fix='hx.Lab(store="sqlite:///…"), or serve it while the lab is open: '
-                      f"hexdag_lab.agents.mcp.served(lab, {agent!r})")  # fmt: skip
+                      f"hexdag_lab.mcp.served(connection, {agent!r})")  # fmt: skip
     return key.with_suffix(".token")
 
 
@@ -195,11 +229,11 @@ def _password_file(keys: Path, store: str, agent: str) -> Path:
     return keys / f"{sha256(f'{agent} {store}'.encode()).hexdigest()[:16]}.store"
 
 
-def _keep_password(lab: Any, agent: str, url: str) -> None:
+def _keep_password(connection: Connection, agent: str, url: str) -> None:
     """Write the URL for `with_password`, or "" for an invitation that is taken back."""
-    shown = without_password(lab.address)
-    file = _password_file(_token_file(lab, agent).parent, shown, agent)
-    if shown == lab.address:
+    shown = without_password(connection.address)
+    file = _password_file(_token_file(connection, agent).parent, shown, agent)
+    if shown == connection.address:
         file.unlink(missing_ok=True)
     elif url or file.exists():
         file.touch(0o600)
@@ -214,7 +248,7 @@ def _digest(path: Path, agent: str) -> str:
 # -- in the store
 
 
-async def _invited(store: Store, seal: Any) -> dict[str, Invited]:
+async def _invited(store: Store, seal: Seal) -> dict[str, Invited]:
     value = await store.get(store_schema.INVITED)
     if value is None:
         return {}
@@ -225,7 +259,7 @@ async def _invited(store: Store, seal: Any) -> dict[str, Invited]:
     return dict(loads(outer["body"]))
 
 
-async def _changed(store: Store, seal: Any, change: Callable[[dict[str, Invited]], dict[str, Invited]]) -> None:
+async def _changed(store: Store, seal: Seal, change: Callable[[dict[str, Invited]], dict[str, Invited]]) -> None:
     for _ in range(10):
         value = await store.get(store_schema.INVITED)
         body = dumps(FrozenDict(change(await _invited(store, seal)))).decode()

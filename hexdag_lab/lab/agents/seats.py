@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable
 from typing import Any
 
 from ...agents import Agent, HumanAgent
@@ -11,26 +11,25 @@ from ...core.votes.agent import Role, Seat, weight_of
 from ...core.votes.ballot import Choice
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.journal.agent_keys import Keys
+from ..connection.connection import Connection
 
 EXECUTOR = "executor"  #: the lab's own agent, which proposes for nodes that do not name one
 
 
-def seats_of(
-    owner: Agent, agents: Mapping[str, Agent], shipping: Shipping, keys: Keys, desk: str = ""
-) -> tuple[Seat, ...]:
-    """All seats by name: the owner's, the executor's, and those of the agents that were added.
-
-    `desk`: the process that calls the agents' functions, see `Seat`."""
+def seats_of(connection: Connection) -> tuple[Seat, ...]:
+    """Return all seats by name: the owner's, the executor's, and those of the agents that were invited or added."""
+    owner, keys, desk = connection.owner.id, connection.keys, connection.client.desk_id
     seats = {
-        owner.id: Seat(owner.id, human=True, implicit=True, key=keys.public(owner.id)),
+        owner: Seat(owner, human=True, implicit=True, key=keys.public(owner)),
         EXECUTOR: Seat(EXECUTOR, Role.EXECUTOR, key=keys.public(EXECUTOR)),
     }
-    seats |= {name: seat_of(agent, shipping, keys, desk) for name, agent in agents.items()}
+    seats |= {name: seat_of(guest, connection.shipping, keys) for name, guest in connection.guests.items()}
+    seats |= {name: seat_of(agent, connection.shipping, keys, desk) for name, agent in connection.agents.items()}
     return tuple(seats[name] for name in sorted(seats))
 
 
 def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Seat:
-    """The seat of an agent that was added."""
+    """The seat of an agent that was added. `desk`: the process that calls its functions, see `Seat`."""
     return Seat(
         agent.id, Role(agent.role), weight_of(agent.trust), agent.family, frozenset(agent.capabilities), agent.human,
         votes=_reference(agent.vote, agent.id, shipping), hooks=_reference(agent.on_event, agent.id, shipping),
@@ -48,9 +47,9 @@ def _silence(agent: Agent) -> dict[str, Any]:
     return {"remind": float(agent.remind), "otherwise": agent.otherwise and Choice(agent.otherwise)}
 
 
-def _shipped(run: Any, agent: str, shipping: Shipping) -> str | None:
+def _shipped(function: Callable[..., Any] | None, agent: str, shipping: Shipping) -> str | None:
     """A function for workers, which cannot stay here. Raises `SchemaError` if it cannot be shipped."""
-    return None if run is None else shipping.function(run, f"the run function of agent {agent}")
+    return None if function is None else shipping.function(function, f"the run function of agent {agent}")
 
 
 def _reference(function: Any, agent: str, shipping: Shipping) -> str | None:

@@ -1,33 +1,18 @@
-"""The interfaces between a lab and its parts.
-
-`LabClient` is what a lab needs of its leader, whether that is this process (`Controller`) or another one (`Remote`).
-`OpenLab` is what runs, drafts and agents need of their lab.
-"""
+"""`LabClient`: a lab's leader, whether that is this process (`Controller`) or another one (`Remote`)."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable
 from concurrent.futures import Future
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
-from ...agents import Agent
-from ...core.dag.catalog import Catalog
-from ...core.dag.dag import Dag
-from ...core.machine.state import RunState
+from ...core.machine.messages import Message
 from ...core.runs.region import Region
 from ...core.runs.value import Kept
 from ...core.runs.worker import Worker
-from ...core.votes.agent import Seat
-from ...core.votes.trust import Standing
-from ...ports import Store
 from ...runtime.agents.agent_runner import Desk, Functions
 from ...runtime.artifacts.results import Tell
-from ...runtime.artifacts.shipping import Shipping
-from ...runtime.leader.store_retry import Asked
 from ...runtime.publish.feed import Feed
-from .proposal_ids import ProposalIds
-
-T = TypeVar("T")
 
 
 class LabClient(Protocol):
@@ -38,7 +23,7 @@ class LabClient(Protocol):
     desk: Desk
     desk_id: str
 
-    def command(self, run: str, message: Any) -> Future[Any]:
+    def command(self, run: str, message: Message) -> Future[Any]:
         """Ask the leader for something. The future gets the answer: a value or a `Refused`."""
 
     def feed(self, run: str) -> Feed:
@@ -82,31 +67,3 @@ class LabClient(Protocol):
 
     async def close(self) -> None:
         """Stop leading or following."""
-
-
-class OpenLab(Protocol):
-    """The parts of `Lab` that other classes use. See there."""
-
-    owner: Agent
-    catalog: Catalog
-    shipping: Shipping
-    live_graphs: dict[str, Any]
-    given: dict[str, Dag]
-    proposal_ids: ProposalIds
-
-    @property
-    def client(self) -> LabClient: ...
-    @property
-    def leads(self) -> bool: ...
-    @property
-    def led(self) -> bool: ...
-    def feed(self, run: str) -> Feed: ...
-    def command(self, run: str, message: Any) -> Any: ...
-    def seats(self) -> tuple[Seat, ...]: ...
-    def workers(self) -> list[Worker]: ...
-    def unfinished(self) -> tuple[str, ...]: ...
-    def attach(self, run_id: str) -> Any: ...
-    def fork(self, state: RunState, run_id: str | None = None) -> Any: ...
-    def standings(self, agents: Iterable[str]) -> dict[str, Standing]: ...
-    def in_store(self, work: Callable[[Store], Coroutine[Any, Any, T]]) -> T: ...
-    def in_store_apart(self, work: Callable[[Asked], Coroutine[Any, Any, None]]) -> None: ...

@@ -10,26 +10,23 @@ import atexit
 import threading
 import warnings
 from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager
 from inspect import signature
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from ...core.machine.state import RunState
 from ...worker.results.blobs import without_secrets
 
-if TYPE_CHECKING:
-    from ..lab import Lab
-
 LOCK = threading.RLock()  #: held while a lab is looked up, opened and added, so that it is not opened twice
-_LIVE: dict[str, Lab] = {}
+_LIVE: dict[str, AbstractContextManager[object]] = {}
 _REGISTERED: list[bool] = []
 
 
-def live(store: str) -> Lab | None:
+def live(store: str) -> object:
     """The open lab of a store, by the store's key."""
     return _LIVE.get(store)
 
 
-def opened(lab: Lab, store: str) -> None:
+def opened(lab: AbstractContextManager[object], store: str) -> None:
     """Add a lab under its store's key; "" for a store that no other lab can use. The end of the process closes it."""
     _LIVE[store or f"private {id(lab):x}"] = lab
     if not _REGISTERED:
@@ -38,13 +35,13 @@ def opened(lab: Lab, store: str) -> None:
         register(_close_all)  # while a lab's threads can still do so: plain `atexit` comes too late
 
 
-def closed(lab: Lab) -> None:
+def closed(lab: object) -> None:
     """Forget a lab."""
     for key in [key for key, known in _LIVE.items() if known is lab]:
         del _LIVE[key]
 
 
-def open_labs() -> list[Lab]:
+def entries() -> list[object]:
     """The open labs of this process, the latest last."""
     return list(_LIVE.values())
 
@@ -63,16 +60,6 @@ def _shown(name: str, value: object) -> str:
     return without_secrets(f"{name}={value!r}", str(value))
 
 
-def reloadable() -> dict[str, RunState]:
-    """The runs whose nodes a cell may redefine: active runs, and the last run of each lab even if it rests. A run that
-    follows the notebook is not among them."""
-    found = {}
-    for lab in open_labs():
-        for run in {*lab.going_on(), *lab.unfinished()[-1:]} - lab.live_graphs.keys():
-            found[run] = lab.feed(run).state
-    return found
-
-
 def _close_all() -> None:
-    for lab in open_labs():
-        lab.close()
+    for lab in list(_LIVE.values()):
+        lab.__exit__(None, None, None)

@@ -17,6 +17,7 @@ from threading import RLock
 from typing import Any, NamedTuple, TypeVar
 
 from ...agents import Agent, name_of
+from ...core.base import screens
 from ...core.base.errors import DagError, HexdagError, Refused, SchemaError, StoreUnavailable
 from ...core.base.frozen import FrozenDict
 from ...core.dag.changeset import Changeset, Finished, Handling, Running
@@ -30,8 +31,7 @@ from ...core.replica.replica import Replica, Write
 from ...core.replica.view import EMPTY, Held, View, moved
 from ...core.runs.run import PASSED, STARTED
 from ...core.votes.proposal import ProposalState
-from ..connection.client import OpenLab
-from ..notebook.show import draft_bundle
+from ..connection.connection import Connection
 from ..proposal import ProposalHandle
 from ..run import Run
 from .draft_file import taken_in, written
@@ -69,11 +69,11 @@ class SharedDraft:
     While it is the draft of a run, nodes that the run has started stay as they are, and so do the edges into them.
     """
 
-    def __init__(self, lab: OpenLab, name: str) -> None:
-        self._lab, self.name = lab, name
+    def __init__(self, connection: Connection, name: str) -> None:
+        self._connection, self.name = connection, name
         self._lock = RLock()  # a screen may look while a cell edits
-        self._replica = Replica(f"{name_of(lab.owner)}-{secrets.token_hex(4)}")
-        self._view, self._link = EMPTY, DraftLink(lab, name)
+        self._replica = Replica(f"{name_of(connection.owner)}-{secrets.token_hex(4)}")
+        self._view, self._link = EMPTY, DraftLink(connection, name)
         self._run: Run | None = None
         self._pinned_at = 0  #: the last event of the run up to which started nodes are fixed
         self._questions: tuple[OpenChoices, ...] = ()
@@ -101,7 +101,7 @@ class SharedDraft:
         known = edits.began(self._replica)
         if known is None:
             self._given = of if isinstance(of, Dag) else None
-            made = _based(of.dag if isinstance(of, Run) else self._lab.shipping.dag(with_current_code(of)))
+            made = _based(of.dag if isinstance(of, Run) else self._connection.shipping.dag(with_current_code(of)))
             self._take(self._replica.deliver(made.log.values()))
             self._link.send(list(made.log.values()))
             return
@@ -159,7 +159,7 @@ class SharedDraft:
         self._looked()
         with suppress(StoreUnavailable):
             self._told = self._link.told()
-        here = {self._replica.id: Told(name_of(self._lab.owner), self._replica.seen, _now())}
+        here = {self._replica.id: Told(name_of(self._connection.owner), self._replica.seen, _now())}
         known = copies(self._replica, {**self._told, **here})
         return known if self._takes_part else tuple(copy for copy in known if not copy.here)
 
@@ -185,7 +185,7 @@ class SharedDraft:
                     self._take(self._replica.deliver(fresh))
             self._link.send()
             if self._takes_part:
-                self._link.tell(self._replica.id, name_of(self._lab.owner), self._replica.seen)
+                self._link.tell(self._replica.id, name_of(self._connection.owner), self._replica.seen)
             self.offline = False
 
     def _take(self, replica: Replica) -> None:
@@ -229,7 +229,7 @@ class SharedDraft:
             if change.base != self._view.dag.digest:
                 rebased = change.rebase(self._looked().dag)
                 change = rebased if isinstance(rebased, Changeset) else _raise(rebased)
-            return self._write(edits.values(self._lab.shipping.changeset(change)), by, wait)
+            return self._write(edits.values(self._connection.shipping.changeset(change)), by, wait)
 
     def add_node(self, node: Any, by: Agent | str | None = None) -> SharedDraft:
         """With one more node."""
@@ -275,7 +275,7 @@ class SharedDraft:
     def _write(self, values: Mapping[str, Any], by: Agent | str | None, wait: bool = True) -> SharedDraft:
         if refused := edits.frozen(self._replica, values):
             raise refused
-        return self._wrote(edits.write(self._replica, values, name_of(by or self._lab.owner), _now()), wait)
+        return self._wrote(edits.write(self._replica, values, name_of(by or self._connection.owner), _now()), wait)
 
     def _wrote(self, replica: Replica, wait: bool = True) -> SharedDraft:
         fresh = replica.missing(self._replica.seen) or ()
@@ -311,7 +311,7 @@ class SharedDraft:
         proposal = target.propose(change, by=by, reason=reason or f"draft {self.name}")
         if choices:
             with self._lock:
-                question = OpenChoices(proposal, tuple(choices), name_of(by or self._lab.owner))
+                question = OpenChoices(proposal, tuple(choices), name_of(by or self._connection.owner))
                 self._questions = (*self._questions, question)
         return proposal
 
@@ -332,13 +332,13 @@ class SharedDraft:
         """Write the draft and the code of its nodes into a file, to be merged elsewhere."""
         with suppress(SchemaError):  # the rows before a damaged one can be saved
             self._looked()
-        written(self._replica, self._lab.shipping.blobs, Path(path))
+        written(self._replica, self._connection.shipping.blobs, Path(path))
 
     def merge(self, path: str | Path) -> SharedDraft:
         """Merge a draft from a file. Raises `SchemaError` if it is not one."""
         with self._lock:
             self._looked()
-            return self._wrote(self._replica.merge(taken_in(Path(path), self._lab.shipping.blobs)))
+            return self._wrote(self._replica.merge(taken_in(Path(path), self._connection.shipping.blobs)))
 
     def leave(self) -> None:
         """Send the remaining edits, because the lab is being closed. If the store does not accept them, they are lost,
@@ -355,7 +355,7 @@ class SharedDraft:
         return f"<SharedDraft {self.name}: {len(self._view.dag)} nodes{held}>"
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
-        return draft_bundle(self)
+        return screens.bundle(self, repr(self))
 
 
 def _given(value: T, kind: Any, what: str) -> T:

@@ -21,7 +21,7 @@ from ...core.replica.replica import Write
 from ...ports import CommitRefused, Row, Store
 from ...runtime.journal import store_schema
 from ...runtime.leader.store_retry import Asked
-from ..connection.client import OpenLab
+from ..connection.connection import Connection
 
 ROW = 48 * 1024  #: bytes of a row of the store; larger edits take more rows
 PAGE = 1000  #: rows that are read at a time
@@ -35,8 +35,8 @@ TRIES = 5  #: at telling while others do the same; the next look tries again
 class DraftLink:
     """A copy's way to the store of its lab. All methods but `send_apart` raise `StoreUnavailable`."""
 
-    def __init__(self, lab: OpenLab, name: str) -> None:
-        self._lab, self._name, self._read = lab, name, 0
+    def __init__(self, connection: Connection, name: str) -> None:
+        self._connection, self._name, self._read = connection, name, 0
         self._listed = False  #: that this draft is in the list of drafts
         self._told, self._told_at = Clock(), float("-inf")
         self.unsent = list[Write]()
@@ -47,7 +47,7 @@ class DraftLink:
         row."""
         stream, more = store_schema.draft(self._name), True
         while more:  # a page that is not full is the last: one question to the store a look
-            rows = self._lab.in_store(lambda store: store.read(stream, self._read, PAGE))
+            rows = self._connection.in_store(lambda store: store.read(stream, self._read, PAGE))
             writes: list[Write] = []
             for row in rows:
                 writes += self._writes_of(row)
@@ -69,13 +69,13 @@ class DraftLink:
         """Send these writes, after the waiting ones."""
         self.unsent += writes
         while self.unsent:
-            self._lab.in_store(self._send_row)
+            self._connection.in_store(self._send_row)
 
     def send_apart(self, writes: Sequence[Write]) -> None:
         """Send these writes in the background, together with later ones. If the store does not accept them, the next
         read sends them."""
         self.unsent += writes
-        self._lab.in_store_apart(self._send_all)
+        self._connection.in_store_apart(self._send_all)
 
     async def _send_all(self, asked: Asked) -> None:
         if self._sends:  # the running task also sends the writes that have been added since
@@ -107,12 +107,12 @@ class DraftLink:
         if time.monotonic() < self._told_at + (TELL_EVERY if seen == self._told else TELL_SOON):
             return
         word = Told(by, seen, int(time.time() * 1000))
-        if self._lab.in_store(lambda store: _tell(store, self._name, replica, word)):
+        if self._connection.in_store(lambda store: _tell(store, self._name, replica, word)):
             self._told, self._told_at = seen, time.monotonic()
 
     def told(self) -> Mapping[str, Told]:
         """The reports of all copies, by replica."""
-        found = self._lab.in_store(lambda store: store.get(store_schema.copies(self._name)))
+        found = self._connection.in_store(lambda store: store.get(store_schema.copies(self._name)))
         return {} if found is None else _told(found.data)
 
 

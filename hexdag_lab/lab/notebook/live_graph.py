@@ -7,35 +7,35 @@ nodes and the run's graph becomes one proposal.
 from __future__ import annotations
 
 import os
-import sys
 import threading
 import time
+from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
+from ...core.base import screens
 from ...core.base.errors import DagError, HexdagError, Refused
-from ...core.base.safe_text import safe
 from ...core.dag.node import Node, NodeSpec
-from ...core.runs.run import NodeState
+from ...core.machine.proposals.other_results import rerun_stale
 from ...core.votes.proposal import ProposalState
 from ...ports import Store
 from ...runtime.journal import store_schema
+from ...runtime.publish.feed import Feed
 from ...runtime.publish.run_view import RunView
-from ...views.notebook.kernel import in_kernel
-from ..connection.client import OpenLab
-from .cells import functions_in, names_in
-from .graph_update import AS_IN, GraphUpdate, content, graph_update
+from ..connection.connection import Connection
+from ..kernel import current_shell
+from ..proposal import ProposalHandle, submit
+from .cells import names_in
+from .graph_update import AS_IN, content, graph_update
 
 IDLE = 1.0  #: seconds without a cell until the graph is updated
 REPEAT_AT_ONCE = 30.0  #: seconds of work that a changed function may repeat without being asked
 _TURNED_DOWN = frozenset({ProposalState.REJECTED, ProposalState.EXPIRED, ProposalState.WITHDRAWN})
-SHORT = 200  #: characters of a result that a cell shows
 
 
 def shell_here() -> Any:
     """This notebook's shell. Raises `Refused` outside of IPython."""
-    ipython = sys.modules.get("IPython")
-    shell = ipython.get_ipython() if ipython is not None else None
+    shell = current_shell()
     if shell is None or not hasattr(shell, "events"):
         text = "a run can only follow the cells of a notebook"
         raise Refused(text, rule="notebook", fix="in a script, change the run: run.reload(fn), run.propose(…)")
@@ -55,47 +55,77 @@ def run_name(notebook: str) -> str:
     return stem[:80] or "notebook"
 
 
-class LiveGraph:
-    """Updates one run. `run` must have been started; see `Run.follow`."""
+class Sync(NamedTuple):
+    """What an update of the graph has found. `problem` says why nothing was proposed; `GraphUpdate` has the rest."""
 
-    def __init__(self, lab: OpenLab, run: Any, repeat: float, take_over: bool) -> None:
-        self._lab, self._run, self._repeat = lab, run, repeat
-        self._shell = shell_here()
-        self.notebook = notebook_name(self._shell)
+    problem: str = ""
+    waiting: Mapping[str, str] = {}
+    undefined: tuple[str, ...] = ()
+    costly: Mapping[str, float] = {}
+    rewritten: tuple[str, ...] = ()
+
+
+class LiveGraph:
+    """Updates one run, which must have been started: see `Run.follow`. `on_sync` is called after each update."""
+
+    def __init__(self, connection: Connection, run_id: str, *, repeat: float, take_over: bool) -> None:
+        self._connection, self.run_id, self._repeat = connection, run_id, repeat
+        self.shell = shell_here()
+        self.notebook = notebook_name(self.shell)
+        self.on_sync: Callable[[Sync], None] = lambda sync: None
         self._lock, self._updating = threading.RLock(), 0  # the thread that updates the graph, which also asks the run
         self._timer: threading.Timer | None = None
-        self._names = names_in(self._shell)
-        self._told = ""
+        self._names = names_in(self.shell)
+        self._listeners: list[tuple[str, Callable[[Any], None]]] = []
+        if (old := live_graph_of(connection, run_id)) is not None:
+            old.stop()
         self._take(take_over)
-        self._shell.events.register("pre_run_cell", self._cell_begins)
-        self._shell.events.register("post_run_cell", self._cell_ended)
+        _graphs[connection, run_id] = self
+        self.listen("pre_run_cell", self._cell_begins)
+        self.listen("post_run_cell", self._cell_ended)
+        screens.show(self, "cells")
+
+    @property
+    def feed(self) -> Feed:
+        """The published states of the run."""
+        return self._connection.feed(self.run_id)
+
+    @property
+    def view(self) -> RunView:
+        """The run as it is now, without an update."""
+        return RunView(self.feed.state, self._connection.client.reader(self.run_id))
+
+    def listen(self, event: str, function: Callable[[Any], None]) -> None:
+        """Call a function at an event of the shell, for as long as the run follows this notebook."""
+        self._listeners.append((event, function))
+        self.shell.events.register(event, function)
 
     # -- one notebook at a time
 
     def _take(self, take_over: bool) -> None:
-        other = self._lab.in_store(self._follower)
+        other = self._connection.in_store(self._follower)
         if other not in ("", self.notebook) and not take_over:
-            text = f"the notebook {other} follows run {self._run.id} already"
+            text = f"the notebook {other} follows run {self.run_id} already"
             raise Refused(text, rule="followed", fix="run.follow(take_over=True) follows it from here instead")
-        key, name = store_schema.follower(self._run.id), self.notebook.encode()
+        key, name = store_schema.follower(self.run_id), self.notebook.encode()
 
         async def write(store: Store) -> None:
             await store.commit(puts={key: name})
 
-        self._lab.in_store(write)
+        self._connection.in_store(write)
 
     async def _follower(self, store: Store) -> str:
-        found = await store.get(store_schema.follower(self._run.id))
+        found = await store.get(store_schema.follower(self.run_id))
         return found.data.decode() if found is not None else ""
 
     def stop(self) -> None:
         """Follow the cells no longer; the run stays as it is."""
-        self._lab.live_graphs.pop(self._run.id, None)
+        _graphs.pop((self._connection, self.run_id), None)
         if self._timer is not None:
             self._timer.cancel()
-        for event, function in (("pre_run_cell", self._cell_begins), ("post_run_cell", self._cell_ended)):
-            if function in self._shell.events.callbacks[event]:
-                self._shell.events.unregister(event, function)
+        for event, function in self._listeners:
+            if function in self.shell.events.callbacks[event]:
+                self.shell.events.unregister(event, function)
 
     # -- cells
 
@@ -106,7 +136,6 @@ class LiveGraph:
             self._names.run(info)
 
     def _cell_ended(self, result: Any) -> None:
-        self._show(functions_in(str(result.info.raw_cell)) if result.info is not None else [])
         self._timer = threading.Timer(IDLE, self.update)
         self._timer.daemon = True
         self._timer.start()
@@ -114,7 +143,7 @@ class LiveGraph:
     def _defined(self) -> dict[str, NodeSpec]:
         """The notebook's nodes by name: the last definition wins. What its cell no longer defines is left out."""
         gone, found = self._names.gone, {}
-        for name, value in list(self._shell.user_ns.items()):
+        for name, value in list(self.shell.user_ns.items()):
             if isinstance(value, Node) and not name.startswith("_"):
                 cell_made = value.__hexdag_fn__.__module__ == "__main__"
                 if not (cell_made and value.__hexdag_fn__.__name__ in gone):
@@ -136,105 +165,61 @@ class LiveGraph:
         with self._lock:
             self._updating = me
             try:
-                if (other := self._lab.in_store(self._follower)) != self.notebook:
+                if (other := self._connection.in_store(self._follower)) != self.notebook:
                     self.stop()
-                    self._say(f"the notebook {other} follows run {self._run.id} now")
+                    sync = Sync(f"the notebook {other} follows run {self.run_id} now")
                 else:
-                    self._propose()
+                    sync = self._propose()
             except (DagError, HexdagError, OSError) as error:
-                self._say(f"the graph stays as it is: {error}")
+                sync = Sync(f"the graph stays as it is: {error}")
             finally:
                 self._updating = 0
+            self.on_sync(sync)
 
-    def _propose(self) -> None:
-        state, shipping = self._run.feed.state, self._lab.shipping
+    def _propose(self) -> Sync:
+        state, shipping = self.feed.state, self._connection.shipping
 
         def old_code(spec: NodeSpec) -> Any:
             return spec.fn or shipping.node_code(spec).fn
 
         found = graph_update(state, self._defined(), old_code, self._repeat, time.time())
-        refused = ""
+        refused, owner = "", self._connection.owner.id
         if not found.change.empty:
-            mine = [p for p in state.proposals.values() if p.by == self._lab.owner.id and p.reason == self._reason]
+            mine = [p for p in state.proposals.values() if p.by == owner and p.reason == self._reason]
             same = [p for p in mine if content(p.changeset) == content(found.change)][-1:]
             if same and same[0].state in _TURNED_DOWN:
                 refused = f"{same[0].id} is {same[0].state}, so the graph stays as it is: {same[0].why}"
             elif not same or same[0].terminal:
-                reply = next((p.id for p in mine if not p.terminal), "")
-                self._run.propose(found.change, reason=self._reason, in_reply_to=reply)
-        costly = {} if refused else found.costly
-        if self._say("\n".join([*filter(None, [refused]), *self._remarks(found, costly)])) and costly:
-            self._offer(costly)
+                reply, change = next((p.id for p in mine if not p.terminal), ""), shipping.changeset(found.change)
+                submit(self._connection, self.run_id, change, by=owner, reason=self._reason, in_reply_to=reply)
+        return Sync(
+            problem=refused,
+            waiting=found.waiting,
+            undefined=found.undefined if self._names else (),  # right after a restart no cell has run yet
+            costly={} if refused else found.costly,
+            rewritten=found.rewritten,
+        )
+
+    def run_stale(self) -> ProposalHandle:
+        """Propose to run all stale nodes again."""
+        change = rerun_stale(self.feed.state)
+        return submit(self._connection, self.run_id, change, by=None, reason="their results are stale")
 
     @property
     def _reason(self) -> str:
         return f"{AS_IN}{Path(self.notebook).name}"
 
-    def _remarks(self, found: GraphUpdate, costly: dict[str, float]) -> list[str]:
-        lines = [f"{node} waits: nothing fills its parameter {param!r}" for node, param in found.waiting.items()]
-        if found.undefined and self._names:  # right after a restart no cell has run yet
-            lines.append(f"no cell defines {', '.join(found.undefined)}; it stays in the graph")
-        if costly:
-            what = ", ".join(f"{name} ({seconds:.0f} s of work)" for name, seconds in costly.items())
-            lines.append(f"changed, and not run again by itself: {what}; run.run_stale() runs it")
-        dag = self._run.feed.state.dag
-        if changed := [name for name in found.rewritten if name in dag]:
-            names, first = ", ".join(changed), changed[0]
-            lines.append(
-                f"{names} runs on what was decided, not on its cell: print(run.source({first!r})) shows that, "
-                f"run.reload({first}) takes the cell"
-            )
-        if removed := [name for name in found.rewritten if name not in dag]:
-            names, first = ", ".join(removed), removed[0]
-            lines.append(f"{names} was removed from the graph; run.propose(run.dag.add_node({first})) brings it back")
-        return lines
 
-    def _say(self, text: str) -> bool:
-        """Print something unless it was the last thing that was printed. Returns whether it was."""
-        new = bool(text) and text != self._told
-        if new:
-            print(safe(text))
-        self._told = text
-        return new
+_graphs: dict[tuple[Connection, str], LiveGraph] = {}
 
-    def _offer(self, costly: dict[str, float]) -> None:
-        """A button that runs changed functions whose results took a long time."""
-        if not in_kernel():
-            return
-        from IPython.display import display
 
-        from ...views.notebook.propose_buttons import AskWidget
+def live_graph_of(connection: Connection, run_id: str) -> LiveGraph | None:
+    """Return the graph by which a run follows this notebook, if it does."""
+    return _graphs.get((connection, run_id))
 
-        what = f"{', '.join(costly)}, {sum(costly.values()):.0f} s of work"
-        kept = "the results stay as they are, marked as stale"
-        display(AskWidget(what, self._run.run_stale, "Run again", "Keep results", kept))
 
-    # -- the output of a cell
-
-    def _show(self, names: list[str]) -> None:
-        """Show the nodes that a cell defines: their state, and then their results."""
-        from IPython.display import display
-
-        nodes = [n for name in names if isinstance(n := self._shell.user_ns.get(name), Node)]
-        if not nodes:
-            return
-        lines = {node.spec.name: f"{node.spec.name}: new" for node in nodes}
-        handle = display({"text/plain": "\n".join(lines.values())}, raw=True, display_id=True)
-
-        def changed(event: Any) -> None:
-            now = {name: self._line(name) for name in lines}
-            if now != lines:
-                lines.update(now)
-                handle.update({"text/plain": safe("\n".join(lines.values()))}, raw=True)
-
-        self._lab.feed(self._run.id).observe(changed)  # to ask the run itself would update the graph at once
-
-    def _line(self, name: str) -> str:
-        rec = self._lab.feed(self._run.id).state.nodes.get(name)
-        if rec is None:
-            return f"{name}: new"
-        if rec.state is not NodeState.SUCCEEDED:
-            return f"{name}: {rec.state}" + (f" ({rec.why})" if rec.why else "")
-        shown = RunView(self._lab.feed(self._run.id).state, self._lab.client.reader(self._run.id)).result_preview(name)
-        value = f" = {shown.text[:SHORT]}" if shown.text else ""
-        return f"{name}{value}  ({rec.seconds:.1f} s)" + (f", stale: {rec.stale}" if rec.stale else "")
+def stop_following(connection: Connection) -> None:
+    """Let no run of a lab follow this notebook any longer."""
+    for (other, _), graph in list(_graphs.items()):
+        if other is connection:
+            graph.stop()

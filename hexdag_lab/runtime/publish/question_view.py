@@ -18,7 +18,15 @@ class QuestionView:
     kind = "question"
 
     def __init__(self, question: Question, state: RunState) -> None:
-        self._question, self._state = question, state
+        self._moment = question, state
+
+    @property
+    def _question(self) -> Question:
+        return self._moment[0]
+
+    @property
+    def _state(self) -> RunState:
+        return self._moment[1]
 
     @property
     def id(self) -> str:

@@ -1,61 +1,17 @@
-"""The results of a run for display: previews, metrics, a table of the nodes, and comparisons."""
+"""Comparisons of versions, nodes and runs, and the receipts of decisions."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from importlib import import_module
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
-from ...core.base.errors import HexdagError, SchemaError
+from ...core.base.errors import SchemaError
 from ...core.base.safe_text import safe
 from ...core.dag.diff import Diff, diff
 from ...core.runs.metrics import best, leading
-from ...core.runs.run import SETTLED, NodeRecord, NodeState
-from ...core.runs.trial import Tried
-from ...worker.results.preview import NONE, Preview, preview_of
-
-if TYPE_CHECKING:
-    from .run_view import Read, RunView
-
-
-def preview(read: Read, name: str, rec: NodeRecord | Tried) -> Preview:
-    """The preview of a result. A pickle is never read for it."""
-    if rec.state is not NodeState.SUCCEEDED or rec.result is None:
-        return NONE
-    try:
-        if rec.preview is not None:
-            return Preview(**read(name, rec.fence, rec.preview))
-        if rec.result.inline is not None and rec.result.codec == "json":
-            return preview_of(read(name, rec.fence, rec.result))
-    except (HexdagError, OSError, TypeError) as error:
-        return Preview("none", f"its preview cannot be read: {error}")
-    return NONE
-
-
-def metrics(view: RunView) -> dict[str, dict[str, float]]:
-    """The last value of each metric by node; a result that is a number is called "value"."""
-    found = {name: dict(view.result_preview(name).metrics) for name in sorted(view.state.nodes)}
-    return {name: numbers for name, numbers in found.items() if numbers}
-
-
-def rows(view: RunView) -> list[dict[str, Any]]:
-    """One row for each node, as plain data: its state, time, version, parameters and metrics."""
-    found, state = metrics(view), view.state
-    made = []
-    for name, rec in sorted(state.nodes.items()):
-        row = {"node": name, "state": rec.state.value, "seconds": rec.seconds, "version": rec.version}
-        row |= {f"params.{key}": value for key, value in sorted(state.dag.nodes[name].params.items())}
-        made.append(row | {f"metrics.{key}": value for key, value in sorted(found.get(name, {}).items())})
-    return made
-
-
-def table(view: RunView) -> Any:
-    """`rows` as a pandas DataFrame, with the nodes as its index."""
-    try:
-        pd: Any = import_module("pandas")
-    except ImportError as error:
-        raise HexdagError("run.table() needs pandas: pip install pandas") from error
-    return pd.DataFrame(rows(view)).set_index("node") if view.state.nodes else pd.DataFrame()
+from ...core.runs.run import SETTLED
+from ...worker.results.preview import NONE, Preview
+from .run_view import RunView
 
 
 class Change(NamedTuple):
@@ -112,7 +68,7 @@ def comparison(old: RunView, new: RunView, names: tuple[str, str]) -> Comparison
     """The differences between two moments of a run, or between two runs."""
     nodes = sorted({*old.state.nodes, *new.state.nodes})
     params, numbers, previews = [], [], {}
-    before, after = metrics(old), metrics(new)
+    before, after = old.metrics, new.metrics
     for name in nodes:
         one, two = (dict(v.dag.nodes[name].params) if name in v.dag else {} for v in (old, new))
         params += _changes(name, one, two)
@@ -131,7 +87,7 @@ def _changes(node: str, old: Mapping[str, Any], new: Mapping[str, Any]) -> list[
 def nodes_compared(view: RunView, one: str, two: str) -> Comparison:
     """The differences between two nodes of a run."""
     specs = [view.dag.nodes[name] for name in (one, two)]
-    found = metrics(view)
+    found = view.metrics
     both = (view.result_preview(one), view.result_preview(two))
     previews = {one: both} if both[0].text != both[1].text else {}
     params = _changes(two, dict(specs[0].params), dict(specs[1].params))
@@ -165,11 +121,11 @@ def receipt(view: RunView, number: int, nodes: Iterable[str], before: RunView) -
     """The receipt of the proposal that became version `number` and made these `nodes` run."""
     state = view.state
     ran = [(state.dag.nodes[name], state.nodes[name]) for name in nodes if name in state.nodes]
-    found = metrics(view)
+    found = view.metrics
     name, way = leading(state.dag, found)
     return Receipt(
         all(rec.state in SETTLED for _, rec in ran), float(sum(spec.cost for spec, _ in ran)),
-        sum(rec.seconds for _, rec in ran), name, best(metrics(before), name, way), best(found, name, way),
+        sum(rec.seconds for _, rec in ran), name, best(before.metrics, name, way), best(found, name, way),
     )  # fmt: skip
 
 

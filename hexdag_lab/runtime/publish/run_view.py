@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from fractions import Fraction
+from importlib import import_module
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
-from ...core.base.errors import NotFinished, UnknownNode
+from ...core.base.errors import HexdagError, NotFinished, UnknownNode
 from ...core.base.safe_text import safe_line
+from ...core.dag.changeset import Changeset
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff, diff
@@ -17,13 +19,13 @@ from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.proposals.other_results import stale
 from ...core.machine.state import RunState, Version
 from ...core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus
+from ...core.runs.trial import Tried
 from ...core.runs.value import Kept
 from ...core.votes.agent import Seat
 from ...core.votes.budget import Budget
 from ...core.votes.proposal import Check, Effect, Judgement, Proposal, ProposalState, Request, Tally
 from ...worker.metrics import Metrics
-from ...worker.results.preview import NONE, Preview
-from .results_shown import metrics, preview, table
+from ...worker.results.preview import NONE, Preview, preview_of
 
 Read = Callable[[str, int, Kept], Any]
 """`read(node, fence, kept)`: the value of a result."""
@@ -33,6 +35,20 @@ Measured = Callable[[str], Metrics | None]
 
 def nothing(node: str) -> None:
     """`Measured` of a moment in the past."""
+
+
+def preview(read: Read, name: str, rec: NodeRecord | Tried) -> Preview:
+    """The preview of a result. A pickle is never read for it."""
+    if rec.state is not NodeState.SUCCEEDED or rec.result is None:
+        return NONE
+    try:
+        if rec.preview is not None:
+            return Preview(**read(name, rec.fence, rec.preview))
+        if rec.result.inline is not None and rec.result.codec == "json":
+            return preview_of(read(name, rec.fence, rec.result))
+    except (HexdagError, OSError, TypeError) as error:
+        return Preview("none", f"its preview cannot be read: {error}")
+    return NONE
 
 
 class NodeView(NamedTuple):
@@ -66,7 +82,15 @@ class ProposalView:
     """A proposal at one moment, as a `viewer` may see it; None sees all."""
 
     def __init__(self, proposal: Proposal, state: RunState, viewer: str | None = None) -> None:
-        self._proposal, self._state, self._viewer = proposal, state, viewer
+        self._moment, self._viewer = (proposal, state), viewer
+
+    @property
+    def _proposal(self) -> Proposal:
+        return self._moment[0]
+
+    @property
+    def _state(self) -> RunState:
+        return self._moment[1]
 
     @property
     def id(self) -> str:
@@ -99,7 +123,7 @@ class ProposalView:
         return self._proposal.base
 
     @property
-    def changeset(self) -> Any:
+    def changeset(self) -> Changeset:
         """The change: a `Changeset`, empty if it asks for a budget, a move or the end of the run."""
         return self._proposal.changeset
 
@@ -343,11 +367,21 @@ class RunView:
     @property
     def metrics(self) -> dict[str, dict[str, float]]:
         """The metrics by node: `run.metrics["fit"]["accuracy"]`. A result that is a number is called "value"."""
-        return metrics(self)
+        found = {name: dict(self.result_preview(name).metrics) for name in sorted(self.state.nodes)}
+        return {name: numbers for name, numbers in found.items() if numbers}
 
     def table(self) -> Any:
         """A pandas DataFrame with a row for each node: state, seconds, version, params.x and metrics.x."""
-        return table(self)
+        try:
+            pd: Any = import_module("pandas")
+        except ImportError as error:
+            raise HexdagError("run.table() needs pandas: pip install pandas") from error
+        found, rows = self.metrics, []
+        for name, rec in sorted(self.state.nodes.items()):
+            row = {"node": name, "state": rec.state.value, "seconds": rec.seconds, "version": rec.version}
+            row |= {f"params.{key}": value for key, value in sorted(self.dag.nodes[name].params.items())}
+            rows.append(row | {f"metrics.{key}": value for key, value in sorted(found.get(name, {}).items())})
+        return pd.DataFrame(rows).set_index("node") if rows else pd.DataFrame()
 
     def results(self) -> dict[str, Any]:
         """The results so far, by node."""

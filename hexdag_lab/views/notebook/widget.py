@@ -10,11 +10,13 @@ from typing import Any
 import anywidget
 import traitlets
 
+from ...lab import Lab, Run
+from ...lab.kernel import deaf_in_cells
 from ..render.module import workbench_module
 from ..session.updates import Gone
 from ..session.user_session import Identity, UserSession
 from ..session.workbench import Workbench
-from .kernel import NEEDS_IPYKERNEL_7, deaf_in_cells, heard_beside_cells
+from .kernel import NEEDS_IPYKERNEL_7, heard_beside_cells
 
 
 class WorkbenchWidget(anywidget.AnyWidget):
@@ -23,7 +25,7 @@ class WorkbenchWidget(anywidget.AnyWidget):
     _esm = workbench_module()
     cell = traitlets.Bool(True).tag(sync=True)
 
-    def __init__(self, lab: Any, identity: Identity | None, only: Any = None) -> None:
+    def __init__(self, lab: Lab, identity: Identity | None, only: Run | None = None) -> None:
         super().__init__()
         warning = NEEDS_IPYKERNEL_7 if deaf_in_cells() else ""
         self.bench = Workbench(lab, identity, self._put, only=only, warning=warning)
@@ -47,5 +49,5 @@ class WorkbenchWidget(anywidget.AnyWidget):
 class RunWidget(WorkbenchWidget):
     """A run: its graph, the selected node, the open proposals, and what its nodes print."""
 
-    def __init__(self, run: Any, user: UserSession) -> None:
+    def __init__(self, run: Run, user: UserSession) -> None:
         super().__init__(user.lab, user.identity, only=run)

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from typing import Any, NamedTuple, Protocol
+from collections.abc import Callable
+from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError
 from ...core.votes.agent import Role
-from ...ports import Durability
+from ...core.votes.ballot import choice_of
+from ...lab import Lab
 
 DRAIN_TIMEOUT = 0.5  #: seconds to wait for a refusal; after that the drain continues in the background
 ACTIVE = ("RUNNING", "PAUSED")
@@ -21,25 +22,6 @@ class Identity(NamedTuple):
 
     agent: str
     via: str
-
-
-class Lab(Protocol):
-    """The methods of a lab that the dashboard uses."""
-
-    @property
-    def durability(self) -> Durability: ...
-    @property
-    def agents(self) -> Mapping[str, Any]: ...
-    def runs(self) -> list[Any]: ...
-    def open_run(self, run_id: str, /) -> Any: ...
-    def inbox(self) -> list[Any]: ...
-    def drafts(self) -> list[Any]: ...
-    def standings(self, agents: Any, /) -> dict[str, Any]: ...
-    def workers(self) -> list[Any]: ...
-    def regions(self) -> list[Any]: ...
-    def drain(self, worker: str, timeout: float | None = None, /) -> None: ...
-    def answer(self, question: str, by: str, value: Any, via: str = "", seen: int = 0) -> Any: ...
-    def vote(self, proposal: str, by: str, choice: Any, reason: str = "", via: str = "", **about: Any) -> Any: ...
 
 
 class UserSession:
@@ -88,8 +70,8 @@ class UserSession:
         if found is None:
             return NOT_SIGNED_IN.format("vote")
         try:
-            limit = {} if most_lost is None else {"most_lost": most_lost}
-            notice = self.lab.vote(proposal, found.agent, choice, reason, found.via, seen=seen, **limit)
+            said = choice_of(choice)
+            notice = self.lab.vote(proposal, found.agent, said, reason, found.via, seen=seen, most_lost=most_lost)
         except HexdagError as error:
             return str(error)
         return str(notice or "")

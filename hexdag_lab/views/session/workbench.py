@@ -25,11 +25,12 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.machine.state import RunState
+from ...lab import Lab
 from .actions import perform
 from .lab_pages import LabPages
 from .run_screen import PANES, RunScreen
 from .updates import Updates, in_background
-from .user_session import ACTIVE, Identity, Lab, UserSession
+from .user_session import ACTIVE, Identity, UserSession
 
 AGAIN = 0.5  #: seconds between two attempts to open the run of a cell
 FIRST_WITHIN = 2.0  #: seconds that a page waits for its first messages

@@ -16,8 +16,9 @@ from bokeh.document import Document
 from panel.io.resources import BASE_TEMPLATE, get_dist_path
 from tornado.ioloop import IOLoop
 
+from ...lab import Lab
 from ..render.module import first_script
-from ..session.user_session import Identity, Lab
+from ..session.user_session import Identity
 from ..session.workbench import PageAddress, Workbench
 from . import api
 from .access import GUEST, Access, checked_options, is_local, passwords_of, tokens_for

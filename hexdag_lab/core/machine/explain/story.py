@@ -101,6 +101,8 @@ def _about_run(event: Any, node: str | None) -> str:
             return f"wave {event.wave} of {event.waves} is done ({event.nodes} node{'s' * (event.nodes != 1)})"
         case ev.SeatTaken():
             return f"{event.seat.id} takes part as {event.seat.role}"
+        case ev.SeatLeft():
+            return f"{event.by} withdrew the invitation of {event.agent}"
         case ev.PoolOffered():
             away = "".join(f"; {reach}" for reach in event.regions if reach.since is not None)
             return f"the pool offers {event.slots} slot{'s' * (event.slots != 1)}{away}"

@@ -28,6 +28,12 @@ def _seat_taken(state: RunState, e: ev.SeatTaken) -> RunState:
     return _with(seated(state, e.seat, state.seq), e.seat.id, 0, None)
 
 
+def _seat_left(state: RunState, e: ev.SeatLeft) -> RunState:
+    seats = FrozenDict({name: seat for name, seat in state.seats.items() if name != e.agent})
+    hooks = FrozenDict({name: upto for name, upto in state.hooks.items() if name != e.agent})
+    return _with(state._replace(seats=seats, hooks=hooks), e.agent, 0, None)
+
+
 def _hooks_seen(state: RunState, e: ev.HooksSeen) -> RunState:
     if e.agent not in state.hooks:
         return state
@@ -67,6 +73,7 @@ def _with(state: RunState, agent: str, failures: int, suspended: str | None) -> 
 
 AGENTS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.SeatTaken: _seat_taken,
+    ev.SeatLeft: _seat_left,
     ev.HooksSeen: _hooks_seen,
     ev.AgentCalled: _agent_called,
     ev.AgentSuspended: _agent_suspended,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from fractions import Fraction
-from typing import Any
+from typing import Any, Literal
 
 from ..policy import Deadline, Policy
 from .people import OWNER, HumanApproval, OwnerDecides, Owners, Veto
@@ -38,6 +38,7 @@ def autopilot() -> Policy:
     return HumanApproval(unless_additive=True) & _TEN_MINUTES
 
 
+Preset = Literal["solo", "pair", "owners", "committee", "autopilot"]
 PRESETS: dict[str, Callable[[], Policy]] = {
     "solo": solo, "pair": pair, "owners": owners, "committee": committee, "autopilot": autopilot,
 }  # fmt: skip

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from ..agents.prompt_context import framed
 from ..core.dag.conflict import Conflict
 from ..core.machine.state import RunState
 from ..core.runs.run import SETTLED, NodeState
 from ..core.votes.proposal import Proposal, ProposalState
-from .prompt_context import framed
 
 MOST_NODES = 20
 

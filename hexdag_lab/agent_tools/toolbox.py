@@ -12,20 +12,23 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
 from itertools import count
-from typing import Any, Protocol
+from typing import Any
 
 from pydantic import ValidationError
 
+from ..agents.answers import BallotAnswer, change_form, change_of
+from ..agents.prompt_context import TOKENS, brief, framed, framed_lines, neighbourhood, proposal_text
 from ..core.base.errors import DagError, HexdagError, Refused
 from ..core.base.limits import MOST_CALLS, RateLimit
 from ..core.dag.changeset import Changeset
 from ..core.votes.proposal import ProposalState
+from ..lab import Lab, ProposalHandle, Run
+from ..lab.agents.invitation import Guest
+from ..lab.question import QuestionHandle
 from ..worker.question_node import question as ask_node
-from .answers import BallotAnswer, change_form, change_of
 from .assistant_view import AssistantView
 from .node_text import NodePart, metrics_text, node_text
 from .outcome import OutcomeText, outcome_of
-from .prompt_context import TOKENS, brief, framed, framed_lines, neighbourhood, proposal_text
 
 GOING_ON = ("RUNNING", "PAUSED")
 VIA = "mcp"
@@ -36,20 +39,6 @@ MOST_VERSIONS = 20
 WAIT = 45.0  #: seconds for an outcome; most clients give a tool a minute
 
 
-class Guest(Protocol):
-    """The lab's information on an agent that was invited."""
-
-    @property
-    def rows(self) -> bool:
-        """Whether its invitation lets it see the data in results."""
-
-    def admit(self) -> None:
-        """Raise `NotAllowed` if it may not come in any more."""
-
-    def join(self, run: Any) -> None:
-        """Give it its seat in a run that does not know it yet."""
-
-
 class Toolbox:
     """The tools of one agent in one lab. `lab` may also be a client.
 
@@ -57,7 +46,7 @@ class Toolbox:
     rows    whether it may see the data in results, and not only their types and sizes
     """
 
-    def __init__(self, lab: Any, agent: str, guest: Guest | None = None, rows: bool = False) -> None:
+    def __init__(self, lab: Lab, agent: str, guest: Guest | None = None, rows: bool = False) -> None:
         self._lab, self.agent, self._with_rows = lab, agent, rows
         self._guest, self._calls = guest, RateLimit(MOST_CALLS)
         self._told: dict[str, OutcomeText | None] = {}  # its proposals whose end has not been reported to it yet
@@ -76,12 +65,12 @@ class Toolbox:
         """A new invitation without rows counts at once, also for a server that is running."""
         return self._with_rows and (self._guest is None or self._guest.rows)
 
-    def _seen(self, run: Any) -> AssistantView:
+    def _seen(self, run: Run) -> AssistantView:
         return AssistantView(run, rows=self._rows)
 
-    def _join(self, run: Any) -> None:
+    def _join(self, run: Run) -> None:
         if self._guest is not None:
-            self._guest.join(run)
+            self._guest.join(run.id)
 
     def news(self) -> list[str]:
         """News of its proposals since the last call."""
@@ -164,7 +153,7 @@ class Toolbox:
         `a` and `b` are two versions (numbers) or two nodes (names). With only `a`, the id of another run, this run is
         compared with that one."""
         found = self._run(run)
-        other = (self._lab.open_run(a),) if b == "" else (_number(a), _number(b))
+        other = (self._lab.open_run(str(a)),) if b == "" else (_number(a), _number(b))
         return {
             "run": found.id,
             "text": framed_lines(self._seen(found).compare(*other), "comparison", min(tokens, MOST_TOKENS)),
@@ -195,7 +184,7 @@ class Toolbox:
         questions of nodes, which `answer` answers."""
         waiting = self._lab.inbox()
         found = [self._shown(handle.id) for handle in waiting if handle.kind != "question"]
-        asking = [(h, self._lab.open_run(h.id.rpartition("/")[0])) for h in waiting if h.kind == "question"]
+        asking = [(h, self._lab.open_run(h.id.rpartition("/")[0])) for h in waiting if isinstance(h, QuestionHandle)]
         return {"proposals": found, "questions": [_asked(handle, self._seen(run)) for handle, run in asking]}
 
     def proposal(self, proposal: str) -> dict[str, Any]:
@@ -228,8 +217,10 @@ class Toolbox:
         use all names that the old function used; import anything else. A parameter named like another node gets its
         result. `after`: further nodes that a new node comes after; `params`: values for its other parameters.
         A person sees the diff and decides. Then only this node runs again, and what depends on it."""
-        target, more = self._run(run), {"after": after or [], "params": params or {}}
-        return self._proposed(target, lambda: target.rewrite(node, source, by=self.agent, reason=reason, **more))
+        target = self._run(run)
+        return self._proposed(
+            target, lambda: target.rewrite(node, source, by=self.agent, reason=reason, after=after or (), params=params)
+        )
 
     def set_params(self, node: str, params: dict[str, Any], reason: str, run: str = "") -> dict[str, Any]:
         """Propose other values for parameters of a node, which then runs again, with what depends on it."""
@@ -261,13 +252,13 @@ class Toolbox:
         people = [name for name, seat in target.agents.items() if seat.human]
         name = next(name for number in count(1) if (name := f"question_{number}") not in target.dag)
 
-        def made() -> Any:
+        def made() -> ProposalHandle:
             asked = ask_node(name, question[:LONGEST_QUESTION], options, to=to or people)
             return target.propose(Changeset.on(target.dag).add_node(asked), by=self.agent, reason=reason)
 
         return self._proposed(target, made)
 
-    def _proposed(self, run: Any, make: Callable[[], Any]) -> dict[str, Any]:
+    def _proposed(self, run: Run, make: Callable[[], ProposalHandle]) -> dict[str, Any]:
         """Create a proposal, and return the problems with it."""
         try:
             self._join(run)
@@ -317,7 +308,7 @@ class Toolbox:
             return {"operations": listed, "change": None}
         return {"operations": listed, "change": form.model_json_schema()}
 
-    def _run(self, run: str) -> Any:
+    def _run(self, run: str) -> Run:
         if run:
             return self._lab.open_run(run)
         rows = self._lab.runs()
@@ -336,7 +327,7 @@ class Toolbox:
         }  # fmt: skip
 
 
-def _asked(question: Any, seen: AssistantView) -> dict[str, Any]:
+def _asked(question: QuestionHandle, seen: AssistantView) -> dict[str, Any]:
     text = framed(seen.question(question.node, question.text), f"question of {question.node}", LONGEST_QUESTION)
     about = {"question": question.id, "text": text, "options": list(question.options), "form": question.form}
     return {**about, "to": list(question.to), "seen": question.number}

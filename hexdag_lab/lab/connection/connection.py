@@ -1,8 +1,8 @@
-"""A process's session with a lab: it opens the store, leads or follows, sends commands, and leaves.
+"""`Connection`: a process's connection to a lab. It opens the store, leads or follows, and sends commands.
 
-`Lab` offers the same whether this process leads or not; the difference is handled here. A following session becomes the
-leader when it gets a task that needs one, and there is no other leader. It knows agents only by their functions, and
-runs only by their ids.
+`Lab` offers the same whether this process leads or not; the difference is handled here. A follower becomes the leader
+when it gets a task that needs one, and there is no other leader. Runs, proposals and drafts hold their lab's
+connection, not the `Lab`.
 """
 
 from __future__ import annotations
@@ -10,23 +10,31 @@ from __future__ import annotations
 from collections.abc import Callable, Coroutine
 from typing import Any, NamedTuple, TypeVar
 
-from ...core.base.errors import LabInUse, Refused
-from ...core.machine.messages import DECISIONS
+from ...agents import Agent
+from ...core.base.errors import HexdagError, LabInUse, Refused
+from ...core.base.limits import long_reason
+from ...core.dag.catalog import Catalog
+from ...core.dag.dag import Dag
+from ...core.machine.messages import DECISIONS, Message
 from ...core.machine.state import RunState
 from ...core.votes.signed import LIFETIME
 from ...ports import Store, StoreAway
 from ...runtime.agents.agent_runner import Functions
 from ...runtime.artifacts.results import Tell
 from ...runtime.follower import Unanswered, sent
+from ...runtime.journal.journal import Journal
 from ...runtime.leader.regions import Outlook
 from ...runtime.leader.store_retry import Asked, StoreRetry
+from ...runtime.publish.feed import Feed
 from ...runtime.thread import LoopThread
 from ..run_index import summary_of
 from ..waiting import answer
 from .client import LabClient
 from .connect import Entrance, refuse_unled
 from .discovery import Announcement
+from .held_runs import HeldRuns
 from .paths import remove
+from .proposal_ids import ProposalIds
 
 T = TypeVar("T")
 
@@ -45,14 +53,40 @@ class Waits(NamedTuple):
         )
 
 
-class Session:
-    """Opening it connects to the lab, and raises the errors of `Entrance.enter`. `client`: that of the leader, here or
-    elsewhere."""
+class Connection:
+    """An open lab: its store, its leader, and its members. Raises the errors of `Entrance.enter`.
+
+    Attributes:
+        client: The controller, or the client of the process that leads.
+        address: The store as other processes open it, from any directory; "" for a lab in memory.
+        agents: The agents that were added in this process, by name.
+        guests: The invited agents by name, as they were last read from the store.
+        held: The runs that this process has started or attached.
+        given: By run, the graph that `lab.start` got, if its code had changed by then.
+    """
 
     client: LabClient
 
-    def __init__(self, entrance: Entrance, leader: bool | None, announced: Announcement) -> None:
+    def __init__(
+        self,
+        entrance: Entrance,
+        *,
+        leader: bool | None,
+        announced: Announcement,
+        address: str,
+        owner: Agent,
+        catalog: Catalog,
+    ) -> None:
         self._entrance, self._announced = entrance, announced
+        self.store, self.shipping, self.keys = entrance.store, entrance.shipping, entrance.keys
+        self.journal = Journal(entrance.store, entrance.blobs, entrance.shipping.key)
+        self.address, self.owner, self.catalog = address, owner, catalog
+        self.agents: dict[str, Agent] = {}
+        self.guests: dict[str, Agent] = {}
+        self.held = HeldRuns(self.feed)
+        self.given: dict[str, Dag] = {}
+        self.proposal_ids = ProposalIds()
+        self.open = True
         self._functions: dict[str, Functions] = {}
         self._left: list[LabClient] = []
         self.thread = LoopThread("hexdag-controller")
@@ -68,18 +102,33 @@ class Session:
             self.thread.submit(entrance.place.follow(lambda: self.leads))
         self.outlook = Outlook(entrance.store, entrance.region) if entrance.region else None
         self._later: StoreRetry | Outlook = self.outlook or StoreRetry(entrance.store)
+        if entrance.launch is not None and not self.leads:  # start the leader again if it ends while runs are active
+            self.thread.submit(entrance.look_after(lambda: bool(self.held.active()), self.client.fail))
+        if self.outlook is not None:  # check whether this region is cut off, and publish the events seen here
+            self.thread.submit(self.outlook.keep(lambda: self.client.seqs()))
+
+    def check_open(self) -> None:
+        """Raise `HexdagError` if the lab was closed."""
+        if not self.open:
+            raise HexdagError("this lab is closed; hx.Lab(…) opens it again, and lab.attach(run_id) goes on with a run")
+
+    def feed(self, run: str) -> Feed:
+        """Return the published states of a run."""
+        return self.client.feed(run)
 
     def run(self, work: Coroutine[Any, Any, T], timeout: float | None = None) -> T:
-        """The result of something that is done on the session's own loop."""
+        """The result of something that is done on the connection's own loop."""
         return self.thread.run(work, timeout)
 
     def in_store(self, work: Callable[[Store], Coroutine[Any, Any, T]]) -> T:
         """The store's answer to a request that can be repeated later. Raises `StoreAway`, and immediately if the store
         has not answered before."""
+        self.check_open()
         return self.run(self._later.asked(work))
 
     def in_store_apart(self, work: Callable[[Asked], Coroutine[Any, Any, None]]) -> None:
         """Start such a request in the background. `work` gets the function that asks the store."""
+        self.check_open()
         self.thread.submit(work(self._later.asked))
 
     # -- leading and following
@@ -116,27 +165,24 @@ class Session:
 
     def must_lead(self, what: str) -> None:
         """Lead, or raise `LabInUse`: this cannot be done from another process."""
+        self.check_open()
         self.lead_if_free()
         if not self.leads:
             raise _in_use(what)
 
     def must_be_led(self, what: str) -> None:
         """Lead, or be led by a process that does so for others, or raise `LabInUse`."""
+        self.check_open()
         self.lead_if_free()
         if not self.leads and not self.run(self._entrance.served()):
             raise _in_use(what)
 
-    def look_after(self, busy: Callable[[], bool]) -> None:
-        """Start the process that leads again, should it end while we are `busy`; for as long as the session lasts."""
-        if self._entrance.launch is not None and not self.leads:
-            self.thread.submit(self._entrance.look_after(busy, self.client.fail))
-
     # -- communication
 
-    def look_out(self) -> None:
-        """Check whether this region is cut off, and publish the events seen here; without regions, do nothing."""
-        if self.outlook is not None:
-            self.thread.submit(self.outlook.keep(lambda: self.client.seqs()))
+    @property
+    def cut_off(self) -> str | None:
+        """Why nothing can be decided here, if this region is cut off from the store."""
+        return None if self.outlook is None else self.outlook.why
 
     def register(self, agent: str, functions: Functions) -> None:
         """Call an agent's functions in this process while it is alive, whether it leads or not."""
@@ -144,10 +190,13 @@ class Session:
         if functions.vote or functions.on_event or functions.answer:
             self.run(self.client.register(agent, functions))
 
-    def command(self, run: str, message: Any) -> Any:
-        """The leader's answer to a command. Raises the `Refused` that it may be, and `StoreAway` at once where this
+    def command(self, run: str, message: Message) -> Any:
+        """The leader's answer to a command. Raises `Refused` if the leader rejects it, and `StoreAway` at once if this
         region is known to be cut off."""
-        if self.outlook is not None and (away := self.outlook.why) is not None:
+        self.check_open()
+        if (refused := long_reason(getattr(message, "reason", ""))) is not None:
+            raise refused
+        if (away := self.cut_off) is not None:
             raise StoreAway(f"{away}: votes and changes are not possible until it is back; drafts can be edited")
         if not self.goes_on(run):
             if self._entrance.launch is None:
@@ -169,7 +218,7 @@ class Session:
             self._latest(run)
         return value
 
-    def _asked(self, run: str, message: Any) -> Any:
+    def _asked(self, run: str, message: Message) -> Any:
         """The leader's answer. If another process has signed for the same agent in the meantime, and was faster, sign
         again with a higher counter."""
         for _ in range(SIGNINGS):
@@ -182,6 +231,12 @@ class Session:
                 last = refused
         raise last
 
+    def read(self, run: str) -> RunState:
+        """Return a run as the store has it now, and keep its feed up to date. The run is not continued."""
+        seq, client = self.run(summary_of(self.store, run))["seq"], self.client
+        self.run(client.look(run), 60)
+        return client.feed(run).wait(lambda state: state.started and state.seq >= seq, 30)
+
     def _latest(self, run: str) -> RunState:
         """A run as the store has it now, for who follows it."""
         seq = self.run(summary_of(self._entrance.store, run))["seq"]
@@ -189,6 +244,7 @@ class Session:
 
     def drain(self, worker: str, timeout: float | None) -> None:
         """Let a worker of the leader's leave. Raises the `Refused` that it may be; TimeoutError after some seconds."""
+        self.check_open()
         self.lead_if_free()
         if not self.led:
             raise Refused(
@@ -196,7 +252,7 @@ class Session:
             )
         answer(self.client.drain(worker), timeout)
 
-    def _signed(self, run: str, message: Any) -> Any:
+    def _signed(self, run: str, message: Message) -> Message:
         """The message as another process has to send it. The leader itself signs messages of its own process."""
         return message if self.leads else self._entrance.keys.signed(self.client.feed(run).state, message)
 

@@ -15,6 +15,7 @@ from ..core.base.frozen import FrozenDict
 from ..core.machine import events as ev
 from ..core.machine.explain.story import story
 from ..core.machine.explain.why import why
+from ..lab import Run
 from ..worker.results.preview import TEXT, VALUE, Preview
 
 #: a word that marks the key of a dict as the name of a metric
@@ -35,7 +36,7 @@ class AssistantView:
         rows: Whether the assistant may see the data in results.
     """
 
-    def __init__(self, run: Any, *, rows: bool) -> None:
+    def __init__(self, run: Run, *, rows: bool) -> None:
         self.run, self.view, self._rows = run, run.view, rows
         self._sources: dict[str, str] = {}
 

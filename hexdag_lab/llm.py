@@ -11,18 +11,21 @@ import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
-from typing import Any, ClassVar, NamedTuple, get_type_hints
+from typing import Any, ClassVar, Literal, NamedTuple, get_type_hints
 
-from ..core.base.errors import HexdagError, SchemaError
-from ..core.dag.changeset import Changeset
-from ..core.machine.explain.story import sentence
-from ..core.machine.state import RunState
-from ..core.votes.ballot import Ballot
-from ..worker.context import context as node_context
-from .agent import Agent
-from .answers import MAX_STEPS, BallotAnswer, change_form, change_of, objections
-from .model_config import ANSWER, SECONDS, Endpoint, Mind, ModelQuestion, check_extra
-from .prompt_context import brief, diff_text, framed, neighbourhood, proposal_text
+from .agents.agent import Agent
+from .agents.answers import MAX_STEPS, BallotAnswer, change_form, change_of, objections
+from .agents.model_config import ANSWER, SECONDS, Endpoint, Mind, ModelQuestion, check_extra
+from .agents.prompt_context import brief, diff_text, framed, neighbourhood, proposal_text
+from .core.base.errors import HexdagError, SchemaError
+from .core.dag.changeset import Changeset
+from .core.machine.explain.story import sentence
+from .core.machine.state import RunState
+from .core.votes.ballot import Ballot
+from .lab import Run
+from .runtime.agents.agent_runner import Context
+from .runtime.publish.run_view import RunView
+from .worker.context import context as node_context
 
 GRACE = 5.0  #: seconds that the lab waits longer than the agent's own timeout
 INPUT = 2000  #: characters of a node's input, or of a person's request, that the prompt includes
@@ -74,7 +77,7 @@ class LLMAgent(Agent):
     votes: bool = True
     proposes: Iterable[str] = ()
     runs: bool = True
-    may: str = "edit"
+    may: Literal["add", "edit"] = "edit"
     retries: int = 2
     looks: int | None = None
     tokens: int | None = None
@@ -115,13 +118,13 @@ class LLMAgent(Agent):
         self.capabilities = frozenset({*self.capabilities, "llm"})
         super(LLMAgent, self).__post_init__()  # `dataclass(slots=True)` replaces the class, so name it
 
-    async def suggest(self, request: str, run: Any = None) -> Changeset:
+    async def suggest(self, request: str, run: Run | None = None) -> Changeset:
         """Draft the change of a run (default: the lab's latest) that a person describes in words, without proposing it.
 
         It is made of the lab's catalog, and passes the lab's checks for a proposal by the owner. If the operations do
         not suffice, it is empty and its reason says what is missing. The calls count towards the agent's limits and the
         run's budget. Raises `NoAnswer` if there is no valid answer."""
-        context = self._lab().context(self.id, run)
+        context = self._lab().context(run)
         words = " ".join(request.split())
         if not words:
             raise ValueError("the request is empty; describe in words what should change")
@@ -132,7 +135,7 @@ class LLMAgent(Agent):
 
 
 async def _ask(mind: Mind, question: ModelQuestion) -> Any:
-    from .model_client import ask  # takes seconds to import, and may not be installed
+    from .agents.model_client import ask  # takes seconds to import, and may not be installed
 
     return await ask(mind, question)
 
@@ -143,7 +146,8 @@ class Votes:
 
     mind: Mind
 
-    async def __call__(self, context: Any) -> Ballot:
+    async def __call__(self, context: Context) -> Ballot:
+        assert context.proposal is not None
         state, proposal = context.run.state, context.run.state.proposals[context.proposal.id]
         half = self.mind.context_tokens // 2
         prompt = [
@@ -170,7 +174,7 @@ class Proposes:
 
     takes_past: ClassVar[bool] = True  #: what happened before it joined comes as one list, for one call of the model
 
-    async def __call__(self, event: Any, context: Any) -> Changeset | None:
+    async def __call__(self, event: Any, context: Context) -> Changeset | None:
         events = [each for each in (event if isinstance(event, list) else [event]) if self._matches(each)]
         if not events:
             return None
@@ -203,7 +207,7 @@ class _Occasion(NamedTuple):
     focus: tuple[str, ...] = ()
 
 
-async def _drafted(mind: Mind, context: Any, occasion: _Occasion, edits: bool) -> Changeset:
+async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: bool) -> Changeset:
     """A model's change of the head version; empty if it has none."""
     state, asked = context.run.state, _feedback(context)
     operations = context.catalog.relevant(f"{mind.goal} {occasion.text} {asked} {' '.join(occasion.focus)}")
@@ -270,16 +274,16 @@ def _returns(ctx: Any) -> Any:
     return str if kind in (Any, object, type(None)) else kind
 
 
-def _most_steps(state: Any, agent: str) -> int:
+def _most_steps(state: RunState, agent: str) -> int:
     caps = state.seats[agent].limits.nodes
     return MAX_STEPS if caps is None else max(1, min(MAX_STEPS, caps))
 
 
-def _look(state: Any, mind: Mind) -> Callable[[str, int], str]:
+def _look(state: RunState, mind: Mind) -> Callable[[str, int], str]:
     return lambda focus, depth: neighbourhood(state, focus, depth, mind.context_tokens)
 
 
-def _previews(run: Any) -> Callable[[str], str | None]:
+def _previews(run: RunView) -> Callable[[str], str | None]:
     """Returns the beginning of a result, if it is in the journal and so needs no fetch."""
 
     def preview(node: str) -> str | None:
@@ -296,11 +300,11 @@ def _previews(run: Any) -> Callable[[str], str | None]:
     return preview
 
 
-def _own(context: Any) -> str:
+def _own(context: Context) -> str:
     mine = [p for p in context.run.proposals.values() if p.by == context.agent][-5:]
     return "; ".join(f"{p.summary}: {p.state.value.lower()}" for p in mine)
 
 
-def _feedback(context: Any) -> str:
+def _feedback(context: Context) -> str:
     asked = [request for requests in context.feedback.values() for request in requests][-5:]
     return " ".join(framed(request.text, request.by, 200) for request in asked)

@@ -23,7 +23,6 @@ from IPython.core.error import UsageError
 from IPython.core.magic import no_var_expand
 from IPython.display import display
 
-from ...agents.llm import LLMAgent
 from ...agents.model_config import EXAMPLE
 from ...core.base.errors import HexdagError
 from ...core.dag.changeset import Changeset
@@ -31,12 +30,13 @@ from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.diff import diff
 from ...core.dag.node import node
+from ...lab import Lab, Run
+from ...lab.kernel import in_kernel
+from ...lab.lab import open_labs
+from ...lab.question import QuestionHandle
+from ...lab.run_index import GOING_ON
+from ...llm import LLMAgent
 from ...runtime.thread import LoopThread
-from ...views.notebook.kernel import in_kernel
-from ..connection.registry import open_labs
-from ..lab import Lab
-from ..run import Run
-from ..run_index import GOING_ON
 
 T = TypeVar("T")
 
@@ -202,11 +202,11 @@ def _status(lab: Lab) -> Iterator[str]:
 def _show_inbox(lab: Lab) -> None:
     from rich.console import Console
 
-    from ...views.render import terminal
+    from ..render import terminal
 
     waiting, console = lab.inbox(), Console()
     for proposal in waiting:
-        if proposal.kind == "question":
+        if isinstance(proposal, QuestionHandle):
             console.print(terminal.question(proposal.run_state, proposal.id, time.time(), lab.owner.id))
             continue
         state = lab.open_run(proposal.id.rpartition("/")[0]).view.state
@@ -311,7 +311,7 @@ def _asked(run: Run, change: Changeset, by: str | None, at_once: bool) -> Any:
     if not in_kernel():
         print(f"{how}; {CHANGE} has it: lab.open_run({run.id!r}).propose({CHANGE})")
         return None
-    from ...views.notebook.propose_buttons import AskWidget
+    from .propose_buttons import AskWidget
 
     return AskWidget(how, lambda: run.propose(change, by=by))
 

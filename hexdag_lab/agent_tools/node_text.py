@@ -7,20 +7,21 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Literal
+from typing import Literal
 
+from ..agents.prompt_context import TOKENS, WORDS, framed, framed_lines, node_line, tokens_of
 from ..core.dag.code_text import undecorated
 from ..core.machine.proposals.other_results import stale
+from ..lab import Run
 from ..worker.results.preview import Preview
 from .assistant_view import AssistantView
-from .prompt_context import TOKENS, WORDS, framed, framed_lines, node_line, tokens_of
 
 NodePart = Literal["error", "source", "inputs", "result", "metrics", "log", "story"]
 BRIEF: tuple[NodePart, ...] = ("error", "inputs", "result", "metrics")  #: the default parts
 MOST_INPUTS = 20
 
 
-def node_text(run: Any, name: str, parts: Sequence[NodePart] = (), tokens: int = TOKENS, rows: bool = False) -> str:
+def node_text(run: Run, name: str, parts: Sequence[NodePart] = (), tokens: int = TOKENS, rows: bool = False) -> str:
     """A node of a run. `parts`: these in full, else a short version; `rows`: with the data in results."""
     seen = AssistantView(run, rows=rows)
     view = seen.view

@@ -21,8 +21,10 @@ from importlib import import_module
 from importlib.util import find_spec
 from typing import Any
 
-from ..core.base.errors import HexdagError
-from .toolbox import WAIT, Guest, Toolbox
+from .agent_tools.toolbox import WAIT, Toolbox
+from .core.base.errors import HexdagError
+from .lab import Lab
+from .lab.agents.invitation import Guest
 
 try:
     from mcp.client import streamable_http
@@ -108,7 +110,7 @@ async def _waited(toolbox: Toolbox, proposal: str, seconds: float = WAIT) -> flo
 class Served:
     """A server on loopback: `url`, and `tokens`, agent -> bearer token. `close()` stops it."""
 
-    def __init__(self, lab: Any, agents: tuple[str, ...], port: int, rows: bool = False) -> None:
+    def __init__(self, lab: Lab, agents: tuple[str, ...], port: int, rows: bool = False) -> None:
         self._socket = socket.create_server(("127.0.0.1", port))
         self.url = f"http://127.0.0.1:{self._socket.getsockname()[1]}{PATH}"
         self.tokens = {agent: secrets.token_urlsafe(24) for agent in agents}
@@ -138,7 +140,7 @@ class Served:
         self.close()
 
 
-def served(lab: Any, *agents: str, port: int = 0, rows: bool = False) -> Served:
+def served(lab: Lab, *agents: str, port: int = 0, rows: bool = False) -> Served:
     """Serve these agents of a lab on 127.0.0.1; port 0 picks a free one. `rows`: they may see the data in results."""
     if not agents or not all(agents):
         raise ValueError("name the agents that may connect, as in served(lab, 'scout')")
@@ -178,7 +180,7 @@ def _by_token(apps: Mapping[str, Any]) -> Callable[..., Any]:
 # -- standard input and output
 
 
-def stdio(lab: Any, agent: str, guest: Guest | None = None, rows: bool = False) -> None:
+def stdio(lab: Lab, agent: str, guest: Guest | None = None, rows: bool = False) -> None:
     """Serve one agent on standard input and output, until the input ends."""
     asyncio.run(server_of(Toolbox(lab, agent, guest, rows)).run_stdio_async())
 

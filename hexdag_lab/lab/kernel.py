@@ -1,0 +1,34 @@
+"""Whether this process is a notebook's kernel, and when that kernel handles clicks on widgets."""
+
+from __future__ import annotations
+
+import sys
+import threading
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from IPython.core.interactiveshell import InteractiveShell
+
+
+def current_shell() -> InteractiveShell | None:
+    """Return this process's IPython shell, if it has one. IPython is not imported for this."""
+    ipython = sys.modules.get("IPython")
+    return ipython.get_ipython() if ipython is not None else None
+
+
+def in_kernel() -> bool:
+    """Whether this process is a Jupyter kernel."""
+    return hasattr(current_shell(), "kernel")
+
+
+def in_main_thread() -> bool:
+    """Whether this is the main thread of a Jupyter kernel, which runs the cells."""
+    main = threading.current_thread() is threading.main_thread()
+    return main and "ipykernel" in sys.modules and in_kernel()
+
+
+def deaf_in_cells() -> bool:
+    """Whether the kernel handles clicks only after the running cell has ended, even if that cell awaits something.
+
+    This is so in ipykernel 6. Later versions have subshells, on which JupyterLab sends clicks beside a busy cell."""
+    return in_kernel() and getattr(sys.modules.get("ipykernel"), "version_info", (7,))[0] < 7

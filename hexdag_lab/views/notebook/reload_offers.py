@@ -1,0 +1,77 @@
+"""If a cell redefines a node of an active run, prints how to reload it there.
+
+Nothing is proposed automatically, because people run cells for many reasons.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+from weakref import WeakSet
+
+from IPython.core.interactiveshell import ExecutionResult, InteractiveShell
+
+from ...core.base.errors import DagError
+from ...core.dag.code_change import nodes_of
+from ...core.dag.node import Node, NodeSpec, spec_of
+from ...core.machine.state import RunState
+from ...lab import Run
+from ...lab.kernel import current_shell
+from ...lab.lab import connection_of, open_labs
+from ...lab.notebook.cells import functions_in
+from ...lab.notebook.live_graph import live_graph_of
+
+_watched: WeakSet[InteractiveShell] = WeakSet()
+
+
+def watch_cells() -> None:
+    """Print offers below the cells of this notebook from now on. A second call changes nothing."""
+    shell = current_shell()
+    if shell is None or not hasattr(shell, "events") or shell in _watched:
+        return
+    _watched.add(shell)
+
+    def cell_ended(result: ExecutionResult) -> None:
+        if result.success and result.info is not None:
+            for line in offers(str(result.info.raw_cell), shell.user_ns, reloadable()):
+                print(line)
+
+    shell.events.register("post_run_cell", cell_ended)
+
+
+def reloadable() -> dict[str, RunState]:
+    """Return the runs whose nodes a cell may redefine: active runs, and the last run of each lab even if it rests.
+
+    A run that follows the notebook is not among them."""
+    found = {}
+    for connection in map(connection_of, open_labs()):
+        for run in {*connection.held.active(), *connection.held.unfinished()[-1:]}:
+            if live_graph_of(connection, run) is None:
+                found[run] = connection.feed(run).state
+    return found
+
+
+def offers(cell: str, names: Mapping[str, Any], states: Mapping[str, RunState]) -> Iterator[str]:
+    """Yield a line for each function that a cell defines and that a run has as a node with other code."""
+    for name in functions_in(cell):
+        value = names.get(name)
+        if not isinstance(value, Node | NodeSpec) and not callable(value):
+            continue
+        for run, state in sorted(states.items()):
+            if changed := _changed(state, value):
+                text, variable = f"{run}: the code of {', '.join(changed)} has changed", _variable_of(run, names)
+                yield f"{text}; {variable}.reload({name}) proposes it, and running nodes finish first"
+
+
+def _variable_of(run: str, names: Mapping[str, Any]) -> str:
+    """Return the notebook's variable that holds a run; "run" if there is none."""
+    held = (key for key, value in names.items() if isinstance(value, Run) and value.id == run and key[0] != "_")
+    return next(held, "run")
+
+
+def _changed(state: RunState, value: Any) -> list[str]:
+    try:
+        code = spec_of(value).code.digest
+        return [name for name in nodes_of(state.dag, value) if state.dag.nodes[name].code.digest != code]
+    except DagError:  # a function that could be no node
+        return []

@@ -1,0 +1,125 @@
+"""What a type checker, an editor and a notebook see of the interface."""
+
+import graphlib
+import inspect
+import re
+import subprocess
+import sys
+import typing
+from pathlib import Path
+
+import grimp
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.agents import hosts
+from hexdag_lab.core.dag.node import _OPTIONS, DEFAULTS
+from hexdag_lab.core.machine import events
+from hexdag_lab.core.votes.agent import Role, RoleName
+from hexdag_lab.core.votes.policies.presets import PRESETS, Preset
+from hexdag_lab.runtime.publish.run_view import RunView
+
+ROOT = Path(__file__).parents[1]
+PROGRAM = """
+from typing import assert_type
+
+import hexdag_lab as hx
+
+@hx.node(retries=3, timeout=10, requires={"gpu"}, cost=0.5, retry_on=OSError, best="min")
+def a(size: int = 2) -> int:
+    return size
+
+lab = hx.Lab(pool="inline", controller="here", policy="pair")
+run = lab.start(hx.Dag.of(a), schedule="waves", budget=10)
+p = run.retry(a)
+p.vote("dana", "approve", most_lost=3)
+lab.vote("x", "dana", True, most_lost=3)
+assert_type(a(3), int)
+assert_type(run.status, hx.RunStatus)
+assert_type(run.nodes["a"].state, hx.NodeState)
+assert_type(run.fork(), hx.Run)
+assert_type(p.changeset, hx.Changeset)
+assert_type(lab.add_agent(hx.HumanAgent("marie", role="observer")), hx.HumanAgent)
+
+a("three")  # wrong
+hx.node(retrys=3)  # wrong
+hx.node(timeout="ten")  # wrong
+hx.Lab(pool=42)  # wrong
+hx.Lab(controller="their")  # wrong
+hx.Lab(policy="pairs")  # wrong
+lab.start(hx.Dag.of(a), schedule="redy")  # wrong
+lab.start(hx.Dag.of(a), budget="lots")  # wrong
+lab.live("x", imputs={})  # wrong
+lab.invite("claude", "claude")  # wrong
+run.stauts  # wrong
+run.propsoe(1)  # wrong
+hx.Labb()  # wrong
+p.vote("dana", "aprove")  # wrong
+p.talley  # wrong
+lab.vote("x", "dana", "approve", most_lots=3)  # wrong
+lab.question("x").txet  # wrong
+hx.Agent("x", role="exectuor")  # wrong
+"""
+
+
+@pytest.mark.slow
+def test_mypy_finds_each_mistake_in_a_program_and_nothing_else(tmp_path):
+    (tmp_path / "program.py").write_text(PROGRAM)
+    command = [sys.executable, "-m", "mypy", "--strict", "--no-error-summary", str(tmp_path / "program.py")]
+    said = subprocess.run(command, cwd=ROOT, capture_output=True, text=True).stdout
+    found = {int(line) for line in re.findall(r"program\.py:(\d+): error", said)}
+    assert found == {number for number, line in enumerate(PROGRAM.split("\n"), 1) if line.endswith("# wrong")}, said
+
+
+def test_help_shows_every_parameter_of_a_lab():
+    shown = inspect.signature(hx.Lab).parameters
+    assert list(shown) == list(inspect.signature(hx.Lab.__init__).parameters)[1:]
+    assert len(shown) == 16
+    assert all(f"\n    {name}: " in inspect.getdoc(hx.Lab) for name in shown)
+
+
+def test_help_shows_every_option_of_a_node_with_its_default():
+    shown = {name: p for name, p in inspect.signature(hx.node).parameters.items() if p.kind is p.KEYWORD_ONLY}
+    assert shown.keys() == _OPTIONS
+    assert all(f"\n    {name}: " in inspect.getdoc(hx.node) for name in shown)
+    for name, parameter in shown.items():
+        assert name == "name" or (parameter.default or None) == (DEFAULTS[name] or None), name
+
+
+def test_a_node_keeps_the_signature_of_its_function():
+    @hx.node(retries=2)
+    def fit(load, depth: int = 4) -> float:
+        """Fit it."""
+
+    assert (str(inspect.signature(fit)), fit.__doc__) == ("(load, depth: int = 4) -> float", "Fit it.")
+
+
+@pytest.mark.parametrize(("literal", "values"), [(RoleName, Role), (Preset, PRESETS), (hosts.HostName, hosts.HOSTS)])
+def test_literals_name_all_choices(literal, values):
+    assert set(typing.get_args(literal)) == set(values)
+
+
+def test_a_run_declares_all_that_its_snapshot_has():
+    assert {name for name in vars(RunView) if name[0] != "_"} - {"id"} <= vars(hx.Run).keys()
+    assert (hx.Lab.__bases__, hx.Run.__bases__) == ((object,), (object,))
+    assert not any(hasattr(kind, "__getattr__") for kind in (hx.Lab, hx.Run, hx.ProposalHandle))
+
+
+def test_plumbing_and_old_names_work_and_are_not_offered():
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        run = lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1)))
+        for value, names in (
+            (lab, "command feed in_store shipping client doors attached fork"),
+            (run, "feed proposed"),
+        ):
+            assert all(hasattr(value, name) and name not in dir(value) for name in names.split())
+        assert {"start", "owner", "policy", "catalog"} <= set(dir(lab))
+        assert {"id", "status", "wait"} <= set(dir(run))
+        assert isinstance(lab.feed(run.id).events[0], events.RunStarted)
+
+
+@pytest.mark.slow
+def test_no_module_imports_itself_by_way_of_others():
+    graph = grimp.build_graph("hexdag_lab", cache_dir=None)
+    imports = {name: graph.find_modules_directly_imported_by(name) for name in graph.modules}
+    assert len(list(graphlib.TopologicalSorter(imports).static_order())) == len(imports)
