@@ -55,7 +55,8 @@ from .connection.paths import address_of, key_of, login
 from .drafts.draft import SharedDraft
 from .inputs import check_start
 from .kernel import current_shell, in_kernel
-from .notebook.live_graph import notebook_name, run_name, shell_here, stop_following
+from .notebook.follower import notebook_name, run_name
+from .notebook.live_graph import shell_here, stop_following
 from .notifiers import Notifiers
 from .plumbing import public_names
 from .proposal import BallotOptions, ProposalHandle, Voted

@@ -6,7 +6,6 @@ nodes and the run's graph becomes one proposal.
 
 from __future__ import annotations
 
-import os
 import threading
 import time
 from collections.abc import Callable, Mapping
@@ -18,14 +17,13 @@ from ...core.base.errors import DagError, HexdagError, Refused
 from ...core.dag.node import Node, NodeSpec
 from ...core.machine.proposals.other_results import rerun_stale
 from ...core.votes.proposal import ProposalState
-from ...ports import Store
-from ...runtime.journal import store_schema
 from ...runtime.publish.feed import Feed
 from ...runtime.publish.run_view import RunView
 from ..connection.connection import Connection
 from ..kernel import current_shell
 from ..proposal import ProposalHandle, submit
 from .cells import names_in
+from .follower import Claim, notebook_name
 from .graph_update import AS_IN, content, graph_update
 
 IDLE = 1.0  #: seconds without a cell until the graph is updated
@@ -40,19 +38,6 @@ def shell_here() -> Any:
         text = "a run can only follow the cells of a notebook"
         raise Refused(text, rule="notebook", fix="in a script, change the run: run.reload(fn), run.propose(…)")
     return shell
-
-
-def notebook_name(shell: Any) -> str:
-    """The notebook's file, or another name that stays the same when its kernel restarts."""
-    named = shell.user_ns.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME")
-    connection = getattr(getattr(getattr(shell, "kernel", None), "parent", None), "connection_file", "")
-    return str(named or Path(connection).stem or Path.cwd())
-
-
-def run_name(notebook: str) -> str:
-    """The id of a notebook's own run."""
-    stem = "".join(c if c.isalnum() or c in "-_." else "-" for c in Path(notebook).stem)
-    return stem[:80] or "notebook"
 
 
 class Sync(NamedTuple):
@@ -79,7 +64,7 @@ class LiveGraph:
         self._listeners: list[tuple[str, Callable[[Any], None]]] = []
         if (old := live_graph_of(connection, run_id)) is not None:
             old.stop()
-        self._take(take_over)
+        self._claim = Claim(connection, run_id, self.notebook, take_over=take_over)
         _graphs[connection, run_id] = self
         self.listen("pre_run_cell", self._cell_begins)
         self.listen("post_run_cell", self._cell_ended)
@@ -100,27 +85,10 @@ class LiveGraph:
         self._listeners.append((event, function))
         self.shell.events.register(event, function)
 
-    # -- one notebook at a time
-
-    def _take(self, take_over: bool) -> None:
-        other = self._connection.in_store(self._follower)
-        if other not in ("", self.notebook) and not take_over:
-            text = f"the notebook {other} follows run {self.run_id} already"
-            raise Refused(text, rule="followed", fix="run.follow(take_over=True) follows it from here instead")
-        key, name = store_schema.follower(self.run_id), self.notebook.encode()
-
-        async def write(store: Store) -> None:
-            await store.commit(puts={key: name})
-
-        self._connection.in_store(write)
-
-    async def _follower(self, store: Store) -> str:
-        found = await store.get(store_schema.follower(self.run_id))
-        return found.data.decode() if found is not None else ""
-
     def stop(self) -> None:
         """Follow the cells no longer; the run stays as it is."""
         _graphs.pop((self._connection, self.run_id), None)
+        self._claim.release()
         if self._timer is not None:
             self._timer.cancel()
         for event, function in self._listeners:
@@ -165,7 +133,7 @@ class LiveGraph:
         with self._lock:
             self._updating = me
             try:
-                if (other := self._connection.in_store(self._follower)) != self.notebook:
+                if other := self._claim.lost_to():
                     self.stop()
                     sync = Sync(f"the notebook {other} follows run {self.run_id} now")
                 else:
