@@ -199,6 +199,7 @@ class RunContext:
         if (refused := long_reason(why)) is not None:
             raise refused
         priority, name = checked_as(int, priority, "priority"), _key(key)
+        check_printable(changeset)
         self._proposed += 1
         changeset = _with_current_code(changeset)
         number = name or self._earlier.proposal(content_of(changeset), self._proposed, resumed=self.goes_on)
@@ -315,6 +316,16 @@ def _name(value: Any, what: str) -> str:
 
 def _key(key: Any) -> str:
     return "" if key is None else _name(key, "a key")
+
+
+def check_printable(changeset: Changeset) -> None:
+    """Raise `SchemaError` for a change whose parameters cannot be shown to voters, such as an int of 5,000 digits."""
+    for name, change in changeset.nodes.items():
+        try:
+            repr(change.new and change.new.data)
+        except ValueError as error:
+            text = f"{name}: voters cannot be shown its parameters ({error})"
+            raise SchemaError(f"{text}; compute the value inside the node") from error
 
 
 def _with_current_code(changeset: Changeset) -> Changeset:

@@ -74,15 +74,17 @@ def one():
 
 
 def changed(record, place, value):
-    """A record with one field set to a value, unchecked. `place` chooses the field, also among nested records."""
+    """A record with one field set to a value. `place` chooses the field, also among nested records."""
     if isinstance(record, tuple):
         return record._replace(**{record._fields[place % len(record)]: value})
     names = [field.name for field in fields(record)]
     name, rest = names[place % len(names)], place // len(names)
-    old, new = getattr(record, name), replace(record)
+    old = getattr(record, name)
     nested = rest and (isinstance(old, Ask | Bookmark | Call | Failure | Move) or hasattr(old, "_fields"))
-    object.__setattr__(new, name, changed(old, rest - 1, value) if nested else value)
-    return new
+    try:
+        return replace(record, **{name: changed(old, rest - 1, value) if nested else value})
+    except (TypeError, ValueError, ArithmeticError):  # a `Call` checks its numbers itself
+        return record
 
 
 def assert_all_is_well(lab, run):
@@ -92,7 +94,6 @@ def assert_all_is_well(lab, run):
     events = [loads(dumps(event)) for event in run.events()]
     assert replayed(events).seq >= state.seq
     assert asyncio.run(audited(lab._connection.store, run.id)).findings == ()
-    Log.unpack(run.feed.log.pack())
     run.chronicle()
     json.dumps(asked(state, "dana"), allow_nan=False, default=str)
     for proposal in state.proposals.values():
@@ -154,6 +155,7 @@ def try_call(lab, name, value):
     run = lab.start(hx.Dag.of(hx.NodeSpec("n", calls_the_context)), policy=hx.OwnerDecides())
     run.feed.wait(lambda state: state.nodes["n"].state in ("SUCCEEDED", "FAILED", "SKIPPED", "SUSPENDED"), 20)
     assert_all_is_well(lab, run)
+    assert len(Log.unpack(run.feed.log.pack()).lines()) == len(run.log())
     assert "could not be recorded" not in run.nodes["n"].failure, "the call itself has to refuse the value"
 
 
@@ -336,6 +338,15 @@ def test_a_report_that_cannot_be_decided_fails_its_attempt(lab):
     lab.doors.put(run.id, ms.Skipped(time.time(), "held", 1, 1.0, object()))
     run.feed.wait(lambda state: state.nodes["held"].state == "FAILED", 20)
     assert "could not be recorded: Skipped.why must be text" in run.nodes["held"].failure
+
+
+def test_a_note_that_cannot_be_saved_does_not_keep_the_run_from_ending(lab):
+    run = lab.start(hx.Dag.of(held))
+    gates.reached("held")
+    lab.doors.put(run.id, Note(time.time(), "held", 1, "text", metric=("loss", 1.0, np.int64(1))))
+    until(run.log)
+    gates.open_gate("held")
+    assert run.wait(20) == {"held": None}
 
 
 def test_a_report_that_is_too_large_for_the_store_fails_its_attempt(lab, monkeypatch):

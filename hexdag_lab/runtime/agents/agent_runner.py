@@ -34,6 +34,7 @@ from ...core.votes.ballot import Ballot, Choice, ceiling, choice_of, plain_word
 from ...core.votes.calls import Call
 from ...core.votes.proposal import ProposalState, Request
 from ...ports import StoreAway
+from ...worker.context import check_printable
 from ...worker.failures import message_of
 from ...worker.ship import parameters_of
 from ..artifacts.shipping import Shipping
@@ -311,6 +312,7 @@ class Desk:
             return _Seen(_text(error), True)
 
     async def _propose(self, run: str, agent: str, event: Any, answer: Changeset) -> str:
+        await asyncio.to_thread(check_printable, answer)
         changeset = await asyncio.to_thread(self._shipping.changeset, answer)
         cause = event.node or getattr(event.proposal, "id", event.proposal) or ""
         cause = REST if isinstance(event, RunFinished) else cause

@@ -16,7 +16,6 @@ from functools import partial
 from typing import Any
 
 from ...core.base.errors import AlreadyDecided, HexdagError, Refused, SchemaError
-from ...core.base.field_types import checked
 from ...core.machine import effects as ef
 from ...core.machine import messages as ms
 from ...core.machine.state import RunState
@@ -380,7 +379,7 @@ class Controller:
         message = item.message
         match message:
             case Note() | Notes():
-                self.feed(item.run).note(checked(message))
+                self.feed(item.run).note(message)
                 return
             case store_schema.Fetch() | store_schema.Drain():
                 self._task(serve(item, self._pool, self._results, self._inbox.put, self._tell_health))

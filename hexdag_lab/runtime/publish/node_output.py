@@ -146,7 +146,10 @@ class Log:
         """Add the log to a commit, if it has changed since the last one."""
         if self.kept < self.seq:
             self.kept = self.seq
-            puts[key] = self.pack()
+            try:
+                puts[key] = self.pack()
+            except (TypeError, ValueError, RecursionError) as error:  # the rest of the commit must not depend on it
+                _log.warning("%s cannot be saved for other processes: %s", key, error)
 
     def pack(self) -> bytes:
         """The latest lines, as many as a store takes under one key."""
