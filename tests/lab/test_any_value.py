@@ -271,6 +271,7 @@ def messages(lab, run, proposal):
     return [
         ms.StartRun(now, run.id, run.dag, FrozenDict(), lab.policy, (), "dana", "dana"),
         ms.Join(now, Seat("new")),
+        ms.Leave(now, "other", "dana"),
         ms.Propose(now, "p", change, "dana"),
         ms.Propose(now, "p", hx.Changeset.on(run.dag), "dana", steers=Move("held", restart=True)),
         ms.CastBallot(now, proposal, "dana", Choice.APPROVE),
