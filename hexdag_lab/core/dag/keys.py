@@ -52,10 +52,11 @@ def reusable(spec: NodeSpec) -> bool:
 
 
 def spec_key(spec: NodeSpec) -> bytes:
-    """The digest of everything in a spec that a result depends on: code, params, models and condition. 32 bytes."""
+    """The digest of everything in a spec that a result depends on: code, params, models, condition and files."""
     models = tuple(m and (m.name, m.fields, m.digest) for m in (spec.in_model, spec.out_model))
     condition = () if spec.when is None else (spec.when.code.digest,)  # it decides whether the node is skipped
-    return hash_of(("spec/1", spec.code.digest, spec.data, models, *condition))
+    files = (("files", spec.files),) if spec.files else ()  # a result without them was not compared with them
+    return hash_of(("spec/1", spec.code.digest, spec.data, models, *condition, *files))
 
 
 def action_key(spec: bytes, inputs: Iterable[KeyedInput]) -> str:

@@ -13,6 +13,7 @@ from functools import update_wrapper
 from hashlib import sha256
 from inspect import Signature, signature
 from operator import attrgetter
+from os import PathLike
 from types import FunctionType
 from typing import Any, Generic, Literal, ParamSpec, TypeVar, get_overloads, overload
 
@@ -26,7 +27,7 @@ from .code.function_code import Code, Param, code_of
 from .code.models import Model
 from .code.params import params_of
 from .code.source_text import source_of
-from .options import RULES, SHARED, Amount, check_name, exact, names_of_errors, shared_identity
+from .options import RULES, SHARED, Amount, check_name, exact, names_of_errors, patterns_of, shared_identity
 
 CALLBACKS = ("when", "on_error")  #: fields that are functions beside the node's own
 MODELS = ("in_model", "out_model")  #: fields that are pydantic models
@@ -66,6 +67,7 @@ class NodeSpec:
     preview   False: show nothing of the result; a function: show what it returns for a copy of the result
     sample    a function of the node's parameters that makes less of them, for a trial before the vote
     metric    the metric that stands on the node; best  "max" or "min": which values are better
+    files     paths and glob patterns of files that it reads in a way that cannot be observed
     """
 
     name: str
@@ -97,6 +99,7 @@ class NodeSpec:
     retry_on: Any = None  # as names of classes
     always: bool = False
     sample: Any = field(default=None, repr=False)
+    files: Any = ()  # as sorted text
     _data: FrozenDict[Any] | None = field(default=None, repr=False)  # `params` as data
     _digest: bytes | None = field(default=None, repr=False)
     _placed: NodeSpec | None = field(default=None, repr=False)  # the same without `deps`
@@ -127,6 +130,8 @@ class NodeSpec:
                 put(self, name, Callback.of(callback, f"{self.name}: {name}"))
         if self.retry_on is not None:
             put(self, "retry_on", names_of_errors(self.retry_on, self.name))
+        if self.files != ():
+            put(self, "files", patterns_of(self.files, self.name))
         if self.version is not None and type(self.version) is not str:
             put(self, "version", str(self.version))
         put(self, "cost", exact(self.cost, f"{self.name}: cost"))
@@ -341,6 +346,7 @@ def node(
     sample: Callable[..., Any] | None = None,
     metric: str | None = None,
     best: Literal["max", "min"] = "max",
+    files: str | PathLike[str] | Iterable[str | PathLike[str]] = (),
 ) -> Callable[[Callable[P, R]], Node[P, R]]: ...
 def node(fn: Callable[..., Any] | None = None, /, **options: Any) -> Any:
     """Make a node from a function. A parameter that is named like another node gets that node's result.
@@ -374,6 +380,8 @@ def node(fn: Callable[..., Any] | None = None, /, **options: Any) -> Any:
         sample: A function that reduces the node's parameters, for a trial before the vote.
         metric: The metric that is shown on the node.
         best: Whether higher or lower values of that metric are better.
+        files: Files, folders and glob patterns that it reads, such as `["data/*.parquet"]`. Most reads are observed
+            without it. If one of the files changes, the result is stale.
 
     Returns:
         The node, which can still be called like the function.

@@ -11,6 +11,7 @@ from fractions import Fraction
 from functools import lru_cache
 from math import isfinite
 from operator import attrgetter
+from pathlib import PurePath
 from typing import Any
 from unicodedata import normalize
 
@@ -70,6 +71,19 @@ def names_of_errors(value: Any, node: str) -> tuple[str, ...]:
     return tuple(sorted(found))
 
 
+def patterns_of(value: Any, node: str) -> tuple[str, ...]:
+    """The paths and glob patterns of `files=` as text, sorted. Takes one or several."""
+    several = isinstance(value, Iterable) and not isinstance(value, str | bytes)
+    found = set()
+    for item in value if several else () if value is None else (value,):
+        if not isinstance(item, str | PurePath) or not str(item) or "\0" in str(item):
+            raise SchemaError(f"{node}: files must be paths or glob patterns, as in ['data/*.csv'], not {item!r}")
+        if "://" in str(item):
+            raise SchemaError(f"{node}: files must be local paths; a URL such as {item!r} cannot be watched")
+        found.add(str(item))
+    return tuple(sorted(found))
+
+
 def name_of_error(error: type) -> str:
     """The name of an exception class with its module, which built-in ones do not need."""
     return error.__qualname__ if error.__module__ == "builtins" else f"{error.__module__}.{error.__qualname__}"
@@ -113,7 +127,7 @@ RULES: tuple[tuple[str, Callable[[Any], bool], str], ...] = (
 #: the fields of a spec that many nodes of a graph share
 SHARED = attrgetter(
     "requires", "retries", "backoff", "timeout", "version", "agent", "in_model", "out_model", "cache", "effects",
-    "durable", "exclusive", "when", "on_error", "optional", "concurrency", "retry_on", "always",
+    "durable", "exclusive", "when", "on_error", "optional", "concurrency", "retry_on", "always", "files",
 )  # fmt: skip
 
 
@@ -122,7 +136,7 @@ def shared_identity(code: bytes, options: tuple[Any, ...]) -> bytes:
     """Canonical bytes of the fields that many nodes of a graph share: all but names and parameters."""
     (
         requires, retries, backoff, timeout, version, agent, in_model, out_model, cache, effects, durable, exclusive,
-        *later,
+        *later, files,
     ) = options  # fmt: skip
     models = tuple([m and (m.name, m.fields, m.digest) for m in (in_model, out_model)])
     # 2 and 2.0 are the same number of seconds
@@ -130,7 +144,7 @@ def shared_identity(code: bytes, options: tuple[Any, ...]) -> bytes:
     return canonical(
         (
             _SCHEME, code, requires, retries, seconds, version, agent, models, cache, effects, durable, exclusive,
-            *_later_options(*later),
+            *_later_options(*later), *([("files", files)] if files else []),
         )
     )  # fmt: skip
 

@@ -43,6 +43,7 @@ _FIELDS = (
     "concurrency",
     "retry_on",
     "always",
+    "files",
 )
 
 

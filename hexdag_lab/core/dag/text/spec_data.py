@@ -21,7 +21,7 @@ from ..node import CALLBACKS, DEFAULTS, NodeSpec
 
 _PLAIN_FIELDS = (
     "retries", "backoff", "timeout", "version", "agent", "cache", "effects", "durable", "exclusive", "blob",
-    "optional", "concurrency", "metric", "best", "retry_on", "always",
+    "optional", "concurrency", "metric", "best", "retry_on", "always", "files",
 )  # fmt: skip
 _plain_values = attrgetter(*_PLAIN_FIELDS)
 _PLAIN_DEFAULTS = tuple(DEFAULTS[name] for name in _PLAIN_FIELDS)
