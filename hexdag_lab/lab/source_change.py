@@ -12,8 +12,9 @@ from typing import Any
 from ..core.base.errors import SchemaError, UnboundParameter
 from ..core.base.limits import MOST_SOURCE
 from ..core.dag.changeset import Changeset
+from ..core.dag.code.source_text import is_node
 from ..core.dag.code_change import reloaded
-from ..core.dag.code_text import DIGEST, REPLACED, SOURCE, TEXT_PARAMS, is_node, is_text, own_params, undecorated
+from ..core.dag.code_text import DIGEST, REPLACED, SOURCE, TEXT_PARAMS, is_text, own_params, undecorated
 from ..core.dag.dag import Dag
 from ..core.dag.node import CALLBACKS, MODELS, NodeSpec
 from ..runtime.artifacts.shipping import Shipping

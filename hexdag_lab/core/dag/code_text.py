@@ -8,6 +8,7 @@ from difflib import unified_diff
 from hashlib import sha256
 from typing import Any
 
+from .code.source_text import is_node
 from .node import NodeSpec
 
 SOURCE, DIGEST, REPLACED = "source", "digest", "replaced"  #: the text, its SHA-256, and the text in whose place it came
@@ -36,12 +37,6 @@ def source_diff(new: NodeSpec, old: NodeSpec | None) -> Iterator[str]:
             yield f"{new.name}.{key}, SHA-256 {sha256(value.encode()).hexdigest()}:"
             was = before.splitlines() if isinstance(before, str) else []
             yield from list(unified_diff(was, value.splitlines(), lineterm="", n=3))[2:]
-
-
-def is_node(decorator: ast.expr) -> bool:
-    """Whether a decorator is `@node`, by whatever name the package has."""
-    called = decorator.func if isinstance(decorator, ast.Call) else decorator
-    return getattr(called, "attr", getattr(called, "id", "")) == "node"
 
 
 def undecorated(source: str) -> str:

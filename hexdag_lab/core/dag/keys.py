@@ -14,12 +14,14 @@ Neither covers the node's name, retries, timeouts, limits or costs, which do not
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import NamedTuple
+from dataclasses import replace
+from typing import Any, NamedTuple
 
 from ..base.canon import digest, hash_of
 from .changeset import Changeset
+from .code.function_code import Code
 from .dag import Dag
-from .node import NodeSpec
+from .node import CALLBACKS, NodeSpec
 from .wiring import MANY, Wire
 
 LANGUAGE_MODEL = "llm"  #: the capability that a node requires if it calls a language model
@@ -57,6 +59,19 @@ def spec_key(spec: NodeSpec) -> bytes:
     condition = () if spec.when is None else (spec.when.code.digest,)  # it decides whether the node is skipped
     files = (("files", spec.files),) if spec.files else ()  # a result without them was not compared with them
     return hash_of(("spec/1", spec.code.digest, spec.data, models, *condition, *files))
+
+
+def under_first_scheme(spec: NodeSpec) -> NodeSpec:
+    """A spec with the digests that releases of the first scheme gave it; the same object if those are its digests."""
+    changes: dict[str, Any] = {"code": _first(spec.code)} if spec.code.first else {}
+    for name in CALLBACKS:
+        if (callback := getattr(spec, name)) is not None and callback.code.first:
+            changes[name] = replace(callback, code=_first(callback.code))
+    return spec.but(**changes) if changes else spec
+
+
+def _first(code: Code) -> Code:
+    return Code(code.name, code.module, code.first, code.params, code.known)
 
 
 def action_key(spec: bytes, inputs: Iterable[KeyedInput]) -> str:

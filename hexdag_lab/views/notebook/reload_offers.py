@@ -12,7 +12,7 @@ from weakref import WeakSet
 from IPython.core.interactiveshell import ExecutionResult, InteractiveShell
 
 from ...core.base.errors import DagError
-from ...core.dag.code_change import nodes_of
+from ...core.dag.code_change import nodes_of, same_code
 from ...core.dag.node import Node, NodeSpec, spec_of
 from ...core.machine.state import RunState
 from ...lab import Run
@@ -71,7 +71,7 @@ def _variable_of(run: str, names: Mapping[str, Any]) -> str:
 
 def _changed(state: RunState, value: Any) -> list[str]:
     try:
-        code = spec_of(value).code.digest
-        return [name for name in nodes_of(state.dag, value) if state.dag.nodes[name].code.digest != code]
+        code = spec_of(value).code
+        return [name for name in nodes_of(state.dag, value) if not same_code(state.dag.nodes[name].code, code)]
     except DagError:  # a function that could be no node
         return []

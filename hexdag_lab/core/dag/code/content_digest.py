@@ -13,7 +13,7 @@ import copyreg
 import inspect
 import sys
 from collections import ChainMap
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from enum import Enum
 from fractions import Fraction
 from functools import lru_cache
@@ -58,13 +58,15 @@ class ContentDigest:
 
     def digest(self) -> bytes:
         self.refer(self.root)
-        parts = [SCHEME]
-        for value in self.met:  # grows during the loop
-            if len(parts) > LIMIT:
+        return digest(SCHEME, *self.described())
+
+    def described(self) -> Iterator[bytes]:
+        """The digests of the objects that were referred to, and of those that these refer to."""
+        for place, value in enumerate(self.met):  # grows during the loop
+            if place >= LIMIT:
                 self.known = False
                 break
-            parts.append(digest(*self.describe(value)))
-        return digest(*parts)
+            yield digest(*self.describe(value))
 
     def refer(self, value: Any) -> bytes:
         """Plain data by value, anything else by its index in the walk."""
@@ -81,6 +83,17 @@ class ContentDigest:
             yield name.encode()
             yield self.refer(named[name])
 
+    def refer_reached(self, reached: Mapping[str, Any], module: str) -> Iterable[bytes]:
+        """References to what a definition in a module uses by name."""
+        return self.refer_all(reached)
+
+    def release(self, module: str) -> bytes:
+        """The name of a module with the release of its package."""
+        return _release(module)
+
+    def named(self, name: str, module: str) -> bytes:
+        return name.encode() + b"@" + self.release(released_name(module))
+
     def describe(self, value: Any) -> list[bytes | memoryview]:
         """The content of an object, with references to its parts."""
         match value:
@@ -89,7 +102,7 @@ class ContentDigest:
             case type():
                 return self.class_(value)
             case ModuleType():
-                return [b"module", _release(value.__name__)]
+                return [b"module", self.release(value.__name__)]
             case MethodType():
                 return [b"method", self.refer(value.__func__), self.refer(value.__self__)]
             case Enum():
@@ -113,26 +126,26 @@ class ContentDigest:
     def function(self, fn: FunctionType) -> list[bytes | memoryview]:
         name, cells = fn.__code__.co_qualname, cells_of(fn)
         if not self.is_own(fn) and "<" not in name:  # lambdas and nested functions have no unique name
-            return [b"named", _named(name, _module(fn)), *self.refer_all(cells)]
+            return [b"named", self.named(name, module_of(fn)), *self.refer_all(cells)]
         defaults = [self.refer(fn.__defaults__), self.refer(fn.__kwdefaults__)]
         source = source_of(fn)
         if source is not None:
             reached = self.reached(source, ChainMap(cells, fn.__globals__))
-            return [b"function", source.tree, *defaults, *self.refer_all(reached)]
+            return [b"function", source.tree, *defaults, *self.refer_reached(reached, module_of(fn))]
         self.known = False
         names = {name for code in codes_in(fn.__code__) for name in code.co_names}
         reached = {name: fn.__globals__[name] for name in names if name in fn.__globals__}
-        return [b"bytecode", self.refer(fn.__code__), *defaults, *self.refer_all(reached | cells)]
+        return [b"bytecode", self.refer(fn.__code__), *defaults, *self.refer_reached(reached | cells, module_of(fn))]
 
     def class_(self, cls: type) -> list[bytes | memoryview]:
         if not self.is_own(cls):
-            return [b"named", _named(cls.__qualname__, cls.__module__)]
+            return [b"named", self.named(cls.__qualname__, cls.__module__)]
         source = source_of(cls)
         if source is None:
             return self.members(cls)
         more = dict(self.beyond(cls, source))
         parts: list[bytes | memoryview] = [b"class", source.tree]
-        parts += self.refer_all(self.reached(source, _scope(cls)))
+        parts += self.refer_reached(self.reached(source, _scope(cls)), cls.__module__)
         return [*parts, b"beyond", *self.refer_all(more)] if more else parts
 
     def beyond(self, cls: type, source: DefinitionSource) -> Iterator[tuple[str, Any]]:
@@ -163,10 +176,10 @@ class ContentDigest:
         kind, made = type(value), _reduced(value)
         if made is None:
             self.known = False
-            return [b"opaque", _named(kind.__qualname__, kind.__module__)]
+            return [b"opaque", self.named(kind.__qualname__, kind.__module__)]
         if isinstance(made, str):
             inner = getattr(value, "__wrapped__", None)
-            return [b"global", _named(made, _module(value)), self.refer(inner)]
+            return [b"global", self.named(made, module_of(value)), self.refer(inner)]
         return [b"instance", *map(self.refer, made)]
 
     def bytecode(self, code: CodeType) -> list[bytes | memoryview]:
@@ -203,11 +216,11 @@ class ContentDigest:
 
     def is_own(self, value: Any) -> bool:
         """Whether a value is hashed by its content, and not by name and release."""
-        module = _module(value)
+        module = module_of(value)
         return _is_own(module, self.home) or (value is self.root and _package(module) == _THIS)
 
 
-def _module(value: Any) -> str:
+def module_of(value: Any) -> str:
     """The module that defines a value. Not `__module__` of a function, which `functools.wraps` changes."""
     if isinstance(value, FunctionType):
         return str(value.__globals__.get("__name__", ""))
@@ -225,7 +238,7 @@ _THIS = _package(__name__)
 
 def _home(root: Any) -> str:
     """The package of a node's function if it is hashed by content: it is not installed, or it uses hexdag_lab."""
-    module = _module(root)
+    module = module_of(root)
     return _package(module) if _is_own(module, "") or _uses_this(getattr(root, "__globals__", {})) else ""
 
 
@@ -241,7 +254,7 @@ def _uses_this(names: dict[str, Any]) -> bool:
     if known is not None and known[0] is names and known[1] == len(names):
         return known[2]
     users = (v for v in list(names.values()) if isinstance(v, ModuleType | FunctionType | type))
-    found = any(_package(_module(v)) == _THIS for v in users)
+    found = any(_package(module_of(v)) == _THIS for v in users)
     if len(_SEARCHED) >= _MAX_SEARCHED:
         _SEARCHED.clear()
     _SEARCHED[id(names)] = (names, len(names), found)  # the reference keeps the id from being used twice
@@ -311,7 +324,7 @@ def _label(value: Any) -> bytes:
     """A sort key for the items of a set."""
     if _is_plain(value, 0):
         return canonical(value)
-    return _named(getattr(value, "__qualname__", type(value).__qualname__), _module(value))
+    return _named(getattr(value, "__qualname__", type(value).__qualname__), module_of(value))
 
 
 def cells_of(fn: FunctionType) -> dict[str, Any]:

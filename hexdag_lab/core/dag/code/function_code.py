@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 from ...base.canon import digest
 from ...base.errors import SchemaError
 from .content_digest import SCHEME, ContentDigest, plain_function
+from .reached_names import OWN_SIZE, Names
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,13 +38,25 @@ class Shape(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Code:
-    """A reference to code: its name, its parameters and its content hash (32 bytes)."""
+    """A reference to code: its name, its parameters and its content hash (32 bytes).
+
+    The other digests only serve comparisons. They are journaled, but are in neither graph files nor a node's digest.
+
+    Attributes:
+        own: A short digest of the function alone: its syntax tree, defaults and decorators. Empty if the code was
+            stored under the first scheme.
+        reached: Short digests of the helpers, constants and packages that it reaches, by name.
+        first: Its digest under the first scheme, if that is not `digest`.
+    """
 
     name: str
     module: str
     digest: bytes
     params: tuple[Param, ...] = ()
     known: bool = True
+    own: bytes = field(default=b"", compare=False, repr=False, kw_only=True)
+    reached: tuple[tuple[str, str], ...] = field(default=(), compare=False, repr=False, kw_only=True)
+    first: bytes = field(default=b"", compare=False, repr=False, kw_only=True)
     _shape: Shape | None = field(default=None, init=False, compare=False, repr=False)
 
     @property
@@ -84,9 +97,11 @@ def code_of(fn: Callable[..., Any], version: str | None = None) -> Code:
     module = getattr(fn, "__module__", None) or ""
     params = _params(fn)
     if version is not None:
-        return Code(name, module, digest(SCHEME, b"version", name.encode(), version.encode()), params)
+        whole = digest(SCHEME, b"version", name.encode(), version.encode())
+        return Code(name, module, whole, params, own=whole[:OWN_SIZE])
     content = ContentDigest(fn)
-    return Code(name, module, content.digest(), params, content.known)
+    whole, names = content.digest(), Names(fn)
+    return Code(name, module, whole, params, content.known, own=names.own(), reached=names.reached())
 
 
 def _params(fn: Callable[..., Any]) -> tuple[Param, ...]:

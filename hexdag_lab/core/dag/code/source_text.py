@@ -29,6 +29,7 @@ class DefinitionSource(NamedTuple):
     paths    the attributes that it uses of them: ("helpers", "clean")
     imports  the imports inside it: (local name, module, level, name in the module or "")
     written  for a class: how its body defines each attribute
+    decorators  for a function: the syntax trees of its decorators as bytes, without `@node`
     """
 
     tree: bytes
@@ -36,6 +37,7 @@ class DefinitionSource(NamedTuple):
     paths: tuple[tuple[str, ...], ...]
     imports: tuple[tuple[str, str, int, str], ...]
     written: Mapping[str, WrittenAttribute] = MappingProxyType({})
+    decorators: bytes = b""
 
 
 class _File(NamedTuple):
@@ -108,7 +110,14 @@ def _function_source(fn: FunctionType) -> DefinitionSource | None:
         tree = file.functions.get((code.co_name, code.co_firstlineno))
     if tree is None or not _takes_the_same(tree, code):
         return None
-    return _read(tree, _loaded(code))
+    decorators = [tree_bytes(part) for part in getattr(tree, "decorator_list", ()) if not is_node(part)]
+    return _read(tree, _loaded(code))._replace(decorators=b"".join(decorators))
+
+
+def is_node(decorator: ast.expr) -> bool:
+    """Whether a decorator is `@node`, by whatever name the package has."""
+    called = decorator.func if isinstance(decorator, ast.Call) else decorator
+    return getattr(called, "attr", getattr(called, "id", "")) == "node"
 
 
 def _class_source(cls: type, methods: tuple[FunctionType, ...]) -> DefinitionSource | None:

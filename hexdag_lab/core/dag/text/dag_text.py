@@ -22,7 +22,7 @@ from ..code.callback import Callback
 from ..code.function_code import Code
 from ..node import CALLBACKS, NOT_READ, NodeSpec, spec_of
 from ..wiring import Wire
-from .spec_data import Fit, code_to_data, spec_from_data, spec_to_data
+from .spec_data import Fit, code_to_data, code_to_record, spec_from_data, spec_to_data
 from .untyped import Written, fitted, tagged
 
 MAX_NAMES = 8  #: names that an error lists
@@ -47,7 +47,7 @@ Parts = tuple[list[tuple[NodeSpec, tuple[Wire, ...]]], int]
 """The arguments of `Dag.from_entries`: specs with their wires, and the version number."""
 
 
-def dag_to_data(dag: Graph, code: Callable[[Code], Any] = code_to_data) -> dict[str, Any]:
+def dag_to_data(dag: Graph, code: Callable[[Code], Any] = code_to_record) -> dict[str, Any]:
     """A graph as JSON-able data, nodes and edges sorted; `code` writes the code of a node."""
     entries = sorted(dag.entries.items(), key=itemgetter(0))
     nodes = [spec_to_data(entry.spec, code) for _, entry in entries]
@@ -258,7 +258,7 @@ def _finite(text: str) -> float:
 def to_yaml(dag: Graph) -> str:
     from . import yaml_text  # imports PyYAML, which nothing else here needs
 
-    return yaml_text.dumps(dag_to_data(dag))
+    return yaml_text.dumps(dag_to_data(dag, code_to_data))
 
 
 def from_yaml(text: str | bytes, catalog: Mapping[str, Any] | None = None) -> Parts:

@@ -38,7 +38,19 @@ def code_to_data(code: Code) -> dict[str, Any]:
     return data if code.known else data | {"known": False}
 
 
-def spec_to_data(spec: NodeSpec, code: Callable[[Code], Any] = code_to_data) -> dict[str, Any]:
+def code_to_record(code: Code) -> dict[str, Any]:
+    """Code as the journal keeps it: with the digests that tell what has changed."""
+    data = code_to_data(code)
+    if code.own:
+        data["own"] = code.own.hex()
+    if code.reached:
+        data["reached"] = " ".join([f"{name}={mark}" for name, mark in code.reached])
+    if code.first:
+        data["first"] = code.first.hex()
+    return data
+
+
+def spec_to_data(spec: NodeSpec, code: Callable[[Code], Any] = code_to_record) -> dict[str, Any]:
     """A spec as JSON-able data; `code` writes its code."""
     data: dict[str, Any] = {"name": spec.name, "code": code(spec.code)}
     if spec.params:
@@ -114,17 +126,30 @@ def _fraction(value: Any) -> Any:
 
 def _code_from_data(data: Mapping[str, Any]) -> Code:
     params = tuple([(str(name), bool(required), str(kind)) for name, required, kind in data["params"]])
-    return _code(str(data["name"]), str(data["module"]), data["digest"], params, bool(data.get("known", True)))
+    more = (data.get("own", ""), data.get("reached", ""), data.get("first", ""))
+    return _code(str(data["name"]), str(data["module"]), data["digest"], params, bool(data.get("known", True)), more)
 
 
 @lru_cache(maxsize=1000)
-def _code(name: str, module: str, digest: str, params: tuple[tuple[str, bool, str], ...], known: bool) -> Code:
+def _code(
+    name: str, module: str, digest: str, params: tuple[tuple[str, bool, str], ...], known: bool, more: tuple[str, ...]
+) -> Code:
     """Cached, so that nodes with the same code share one object."""
     content = bytes.fromhex(digest)
     if len(content) != 32:
         raise SchemaError("the digest of code must be 32 bytes in hexadecimal")
-    return Code(name, module, content, tuple([Param(*param) for param in params]), known)
+    own, reached, first = more
+    return Code(
+        name,
+        module,
+        content,
+        tuple([Param(*param) for param in params]),
+        known,
+        own=bytes.fromhex(own),
+        reached=tuple([item.rpartition("=")[::2] for item in reached.split()]),
+        first=bytes.fromhex(first),
+    )
 
 
 register(NodeSpec, "NodeSpec", spec_to_data, spec_from_data)
-register(Code, "Code", code_to_data, _code_from_data)
+register(Code, "Code", code_to_record, _code_from_data)
