@@ -123,3 +123,23 @@ def test_no_module_imports_itself_by_way_of_others():
     graph = grimp.build_graph("hexdag_lab", cache_dir=None)
     imports = {name: graph.find_modules_directly_imported_by(name) for name in graph.modules}
     assert len(list(graphlib.TopologicalSorter(imports).static_order())) == len(imports)
+
+
+def declared_as_any(*names):
+    """The parameters, variables and attributes with one of these names whose type is `Any`, as "file: name"."""
+    files = [*(ROOT / "hexdag_lab").rglob("*.py"), *(ROOT / "extensions/jupyterlab/hexdag_jupyterlab").glob("*.py")]
+    for file in files:
+        source = file.read_text(encoding="utf-8")
+        for name in re.findall(rf"\b_?({'|'.join(names)}): \"?Any\b", source):
+            yield f"{file.relative_to(ROOT).as_posix().removeprefix('hexdag_lab/')}: {name}"
+
+
+def test_no_lab_run_or_part_of_them_has_lost_its_type():
+    assert set(declared_as_any("lab", "run", "draft", "question", "proposal", "state")) == {
+        "agents/agent.py: proposal",  # a handle, whose class stands above agents
+        # a user's checkpoint, and the state of a pickle
+        "worker/context.py: state",
+        "worker/execute.py: state",
+        "worker/results/pickling.py: state",
+        "worker/safepoint.py: state",
+    }

@@ -16,6 +16,9 @@ from ..core.base.errors import HexdagError
 from ..core.machine import events as ev
 from ..core.machine.explain.story import seen_by, sentence
 from ..core.machine.questions.questions import may_answer
+from ..core.machine.state import RunState
+from ..core.votes.ballot import Choice
+from ..lab import Run
 from ..views.model import wording
 from ..views.model.questions import question_card
 from ..views.render import terminal
@@ -26,15 +29,15 @@ POLL_INTERVAL = 1.0  #: seconds between checks whether a process still leads the
 #: events that are not logged, because another line has the same information or they are not of interest
 SILENT = (*ev.UNHOOKED, ev.ProposalOpened, ev.ProposalApplied)
 WORDS = {
-    **dict.fromkeys(("y", "yes", "a", "approve"), "approve"),
-    **dict.fromkeys(("n", "no", "r", "reject"), "reject"),
-    **dict.fromkeys(("c", "change", "changes", "request_changes"), "request_changes"),
+    **dict.fromkeys(("y", "yes", "a", "approve"), Choice.APPROVE),
+    **dict.fromkeys(("n", "no", "r", "reject"), Choice.REJECT),
+    **dict.fromkeys(("c", "change", "changes", "request_changes"), Choice.REQUEST_CHANGES),
 }
-NotesOf = Callable[[Any], Mapping[str, str]]
+NotesOf = Callable[[Run], Mapping[str, str]]
 
 
 def follow(
-    run: Any,
+    run: Run,
     console: Console,
     person: str | None,
     notes: NotesOf | None = None,
@@ -75,7 +78,7 @@ class _Watch:
 class _Screen:
     """The screen, with the proposal that the person is asked about."""
 
-    def __init__(self, run: Any, console: Console, person: str, keys: Keyboard | None, notes: NotesOf) -> None:
+    def __init__(self, run: Run, console: Console, person: str, keys: Keyboard | None, notes: NotesOf) -> None:
         self._run, self._console, self._person, self._keys, self._notes = run, console, person, keys, notes
         self._asked: str | None = None
         self._said = ""
@@ -89,7 +92,7 @@ class _Screen:
             if self._keys is not None:
                 self._keys.forget()  # text from before the question is not an answer
         width, height = self._console.size
-        prompt = self._prompt() if self._asked else []
+        prompt = self._prompt(self._asked) if self._asked else []
         shown = terminal.run(state, time.time(), self._notes(self._run), width, height - len(prompt) - 1, self._asked)
         live.update(Group(shown, *prompt), refresh=True)
         return bool(state.resting)
@@ -101,9 +104,9 @@ class _Screen:
             return
         line = self._keys.read(FRAME)
         if line and self._asked:
-            self._said = self._vote(line)
+            self._said = self._vote(self._asked, line)
 
-    def _question(self, state: Any) -> str | None:
+    def _question(self, state: RunState) -> str | None:
         """An open proposal or question that waits for this person."""
         if self._keys is None:
             return None
@@ -111,42 +114,42 @@ class _Screen:
         found += [q.id for q in state.open_questions() if self._person in may_answer(state, q)]
         return found[0] if found else None
 
-    def _prompt(self) -> list[Text]:
+    def _prompt(self, asked: str) -> list[Text]:
         typed = self._keys.line if self._keys else ""
-        if self._asked in self._run.view.state.questions:
-            card = question_card(self._run.view.state, self._run.view.state.questions[self._asked], self._person)
+        if asked in self._run.view.state.questions:
+            card = question_card(self._run.view.state, self._run.view.state.questions[asked], self._person)
             choice = f" [{'/'.join(card.options)}]" if card.options else f" {card.example}"
             question = Text.assemble((card.text, "bold"), f"{choice}: ", typed, ("▏", "blink"))
             return [question, Text(self._said or card.countdown(time.time()), "red" if self._said else "dim")]
         question = Text.assemble(
             (f"{self._person}, approve? ", "bold"), "[y]es, [n]o why, [c]hange what: ", typed, ("▏", "blink")
         )
-        other = self._said or f"or in another terminal: hexdag-lab vote {self._asked} approve"
+        other = self._said or f"or in another terminal: hexdag-lab vote {asked} approve"
         return [question, Text(other, "red" if self._said else "dim", overflow="ellipsis", no_wrap=True)]
 
-    def _vote(self, line: str) -> str:
+    def _vote(self, asked: str, line: str) -> str:
         """Cast the typed vote, or give the typed answer. Returns an error message, or ""."""
-        if self._asked in self._run.view.state.questions:
-            return self._answer(line)
+        if asked in self._run.view.state.questions:
+            return self._answer(asked, line)
         word, _, reason = line.partition(" ")
         choice = WORDS.get(word.lower().rstrip(".,:;!"))
         if choice is None:
             return f"not understood: {line[:40]!r}"
         try:
-            self._run.proposal(self._asked).vote(self._person, choice, reason.strip(), "terminal")
+            self._run.proposal(asked).vote(self._person, choice, reason.strip(), "terminal")
         except HexdagError as error:
             return str(error)
         return ""
 
-    def _answer(self, line: str) -> str:
+    def _answer(self, asked: str, line: str) -> str:
         try:
-            self._run.question(self._asked).answer(self._person, line.strip(), "terminal")
+            self._run.question(asked).answer(self._person, line.strip(), "terminal")
         except HexdagError as error:
             return str(error)
         return ""
 
 
-def _lines(run: Any, console: Console, watch: _Watch, seen: int) -> None:
+def _lines(run: Run, console: Console, watch: _Watch, seen: int) -> None:
     """Print one line for each event after `seen`, for logs and pipes."""
     while True:
         over = run.view.state.resting

@@ -13,6 +13,7 @@ from ..agents.model_config import Endpoint
 from ..core.dag.catalog import Catalog, Operation
 from ..core.dag.node import NodeSpec
 from ..core.votes.agent import Caps
+from ..lab import Lab
 from ..llm import LLMAgent
 from . import digits
 
@@ -39,7 +40,7 @@ def catalog() -> Catalog:
     return Catalog(Operation(NodeSpec("fit", digits.fit, cost=1), doc=doc, params=FitParams))
 
 
-def join(lab: Any, model: Endpoint) -> None:
+def join(lab: Lab, model: Endpoint) -> None:
     """Add both agents to a lab."""
     options: dict[str, Any] = {
         "role": "executor", "model": model.model, "url": model.url, "key": model.key, "goal": GOAL,

@@ -20,7 +20,9 @@ from ..core.votes.policies.people import HumanApproval
 from ..core.votes.policies.weights import Supermajority
 from ..core.votes.policy import Deadline, Policy
 from ..core.votes.proposal import ProposalState
+from ..lab import Lab, Run
 from ..runtime.agents.agent_runner import Context
+from ..runtime.publish.run_view import RunView
 from . import digits
 
 FIRST_ROUND = 6  #: fits of the first refinement: more than a fifth of the budget, so a person decides
@@ -57,7 +59,7 @@ def policy() -> Policy:
     return Supermajority(Fraction(1, 2)) & HumanApproval(above=COSTLY) & Deadline(PERSON_SECONDS)
 
 
-def join(lab: Any, scripted: bool) -> None:
+def join(lab: Lab, scripted: bool) -> None:
     """Add the agents to a lab. With `scripted`, a function approves in place of the person."""
     lab.add_agent(Agent("Explorer", role="executor", on_event=explore))
     lab.add_agent(Agent("Pruner", role="executor", on_event=prune))
@@ -73,7 +75,7 @@ def join(lab: Any, scripted: bool) -> None:
 class Search:
     """The state of the search, read from a run."""
 
-    def __init__(self, run: Any) -> None:
+    def __init__(self, run: RunView) -> None:
         self.run = run
         fits = {name: node for name, node in run.nodes.items() if name.startswith("fit_")}
         self.points = {name: _point(run.dag.nodes[name]) for name in fits}
@@ -108,13 +110,13 @@ class Search:
         return any(not p.terminal and p.changeset.added for p in self.run.proposals.values())
 
 
-def _asked(run: Any) -> dict[str, digits.GridPoint]:
+def _asked(run: RunView) -> dict[str, digits.GridPoint]:
     """Every fit of all versions and proposals, including removed and refused ones."""
     found = {}
     for proposal in run.proposals.values():
         for name in proposal.changeset.added:
-            if name.startswith("fit_"):
-                found[name] = _point(proposal.changeset.nodes[name].new)
+            if name.startswith("fit_") and (spec := proposal.changeset.nodes[name].new) is not None:
+                found[name] = _point(spec)
     return found
 
 
@@ -175,7 +177,7 @@ def stack(event: Any, context: Context) -> Changeset | None:
     return change.because(f"the search is done; {', '.join(top)} lead")
 
 
-def _score(run: Any, name: str) -> float:
+def _score(run: RunView, name: str) -> float:
     return float(run.result(name)["score"])
 
 
@@ -203,13 +205,13 @@ class Scores:
     def __init__(self) -> None:
         self._read: dict[tuple[str, int], str] = {}
 
-    def __call__(self, run: Any) -> dict[str, str]:
+    def __call__(self, run: Run) -> dict[str, str]:
         found = {}
         for name, node in run.nodes.items():
             if name.startswith("fit_") and node.state is NodeState.SUCCEEDED and node.kept:
                 key = (name, node.attempt)
                 if key not in self._read:
-                    self._read[key] = f"{_score(run, name):.3f}"
+                    self._read[key] = f"{_score(run.view, name):.3f}"
                 found[name] = self._read[key]
         return found
 

@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from rich.console import Console
 from rich.table import Table
 
 from ..core.runs.run import RunStatus
+from ..lab import Run
 from ..views.render import terminal
 from . import digits
 from .search import outcome, scores
 
 
-def finish(run: Any, console: Console, seed: int, seconds: float) -> None:
+def finish(run: Run, console: Console, seed: int, seconds: float) -> None:
     """Print the final tables: the versions with their authors and reasons, and the accuracy against a static grid."""
     console.print(terminal.versions(run.view.state, console.width))
     if run.view.status is not RunStatus.SUCCEEDED:

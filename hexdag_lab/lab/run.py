@@ -902,3 +902,9 @@ def _outcome(view: RunView) -> dict[str, Any]:
                 partial[name] = view.result(name)
     bad = [f"{name}: {node.failure}" for name, node in view.nodes.items() if node.state == "FAILED"]
     raise RunFailed(f"run {view.id} is {view.status}" + (f" ({'; '.join(bad)})" if bad else ""), partial)
+
+
+def reopener(run: Run) -> Callable[[], Run]:
+    """Return a function that makes another handle of a run. Unlike a handle, it does not keep the run in memory."""
+    connection, id_ = run._connection, run.id
+    return lambda: Run(connection, id_)

@@ -8,8 +8,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.views.model.messages import DoMessage, ShownParts, ToPage, ToServer
-from hexdag_lab.views.session.actions import ACTIONS
 from hexdag_lab.views.session.run_screen import PANES
+from hexdag_lab.views.session.user_session import ACTIONS
 from hexdag_lab.views.session.workbench import PAGES
 from tests.lab import gates
 from tests.lab.conftest import fit, held, load, until

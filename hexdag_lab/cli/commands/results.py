@@ -10,7 +10,8 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from ...lab import Lab
+from ...lab import Lab, Run
+from ...lab.proposal import ProposalHandle
 from ..parser import WORDS, Commands, must_exist, screen, version, watched
 
 MEANING = {
@@ -67,18 +68,18 @@ def add(commands: Commands) -> None:
     finish.add_argument("--by", default=None, help="who ends it; default: your login name")
 
 
-def _retry(run: Any, options: argparse.Namespace) -> Any:
+def _retry(run: Run, options: argparse.Namespace) -> ProposalHandle:
     return run.retry(options.node, options.by, options.reason)
 
 
-def _set_result(run: Any, options: argparse.Namespace) -> Any:
+def _set_result(run: Run, options: argparse.Namespace) -> ProposalHandle:
     value = options.value
     with suppress(ValueError):
         value = json.loads(value)
     return run.set_result(options.node, value, options.reason, options.by)
 
 
-def _propose(change: Callable[[Any, argparse.Namespace], Any], options: argparse.Namespace) -> int:
+def _propose(change: Callable[[Run, argparse.Namespace], ProposalHandle], options: argparse.Namespace) -> int:
     """Propose it. The outcome is shown if this process has to run it."""
     from ...views.render import terminal
     from ..follow import follow

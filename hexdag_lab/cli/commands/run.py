@@ -17,7 +17,8 @@ from typing import Any
 from ...agents.model_config import Endpoint, check_extra
 from ...core.base.errors import HexdagError, Refused
 from ...core.dag.code_change import with_current_code
-from ...lab import Lab
+from ...core.dag.dag import Dag
+from ...lab import Lab, Run
 from ...lab.inputs import read_inputs
 from ...lab.run_index import GOING_ON
 from ...runtime.stores import where
@@ -183,7 +184,7 @@ def _has_ended(options: argparse.Namespace, id_: str, console: Any) -> bool:
         return True
 
 
-def _continued(lab: Lab, id_: str, dag: Any, retry: bool) -> Any:
+def _continued(lab: Lab, id_: str, dag: Dag, retry: bool) -> Run:
     """An existing run. This process continues it if its own one has ended."""
     run = lab.attach(id_)
     if with_current_code(dag).digest != run.versions[0].dag.digest:
@@ -193,13 +194,13 @@ def _continued(lab: Lab, id_: str, dag: Any, retry: bool) -> Any:
     return run
 
 
-def _started(options: argparse.Namespace, run: Any, console: Any) -> None:
+def _started(options: argparse.Namespace, run: Run, console: Any) -> None:
     options.started = run.id
     text = f"run {run.id} in {where(options.store)}; to continue it after a crash: hexdag-lab attach {run.id}"
     console.print(text, soft_wrap=True)
 
 
-def _traces(run: Any) -> None:
+def _traces(run: Run) -> None:
     """Print the errors of failed nodes."""
     for name, node in run.nodes.items():
         if node.state == "FAILED":

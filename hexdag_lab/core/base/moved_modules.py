@@ -35,6 +35,7 @@ MOVED = {
     "views.access": "views.web.access",
     "views.dashboard": "views.web.dashboard",
     "views.report": "views.render.report",
+    "views.session.actions": "views.session.user_session",
     "views.svg": "views.render.svg",
     "worker.given": "worker.agent_node",
 }

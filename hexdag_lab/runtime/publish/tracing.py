@@ -50,7 +50,7 @@ class TracedSpans:
         self._ended = 0  # spans
         self._events, self._seq = events, 0
         self._lock = threading.Lock()  # later events arrive in the observer's own thread
-        self._run: Any = None
+        self._run_span: Any = None
         self._name = ""
         self._nodes: dict[str, Any] = {}
         self._attempts: dict[str, int] = {}
@@ -80,11 +80,11 @@ class TracedSpans:
         match event:
             case ev.RunStarted():
                 about = {"run": event.run, "by": event.by, "nodes": len(event.dag), "schedule": event.schedule}
-                self._name, self._run = event.run, self._begun(f"run {event.run}", event.at, None, about)
+                self._name, self._run_span = event.run, self._begun(f"run {event.run}", event.at, None, about)
             case ev.RunFinished():
                 self._finish(event)
             case ev.RunWoken():  # a span that has ended cannot be continued
-                self._run = self._begun(f"run {self._name} goes on", event.at, None, {"run": self._name})
+                self._run_span = self._begun(f"run {self._name} goes on", event.at, None, {"run": self._name})
             case ev.NodeStarted():
                 self._node_started(event)
             case ev.ProposalMade():
@@ -103,7 +103,7 @@ class TracedSpans:
         self._node_ended(event.node, event.at, event.why or "it began again")
         attempt = self._attempts[event.node] = self._attempts.get(event.node, 0) + 1
         about = {"node": event.node, "attempt": attempt, "worker": event.worker, "version": event.version}
-        self._nodes[event.node] = self._begun(f"node {event.node}", event.at, self._run, about)
+        self._nodes[event.node] = self._begun(f"node {event.node}", event.at, self._run_span, about)
 
     def _about_nodes(self, event: Any) -> None:
         match event:
@@ -142,7 +142,7 @@ class TracedSpans:
     def _proposal_made(self, event: ev.ProposalMade) -> None:
         p = event.proposal
         about = {"proposal": p.id, "by": p.by, "kind": p.kind, "summary": p.summary, "reason": p.reason}
-        self._proposals[p.id] = self._begun(f"proposal {p.kind}", event.at, self._run, about)
+        self._proposals[p.id] = self._begun(f"proposal {p.kind}", event.at, self._run_span, about)
         self._opened[p.id] = event.at
 
     def _voted(self, event: ev.BallotCast) -> None:
@@ -157,9 +157,9 @@ class TracedSpans:
         for span in (*self._nodes.values(), *self._proposals.values()):
             self._end(span, event.at, state=event.status.value)
         self._nodes, self._proposals = {}, {}
-        if event.status is RunStatus.FAILED and self._run is not None:
-            self._run.set_status(self._api.StatusCode.ERROR, "a node failed")
-        self._end(self._run, event.at, state=event.status.value)
+        if event.status is RunStatus.FAILED and self._run_span is not None:
+            self._run_span.set_status(self._api.StatusCode.ERROR, "a node failed")
+        self._end(self._run_span, event.at, state=event.status.value)
 
     def _begun(self, name: str, at: float, parent: Any, about: Mapping[str, Any]) -> Any:
         context = None if parent is None else self._api.set_span_in_context(parent)

@@ -5,12 +5,13 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from typing import NamedTuple, Protocol
+from typing import NamedTuple
 
 from ...core.machine.explain.why import why
 from ...core.machine.state import RunState
 from ...core.runs import estimate
 from ...core.runs.run import SETTLED, STARTED, NodeRecord, NodeState
+from ...runtime.publish.node_output import Line
 
 #: states by shape: readable without colour
 MARKS: dict[NodeState, str] = {
@@ -129,24 +130,6 @@ def workers(state: RunState) -> tuple[WorkerRow, ...]:
             running.setdefault(rec.worker, []).extend([name] * (rec.state is NodeState.RUNNING))
             done[rec.worker] += rec.state in SETTLED
     return tuple(WorkerRow(worker, tuple(names), done[worker]) for worker, names in sorted(running.items()))
-
-
-class Line(Protocol):
-    """A line that a node has reported or printed; `left_out` lines of the same node before it were dropped, and
-    `fraction` is the progress that it reports, if it does."""
-
-    @property
-    def at(self) -> float: ...
-    @property
-    def fraction(self) -> float | None: ...
-    @property
-    def node(self) -> str: ...
-    @property
-    def text(self) -> str: ...
-    @property
-    def stream(self) -> str: ...
-    @property
-    def left_out(self) -> int: ...
 
 
 def tail(lines: Sequence[Line]) -> list[Line]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from textwrap import dedent
-from typing import Any, Protocol
+from typing import Any
 
 from ...core.dag.code_text import own_params
 from ...core.machine.explain.why import why
@@ -12,21 +12,15 @@ from ...core.machine.proposals.other_results import stale
 from ...core.machine.state import RunState
 from ...core.runs.metrics import NodeMetrics, leading
 from ...core.runs.run import NodeState
-from . import models, run_panel, wording
+from ...runtime.publish.node_output import Line
+from ...runtime.publish.run_view import RunView
+from . import run_panel, wording
 
 MOST_PEERS, MOST_INPUTS, MOST_CELLS = 40, 20, 2000
 LONGEST_TRACE, LONGEST_INPUT = 6000, 300  #: characters
 
 
-class View(Protocol):
-    """A run at one moment, with previews of its results."""
-
-    @property
-    def state(self) -> RunState: ...
-    def result_preview(self, name: str, /) -> Any: ...
-
-
-def node_panel(view: View, name: str, found: NodeMetrics, lines: Sequence[models.Line]) -> dict[str, Any]:
+def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Line]) -> dict[str, Any]:
     """Everything about a node but its code and story, which are asked for."""
     state = view.state
     rec, spec = state.nodes[name], state.dag.nodes[name]
@@ -54,7 +48,7 @@ def shown_as_data(shown: Any) -> dict[str, Any]:
     return data | {"metrics": dict(shown.metrics), "curves": dict(shown.curves)}
 
 
-def _short(view: View, name: str) -> str:
+def _short(view: RunView, name: str) -> str:
     return wording.clean(view.result_preview(name).text, LONGEST_INPUT)
 
 

@@ -9,23 +9,14 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Sequence
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple
 
 from ...core.machine.evolve import replayed
 from ...core.machine.state import RunState
-from .models import Line
+from ...runtime.publish.feed import Feed
+from ...runtime.publish.node_output import Line
 
 KEEP_EVERY = 250  #: events between two states that are kept
-
-
-class Recorded(Protocol):
-    """A run's state, events and printed lines, as a feed has them."""
-
-    state: RunState
-    events: list[Any]
-
-    @property
-    def log(self) -> Any: ...
 
 
 class Moment(NamedTuple):
@@ -48,7 +39,7 @@ class Moment(NamedTuple):
 class Replay:
     """Finds the moments of one run."""
 
-    def __init__(self, run: Recorded) -> None:
+    def __init__(self, run: Feed) -> None:
         self._run = run
         self._kept = [RunState()]  # after 0, KEEP_EVERY, 2 * KEEP_EVERY, ... events
         self._lock = threading.Lock()

@@ -11,7 +11,8 @@ from ...core.machine.proposals.other_results import stale
 from ...core.machine.state import RunState
 from ...core.runs.metrics import NodeMetrics, best, leading
 from ...core.runs.run import SETTLED, NodeState, RunStatus
-from . import models, outcomes, wording
+from ...runtime.publish.node_output import Line
+from . import outcomes, wording
 from .decision import heading
 
 MOST_ROWS, MOST_EVENTS, MOST_LINES = 500, 300, 500  #: rows of a table, events of the history, lines of the log
@@ -127,7 +128,7 @@ def history(state: RunState, events: Sequence[Any], search: str, viewer: str = "
     return {"versions": versions, "refused": refused, "events": told}
 
 
-def log(lines: Iterable[models.Line], search: str, longest: int = 400) -> list[list[Any]]:
+def log(lines: Iterable[Line], search: str, longest: int = 400) -> list[list[Any]]:
     """The latest lines that nodes have printed: node, text, stream, and how many lines before were left out."""
     wanted = search.lower()
     found = [

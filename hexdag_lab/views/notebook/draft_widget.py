@@ -4,12 +4,13 @@ pressed or the cell runs again, not in the background."""
 from __future__ import annotations
 
 import time
-from typing import Any
 
 import ipywidgets
 
 from ...core.base.errors import HexdagError
 from ...core.replica.conflicts import Resolution
+from ...core.replica.view import Held
+from ...lab import SharedDraft
 from ..render import drafts, html
 
 _WRAPPED = ipywidgets.Layout(flex_flow="row wrap")
@@ -19,7 +20,7 @@ _BOX = {"border": "1px solid #8886", "padding": "6px", "margin": "4px 0"}
 class DraftWidget(ipywidgets.VBox):  # type: ignore[misc]  # ipywidgets has no types
     """A draft, edited by the notebook's owner."""
 
-    def __init__(self, draft: drafts.Draft) -> None:
+    def __init__(self, draft: SharedDraft) -> None:
         self._draft = draft
         self._head, self._message, self._who, self._picture, self._changes = (ipywidgets.HTML() for _ in range(5))
         self.cards = ipywidgets.VBox([])
@@ -39,7 +40,7 @@ class DraftWidget(ipywidgets.VBox):  # type: ignore[misc]  # ipywidgets has no t
         self._changes.value = drafts.changes(draft.changes(), now)
         self.cards.children = [self._card(conflict, now) for conflict in held]
 
-    def _card(self, conflict: Any, now: float) -> ipywidgets.VBox:
+    def _card(self, conflict: Held, now: float) -> ipywidgets.VBox:
         text = ipywidgets.HTML(drafts.conflict(conflict, self._draft.intents(conflict), now))
         buttons = []
         for choice in self._draft.choices(conflict):

@@ -200,11 +200,9 @@ def _status(lab: Lab) -> Iterator[str]:
 
 
 def _show_inbox(lab: Lab) -> None:
-    from rich.console import Console
-
     from ..render import terminal
 
-    waiting, console = lab.inbox(), Console()
+    waiting, console = lab.inbox(), terminal.SafeConsole()
     for proposal in waiting:
         if isinstance(proposal, QuestionHandle):
             console.print(terminal.question(proposal.run_state, proposal.id, time.time(), lab.owner.id))

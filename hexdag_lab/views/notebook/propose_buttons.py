@@ -9,6 +9,7 @@ from typing import Any
 import ipywidgets
 
 from ...core.base.errors import HexdagError
+from ...lab.proposal import ProposalHandle
 from .kernel import heard_beside_cells
 
 
@@ -21,7 +22,7 @@ class AskWidget(ipywidgets.HBox):  # type: ignore[misc]  # ipywidgets has no typ
         declined: str = "cancelled; nothing was proposed",
     ) -> None:  # fmt: skip
         self._propose = propose
-        self.proposal: Any = None
+        self.proposal: ProposalHandle | None = None
         self.said = ipywidgets.HTML(escape(question))
         self.yes = ipywidgets.Button(description=yes, button_style="primary")
         self.no = ipywidgets.Button(description=no)

@@ -5,12 +5,13 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 from html import escape
-from typing import Any, Protocol
+from typing import Any
 
 from ...core.dag.dag import Dag
-from ...core.replica.conflicts import Intent, Resolution
+from ...core.replica.conflicts import Intent
 from ...core.replica.copies import Copy
 from ...core.replica.view import Held, named
+from ...lab import SharedDraft
 from ..model import wording
 from . import lists
 from .html import wrap
@@ -26,26 +27,7 @@ KINDS = {
 }  # fmt: skip
 
 
-class Draft(Protocol):
-    """The parts of a draft that are shown; `lab.draft` returns one."""
-
-    name: str
-    offline: bool
-
-    @property
-    def dag(self) -> Dag: ...
-    @property
-    def conflicts(self) -> tuple[Held, ...]: ...
-    @property
-    def unsent(self) -> int: ...
-    def intents(self, conflict: Held, /) -> tuple[Intent, ...]: ...
-    def choices(self, conflict: Held, /) -> tuple[Resolution, ...]: ...
-    def choose(self, choice: Resolution, by: str | None = None, /) -> Any: ...
-    def copies(self) -> tuple[Copy, ...]: ...
-    def changes(self) -> list[Any]: ...
-
-
-def summary(draft: Draft, held: Sequence[Held]) -> str:
+def summary(draft: SharedDraft, held: Sequence[Held]) -> str:
     """A line with the size of a draft, its conflicts, and what the store does not have yet."""
     count = len(draft.dag)
     parts = [f"{count} node{'s' * (count != 1)}"]
@@ -68,7 +50,7 @@ def ago(at: int, now: float) -> str:
     return wording.ago(now - at / 1000) if at else ""
 
 
-def draft_text(draft: Draft, now: float | None = None) -> str:
+def draft_text(draft: SharedDraft, now: float | None = None) -> str:
     """A draft as plain text, for front ends that show no HTML."""
     at, held = time.time() if now is None else now, draft.conflicts
     lines = [f"draft {draft.name}: {summary(draft, held)}"]
@@ -91,7 +73,7 @@ def _side(intent: Intent) -> str:
 # -- as HTML
 
 
-def head(draft: Draft, held: Sequence[Held]) -> str:
+def head(draft: SharedDraft, held: Sequence[Held]) -> str:
     """The name and the summary of a draft."""
     return wrap(f"<h3>{escape(draft.name)}</h3><div>{escape(summary(draft, held))}</div>")
 

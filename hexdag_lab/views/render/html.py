@@ -13,6 +13,7 @@ from ...core.machine.explain.why import why
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
 from ...core.votes.proposal import Proposal
+from ...runtime.publish.node_output import Line
 from ..model import card_model, models, outcomes, wording
 from ..model.questions import QuestionCard
 from . import cards
@@ -110,7 +111,7 @@ def events(found: Sequence[Any]) -> str:
     return wrap(f'<pre class="log" tabindex="0">{body}</pre>')
 
 
-def node(state: RunState, name: str | None, lines: Sequence[models.Line] = ()) -> str:
+def node(state: RunState, name: str | None, lines: Sequence[Line] = ()) -> str:
     """Details and output of the selected node."""
     if name is None or name not in state.nodes:
         return wrap('<span class="dim">Select a node.</span>')
@@ -132,7 +133,7 @@ def node(state: RunState, name: str | None, lines: Sequence[models.Line] = ()) -
     return wrap(f"<b>{escape(name)}</b><table>{body}</table>{failure(state, name)}{printed}")
 
 
-def output(state: RunState, lines: Sequence[models.Line]) -> str:
+def output(state: RunState, lines: Sequence[Line]) -> str:
     """The failures of a run, and the last output of its nodes."""
     failed = [name for name, rec in sorted(state.nodes.items()) if rec.state is NodeState.FAILED]
     parts = [failure(state, name) for name in failed[:MOST_FAILURES]]
@@ -156,7 +157,7 @@ def failure(state: RunState, name: str) -> str:
     return f"<div>{title} {escape(error)}</div>" + (f'<pre class="trace">{escape(trace)}</pre>' if trace else "")
 
 
-def _lines(lines: Sequence[models.Line], names: bool = True) -> str:
+def _lines(lines: Sequence[Line], names: bool = True) -> str:
     """Printed lines as markup, each after the name of its node, with the number of dropped lines where there are
     any."""
     width = min(WIDEST, max((len(line.node) for line in lines), default=0))

@@ -12,6 +12,7 @@ from ...core.runs.worker import Worker
 from ...core.votes.agent import Seat
 from ...core.votes.calls import CallOutcome, Usage
 from ...core.votes.proposal import Proposal, ProposalState
+from ...lab.run_index import RunRow
 from ..model import models, tally, wording
 from . import cards
 from .html import wrap
@@ -47,7 +48,7 @@ def cell(value: object, most: int = 80) -> str:
     return escape(wording.clean(text, most))
 
 
-def runs(rows: Sequence[Any], address: Callable[[str], str] | None = None) -> str:
+def runs(rows: Sequence[RunRow], address: Callable[[str], str] | None = None) -> str:
     """The runs of a store, latest first; `address(run)` returns the link to a run."""
 
     def name(run: str) -> str:

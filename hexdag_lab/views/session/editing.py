@@ -15,8 +15,6 @@ from ...core.base.errors import DagError
 from ...core.base.frozen import FrozenDict
 from ...core.dag.changeset import Changeset
 from ...core.dag.dag import Dag
-from ...core.votes.proposal import Proposal
-from .user_session import UserSession
 
 HELP = "Untick the changes to leave out. Values are Python literals: 3, 0.5, 'text', True."
 REASON = "reason for the edit"
@@ -66,24 +64,6 @@ def edited(change: Changeset, dag: Dag, kept: Collection[str], values: Mapping[t
         raise DagError("the edit leaves nothing to propose; reject the proposal instead")
     handling = {name: how for name, how in change.handling.items() if name in made.nodes}
     return replace(made, handling=FrozenDict(handling))
-
-
-def put_instead(
-    user: UserSession,
-    run: Any,
-    proposal: Proposal,
-    kept: Collection[str],
-    values: Mapping[tuple[str, str], str],
-    reason: str,
-) -> str:
-    """Propose the edited change, and request changes on the original. Returns an error for the user, or ""."""
-    reason = reason or f"{proposal.id}, edited"
-    error = user.propose(run, lambda: edited(proposal.changeset, run.view.dag, kept, values), reason)
-    if error or user.identity is None or run.feed.state.proposals[proposal.id].terminal:
-        return error
-    # Editing must not approve the original; its voters see that there is a newer proposal.
-    reason = f"edited by {user.identity.agent}: see the newer proposal"
-    return user.vote(proposal.id, "request_changes", reason, "")
 
 
 def _undone(target: Dag, dag: Dag, name: str) -> Dag:

@@ -7,8 +7,11 @@ from collections.abc import Sequence
 from typing import Any
 
 from ...core.base.errors import HexdagError, Refused, UnknownNode
+from ...core.machine.state import RunState
 from ...core.runs.worker import WorkerState
 from ...core.votes.agent import Role
+from ...lab import Run, SharedDraft
+from ...lab.run_index import RunRow
 from ..model import tally
 from ..model.decision import decided, decision
 from ..model.node_panel import shown_as_data
@@ -33,7 +36,7 @@ class LabPages:
         self._standings: dict[str, Any] = {}
         self._looked = -TRUST_INTERVAL
 
-    def decide(self, rows: Sequence[Any]) -> dict[str, Any]:
+    def decide(self, rows: Sequence[RunRow]) -> dict[str, Any]:
         """The open proposals of all runs, those that can be approved together, and the outcomes of earlier
         decisions."""
         viewer, now = self._user.viewer, time.time()
@@ -62,10 +65,10 @@ class LabPages:
             "decided": shown,
         }
 
-    def runs(self, rows: Sequence[Any]) -> dict[str, Any]:
+    def runs(self, rows: Sequence[RunRow]) -> dict[str, Any]:
         return {"rows": [row._asdict() for row in reversed(rows)]}
 
-    def compare(self, run: Any, one: str, two: str) -> dict[str, Any]:
+    def compare(self, run: Run, one: str, two: str) -> dict[str, Any]:
         """What differs between two versions ("v1"), runs ("run:weekly") or nodes ("node:fit"); by default between the
         last two versions. Without a prefix, another name is that of a node, or else of a run."""
         last = len(run.feed.state.versions)
@@ -77,7 +80,10 @@ class LabPages:
             found = run.compare(*sides)
         except (Refused, UnknownNode) as error:  # as in the address of a page that somebody has kept
             return {"one": one, "two": two, "error": str(error)}
-        both = isinstance(sides[0], int) and sides[0] < sides[1]
+        old, new = sides
+        picture = ""
+        if isinstance(old, int) and isinstance(new, int) and old < new:
+            picture = versions.side_by_side(run.feed.state, old, new)
         return {
             "one": one, "two": two, "error": "", "names": list(found.names),
             "params": [change._asdict() for change in found.params],
@@ -85,10 +91,10 @@ class LabPages:
             "previews": [{"node": name, "shown": [shown_as_data(each) for each in pair]}
                          for name, pair in list(found.previews.items())[:MOST_COMPARED]],
             "graph": str(found.graph).splitlines()[:MOST_COMPARED * 5] if found.graph else [],
-            "picture": versions.side_by_side(run.feed.state, *sides) if both else "",
+            "picture": picture,
         }  # fmt: skip
 
-    def _side(self, run: Any, name: str) -> Any:
+    def _side(self, run: Run, name: str) -> Run | int | str:
         kind, _, rest = name.partition(":")
         if kind in ("run", "node") and rest:
             return self._lab.open_run(rest) if kind == "run" else rest
@@ -96,7 +102,7 @@ class LabPages:
             return int(name[1:])
         return name if name in run.feed.state.nodes else self._lab.open_run(name)
 
-    def agents(self, state: Any) -> dict[str, Any]:
+    def agents(self, state: RunState) -> dict[str, Any]:
         """The members of a run with their earned trust."""
         names = set(state.seats)
         if time.monotonic() > self._looked + TRUST_INTERVAL or not names <= self._standings.keys():
@@ -107,7 +113,7 @@ class LabPages:
                 self._standings = {name: self._standings.get(name) for name in names}
         return {"html": lists.agents(state, self._standings)}
 
-    def workers(self, state: Any) -> dict[str, Any]:
+    def workers(self, state: RunState | None) -> dict[str, Any]:
         """The workers and regions, and those that can be drained."""
         rows = self._lab.workers()
         may = self._user.role() is Role.ORCHESTRATOR
@@ -119,7 +125,7 @@ class LabPages:
         return {"drafts": [_draft(draft) for draft in self._lab.drafts()], "none": drafts.NONE}
 
 
-def _draft(draft: Any) -> dict[str, Any]:
+def _draft(draft: SharedDraft) -> dict[str, Any]:
     now = time.time()
     try:
         held = draft.conflicts

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import bisect
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from operator import is_
 from typing import Any
 
@@ -15,6 +15,8 @@ from ...core.machine.proposals.other_results import stale
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeRecord, NodeState
 from ...core.votes.proposal import Proposal
+from ...lab import Run
+from ...runtime.publish.run_view import RunView
 from ..model import models, run_panel
 from ..model.decision import decided, decision
 from ..model.graph import Stream
@@ -36,7 +38,7 @@ ScreenParts = dict[str, Any]
 class RunScreen:
     """One run. `send(message)` gets the messages of the graph, `parts()` returns everything else."""
 
-    def __init__(self, run: Any, viewer: str, send: Callable[[dict[str, Any]], None]) -> None:
+    def __init__(self, run: Run, viewer: str, send: Callable[[dict[str, Any]], None]) -> None:
         self.run, self._viewer, self._send = run, viewer, send
         self._replay, self._stream, self._spans = Replay(run.feed), Stream(), Spans()
         self._read: Overlay[NodeRecord] = Overlay({})  # the nodes whose metrics are in `_found`
@@ -121,7 +123,7 @@ class RunScreen:
             self._estimate_due = now + ESTIMATE_REUSE * (time.monotonic() - now) if moment.live else 0.0
         return self._estimate
 
-    def _metrics(self, view: Any, state: RunState) -> dict[str, dict[str, float]]:
+    def _metrics(self, view: RunView, state: RunState) -> dict[str, dict[str, float]]:
         """The metrics of all nodes that have some. Only those of running and changed nodes are read."""
         changed = {name for name, _, _ in state.nodes.diff(self._read)}
         for name in changed | self._running:
@@ -135,7 +137,7 @@ class RunScreen:
         self._read = state.nodes  # only now: if a read fails, it is repeated next time
         return dict(self._found)
 
-    def _label(self, labels: Any, old: list[str]) -> None:
+    def _label(self, labels: Mapping[str, str], old: list[str]) -> None:
         changed = {name: text for name, text in labels.items() if self._labels.get(name) != text}
         changed |= dict.fromkeys(self._labels.keys() - labels.keys(), "")
         if changed or old != self._stale:
@@ -172,7 +174,7 @@ class RunScreen:
         except (HexdagError, OSError) as error:
             return {"code": "", "error": str(error)}
 
-    def _pane(self, moment: Moment, found: Any) -> dict[str, Any]:
+    def _pane(self, moment: Moment, found: dict[str, dict[str, float]]) -> dict[str, Any]:
         """The pane below the graph."""
         state, pane = moment.state, {"name": self.pane}
         if self.pane == "Log":
@@ -204,7 +206,7 @@ _RECEIPTS: dict[str, str] = {}  # of proposals whose nodes have all ended, becau
 MOST_RECEIPTS = 1000
 
 
-def receipt_of(run: Any, card: dict[str, Any]) -> str:
+def receipt_of(run: Run, card: dict[str, Any]) -> str:
     """The outcome of an applied proposal, in a few words."""
     key = f"{card['id']} {card['decided_at']}"
     if key in _RECEIPTS:

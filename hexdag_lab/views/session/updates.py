@@ -7,10 +7,9 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
-from contextlib import suppress
-from typing import Any, Protocol
 
 from ...core.machine.state import RunState
+from ...runtime.publish.feed import Feed
 
 DRAW_INTERVAL = 1 / 60  #: seconds between two updates of the graph
 SHORTEST_PAUSE = 0.002  #: seconds between two updates, so that other threads can run
@@ -21,20 +20,6 @@ _NEVER = float("inf")
 _log = logging.getLogger(__name__)
 
 Work = Callable[[], None]
-
-
-class Feed(Protocol):
-    """The source of a run's states."""
-
-    state: RunState
-    broken: Exception | None
-
-    def observe(self, observer: Callable[[Any], None], /) -> Work: ...
-
-    @property
-    def log(self) -> Any: ...
-
-    def on_log(self, reader: Work, /) -> Work: ...
 
 
 class Gone(Exception):
@@ -104,7 +89,7 @@ class Updates:
         for end in listening:
             end()
 
-    def _heard(self, _: Any = None) -> None:
+    def _heard(self, _: object = None) -> None:
         self._changed = True
         self._woken.set()
 
@@ -169,13 +154,3 @@ class Updates:
         self._tell(state)
         took = time.monotonic() - began
         self._told = began + took + max(TEXT_INTERVAL, took * (1 / TEXT_SHARE - 1))  # the earliest next time
-
-
-def in_background(work: Work) -> None:
-    """Run something in its own thread, because it may wait for a store or a leader."""
-
-    def run() -> None:
-        with suppress(Gone):
-            work()
-
-    threading.Thread(target=run, name="hexdag-action", daemon=True).start()

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
-from ...core.base.errors import HexdagError
+from ...core.base.errors import DagError, HexdagError
+from ...core.dag.changeset import Changeset
+from ...core.replica.conflicts import Resolution
 from ...core.votes.agent import Role
 from ...core.votes.ballot import choice_of
-from ...lab import Lab
+from ...lab import Lab, Run, SharedDraft
+from .editing import edited, literal
 
+UserAction = Mapping[str, Any]
+VERBS = ("pause", "resume", "cancel", "finish")
 DRAIN_TIMEOUT = 0.5  #: seconds to wait for a refusal; after that the drain continues in the background
 ACTIVE = ("RUNNING", "PAUSED")
 NOT_SIGNED_IN = (
@@ -87,26 +92,26 @@ class UserSession:
             return str(error)
         return str(notice or "")
 
-    def propose(self, run: Any, changeset: Callable[[], Any], reason: str) -> str:
+    def propose(self, run: Run, changeset: Callable[[], Changeset], reason: str) -> str:
         """Propose the change that `changeset()` returns; its `HexdagError` becomes the message."""
         found = self.identity
         if found is None:
             return NOT_SIGNED_IN.format("propose a change")
         return self._done(lambda: run.propose(changeset(), by=found.agent, reason=reason))
 
-    def steer(self, run: Any, verb: str) -> str:
+    def steer(self, run: Run, verb: str) -> str:
         """Pause, resume or cancel a run."""
         found = self.identity
         if found is None:
             return NOT_SIGNED_IN.format(f"{verb} a run")
         return self._done(lambda: getattr(run, verb)(by=found.agent))
 
-    def act(self, what: str, do: Callable[[str], Any]) -> str:
+    def act(self, what: str, do: Callable[[str], object]) -> str:
         """Do something in the user's name, which `do` gets."""
         found = self.identity
         return NOT_SIGNED_IN.format(what) if found is None else self._done(lambda: do(found.agent))
 
-    def choose(self, draft: Any, choice: Any) -> str:
+    def choose(self, draft: SharedDraft, choice: Resolution) -> str:
         """Settle a conflict of a draft. That is for members who may propose, and for the draft's own authors."""
         role = self.role()
         if role is Role.OBSERVER or (role is None and all(copy.by != self.viewer for copy in draft.copies())):
@@ -123,9 +128,130 @@ class UserSession:
             return f"{worker} gets no new nodes, and stops when its running nodes have finished."
 
     @staticmethod
-    def _done(act: Callable[[], Any]) -> str:
+    def _done(act: Callable[[], object]) -> str:
         try:
             act()
         except HexdagError as error:
             return str(error)
         return ""
+
+
+# -- the actions of a page, by name
+
+
+def perform(user: UserSession, run: Run | None, message: UserAction) -> str:
+    """Perform an action. Raises `HexdagError`, or ValueError for a message that makes no sense."""
+    act = str(message.get("act"))
+    if act in _ON_LAB:
+        return _ON_LAB[act](user, message)
+    if act not in _ON_RUN:
+        raise ValueError(f"there is no action {message.get('act')!r}")
+    if run is None:
+        raise ValueError("no run is open; choose one on the page Runs first")
+    return _ON_RUN[act](user, run, message)
+
+
+def _vote(user: UserSession, m: UserAction) -> str:
+    reason, seen = str(m.get("reason", "")), str(m.get("seen", ""))
+    limit = None if m.get("most_lost") in (None, "") else float(m["most_lost"])
+    return user.vote(str(m["proposal"]), str(m["choice"]), reason, seen, limit)
+
+
+def _try(user: UserSession, m: UserAction) -> str:
+    """Let the proposed nodes run once before the vote."""
+    id_, found = str(m["proposal"]), user.identity
+    proposal, via = user.lab.open_run(id_.rpartition("/")[0]).proposal(id_), found.via if found else ""
+    return user.act("try a proposal", lambda by: proposal.try_out(by, via=via, seen=str(m.get("seen", ""))))
+
+
+def _answer(user: UserSession, m: UserAction) -> str:
+    return user.answer(str(m["question"]), str(m["value"]), int(m["seen"]))
+
+
+def _vote_all(user: UserSession, m: UserAction) -> str:
+    """Approve several proposals, each in the state that the screen shows."""
+    said = [user.vote(str(id_), "approve", "", str(seen)) for id_, seen in m["proposals"]]
+    return "; ".join(text for text in said if text)
+
+
+def _edit(user: UserSession, m: UserAction) -> str:
+    """Propose a change of a proposal in its place."""
+    id_ = str(m["proposal"])
+    run = user.lab.open_run(id_.rpartition("/")[0])
+    values = {(str(node), str(key)): str(text) for node, key, text in m["values"]}
+    kept = [str(name) for name in m["kept"]]
+    change, reason = run.feed.state.proposals[id_].changeset, str(m.get("reason", "")) or f"{id_}, edited"
+    error = user.propose(run, lambda: edited(change, run.view.dag, kept, values), reason)
+    if error or run.feed.state.proposals[id_].terminal:
+        return error
+    # Editing must not approve the original; its voters see that there is a newer proposal.
+    return user.vote(id_, "request_changes", f"edited by {user.viewer}: see the newer proposal", "")
+
+
+def _again(user: UserSession, m: UserAction) -> str:
+    id_ = str(m["proposal"])
+    proposal = user.lab.open_run(id_.rpartition("/")[0]).proposal(id_)
+    return user.act("propose again", lambda by: proposal.propose_again(by))
+
+
+def _steer(user: UserSession, run: Run, m: UserAction) -> str:
+    verb = str(m["verb"])
+    if verb not in VERBS:
+        raise ValueError(f"a run cannot be told to {verb}")
+    return user.steer(run, verb)
+
+
+def _retry(user: UserSession, run: Run, m: UserAction) -> str:
+    return user.act("run a node again", lambda by: run.retry(m.get("node") or None, by=by))
+
+
+def _rerun(user: UserSession, run: Run, m: UserAction) -> str:
+    return user.act("run a node again", lambda by: run.rerun(str(m["node"]), by=by))
+
+
+def _stale(user: UserSession, run: Run, _: UserAction) -> str:
+    return user.act("run nodes again", lambda by: run.run_stale(by=by))
+
+
+def _revert(user: UserSession, run: Run, m: UserAction) -> str:
+    return user.act("go back to a version", lambda by: run.revert(int(m["to"]), by=by))
+
+
+def _set_result(user: UserSession, run: Run, m: UserAction) -> str:
+    value = literal(str(m["value"]), "the result")
+    return user.act("set a result", lambda by: run.set_result(str(m["node"]), value, str(m.get("reason", "")), by=by))
+
+
+def _change(user: UserSession, run: Run, m: UserAction) -> str:
+    """New parameters for a node, which runs again with them."""
+    node, given = str(m["node"]), {str(key): str(text) for key, text in m["params"].items()}
+    spec = run.view.dag.nodes[node]
+    new = {key: literal(text, f"{node}: {key}") for key, text in given.items() if text != repr(spec.params.get(key))}
+    if not new:
+        raise DagError("nothing has changed; edit a parameter first")
+    return user.act("change a node", lambda by: run.set_params(node, new, by=by, reason=str(m.get("reason", ""))))
+
+
+def _drain(user: UserSession, m: UserAction) -> str:
+    worker = str(m["worker"])
+    return user.drain(worker) or f"{worker} has stopped."
+
+
+def _choose(user: UserSession, m: UserAction) -> str:
+    """Settle a conflict of a draft."""
+    for draft in user.lab.drafts():
+        for held in draft.conflicts if draft.name == m["draft"] else ():
+            if held.digest.hex() == m["conflict"]:
+                return user.choose(draft, draft.choices(held)[int(m["choice"])])
+    return "this conflict is settled already"
+
+
+_ON_LAB: Mapping[str, Callable[[UserSession, UserAction], str]] = {
+    "vote": _vote, "vote_all": _vote_all, "try": _try, "answer": _answer, "edit": _edit, "again": _again,
+    "drain": _drain, "choose": _choose,
+}  # fmt: skip
+_ON_RUN: Mapping[str, Callable[[UserSession, Run, UserAction], str]] = {
+    "steer": _steer, "retry": _retry, "rerun": _rerun, "stale": _stale, "revert": _revert, "set": _set_result,
+    "change": _change,
+}  # fmt: skip
+ACTIONS = (*_ON_LAB, *_ON_RUN)  #: each has a row in the table of docs/security.md

@@ -20,17 +20,19 @@ import secrets
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.machine.state import RunState
-from ...lab import Lab
-from .actions import perform
+from ...lab import Lab, Run
+from ...lab.run import reopener
+from ...lab.run_index import RunRow
 from .lab_pages import LabPages
 from .run_screen import PANES, RunScreen
-from .updates import Updates, in_background
-from .user_session import ACTIVE, Identity, UserSession
+from .updates import Gone, Updates
+from .user_session import ACTIVE, Identity, UserSession, perform
 
 AGAIN = 0.5  #: seconds between two attempts to open the run of a cell
 FIRST_WITHIN = 2.0  #: seconds that a page waits for its first messages
@@ -73,17 +75,17 @@ class Workbench:
         send: SendToPage,
         place: PageAddress = START,
         moved: Callable[[PageAddress], None] = lambda _: None,
-        only: Any = None,
+        only: Run | None = None,
         warning: str = "",
     ) -> None:
         self.user = UserSession(lab, identity)
         self._lab, self._to_page, self._moved = lab, send, moved
         # not the run itself, which would stay in memory
-        self._only: Callable[[], Any] | None = None if only is None else partial(only.__class__, lab, only.id)
+        self._only: Callable[[], Run] | None = None if only is None else reopener(only)
         self._pages = LabPages(self.user)
         self._place = place._replace(page=FORMER.get(place.page, place.page))
         self._run: RunScreen | None = None
-        self._rows: Sequence[Any] = ()
+        self._rows: Sequence[RunRow] = ()
         self._shown: dict[str, Any] = {}
         self._greeted, self._drawn, self._warning = False, False, warning  # drawn: the page shows a graph
         self._key = secrets.token_hex(8)
@@ -103,8 +105,8 @@ class Workbench:
                 self.updates.do(partial(self._go, dict(message)))
             case "bye":
                 self.updates.do(self._rest)
-            case "do":
-                in_background(partial(self._act, dict(message)))
+            case "do":  # in a thread of its own, because it may wait for a store or a leader
+                threading.Thread(target=self._act, args=(dict(message),), name="hexdag-action", daemon=True).start()
 
     def first(self) -> dict[str, Any]:
         """The messages that a new page would get, so that it can have them from the start; none if that takes long. It
@@ -150,10 +152,11 @@ class Workbench:
         if self._only is not None and self._run is None:
             self._open_only(self._only)
         if self._run is not None:
-            self._tell(self._run.run.feed.state)
+            state = self._run.run.feed.state
+            self._tell(state)
         self._refresh()
 
-    def _open_only(self, only: Callable[[], Any]) -> None:
+    def _open_only(self, only: Callable[[], Run]) -> None:
         """Open the run of a cell; again and again while the store does not answer."""
         if self._run is not None or not self._greeted:
             return
@@ -226,8 +229,9 @@ class Workbench:
             text = str(error) or type(error).__name__
             if not isinstance(error, (HexdagError, ValueError, TypeError, KeyError)):
                 _log.exception("an action failed: %s", message.get("act"))
-        self._send({"t": "done", "n": message.get("n"), "text": text})
-        self.updates.do(self._refresh)
+        with suppress(Gone):
+            self._send({"t": "done", "n": message.get("n"), "text": text})
+            self.updates.do(self._refresh)
 
     # -- the content
 
@@ -321,7 +325,7 @@ class Workbench:
         self._follow(self._lab.open_run(run_id))
         self._place = self._place._replace(run=run_id)
 
-    def _follow(self, run: Any) -> None:
+    def _follow(self, run: Run) -> None:
         before, self._run = self._run, RunScreen(run, self.user.viewer, self._send)
         if self._only is not None:
             self._run.pane = "Log"  # in a notebook, people want the output of their code

@@ -20,6 +20,9 @@ from tornado.web import RequestHandler
 
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.base.limits import MOST_BODY, MOST_REQUESTS, RateLimit
+from ...core.votes.ballot import choice_of
+from ...lab import Lab
+from ...lab.proposal import ProposalHandle
 from ..model.decision import decision
 from ..model.questions import question_card
 
@@ -28,7 +31,7 @@ TIMEOUT = 20.0  #: seconds after which a waiting request is answered without cha
 VIA = "token"
 
 
-def routes(lab: Any, tokens: Mapping[str, str]) -> list[Any]:
+def routes(lab: Lab, tokens: Mapping[str, str]) -> list[Any]:
     """The routes of the API; `tokens`: token -> agent id."""
     given = {"lab": lab, "tokens": tokens, "rates": defaultdict(lambda: RateLimit(MOST_REQUESTS))}
     return [(r"/api/state", _State, given), (r"/api/vote", _Vote, given), (r"/api/answer", _Answer, given)]
@@ -37,7 +40,7 @@ def routes(lab: Any, tokens: Mapping[str, str]) -> list[Any]:
 class _JsonHandler(RequestHandler):
     """Answers in JSON, and only to requests with a valid token."""
 
-    def initialize(self, lab: Any, tokens: Mapping[str, str], rates: Mapping[tuple[str, str], RateLimit]) -> None:
+    def initialize(self, lab: Lab, tokens: Mapping[str, str], rates: Mapping[tuple[str, str], RateLimit]) -> None:
         self.lab, self.tokens, self.rates = lab, tokens, rates
 
     def prepare(self) -> None:
@@ -112,7 +115,7 @@ class _Vote(_JsonHandler):
             self.refuse(409, str(error), str(getattr(error, "fix", "") or ""))
 
     def _cast(self, proposal: str, choice: str, reason: str, seen: str) -> dict[str, Any]:
-        notice = self.lab.vote(proposal, self.agent, choice, reason, VIA, seen=seen)
+        notice = self.lab.vote(proposal, self.agent, choice_of(choice), reason, VIA, seen=seen)
         after = self.lab.proposal(proposal)
         answer = {"state": str(after.state), "tally": str(after.tally)}
         return {**answer, "answer": str(notice)} if notice else answer
@@ -142,7 +145,7 @@ class _Answer(_JsonHandler):
         return self.tell(state=state, **({"answer": str(notice)} if notice else {}))
 
 
-def state_of(lab: Any, agent: str) -> dict[str, Any]:
+def state_of(lab: Lab, agent: str) -> dict[str, Any]:
     """All runs, and the open proposals and questions as an agent may see them."""
     runs, waiting = [row._asdict() for row in lab.runs()], lab.inbox()
     asked = [handle for handle in waiting if handle.kind == "question"]
@@ -150,12 +153,12 @@ def state_of(lab: Any, agent: str) -> dict[str, Any]:
     cards = [question_card(state, state.questions[id_], agent)._asdict() for state, id_ in states]
     return {
         "agent": agent, "runs": runs,
-        "inbox": [card_of(lab, proposal, agent) for proposal in waiting if proposal.kind != "question"],
+        "inbox": [card_of(lab, proposal, agent) for proposal in waiting if isinstance(proposal, ProposalHandle)],
         "questions": cards,
     }  # fmt: skip
 
 
-def card_of(lab: Any, proposal: Any, agent: str) -> dict[str, Any]:
+def card_of(lab: Lab, proposal: ProposalHandle, agent: str) -> dict[str, Any]:
     """An open proposal as a card."""
     state = lab.open_run(proposal.id.rpartition("/")[0]).view.state
     return {**decision(state, state.proposals[proposal.id], time.time(), agent), "live": True}
