@@ -3,6 +3,7 @@ nothing says."""
 
 from __future__ import annotations
 
+import threading
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -106,7 +107,10 @@ def test_a_page_that_has_its_first_messages_gets_only_what_has_changed_since(lab
     assert {"graph", "show"} <= {message["t"] for message in first["messages"]}
     assert sent == [], "nobody is connected yet"
     gates.open_gate("held")
-    until(lambda: run.nodes["held"].state == "SUCCEEDED")
+    run.wait(10)
+    heard = threading.Event()
+    bench.updates.do(heard.set)
+    until(lambda: heard.is_set() and not bench.updates._changed)  # no change is left that would make it draw
     bench.receive({"t": "hello", "known": first["key"]})
     until(lambda: {"delta", "show"} <= {message["t"] for message in sent})
     assert "graph" not in {message["t"] for message in sent}
@@ -114,6 +118,20 @@ def test_a_page_that_has_its_first_messages_gets_only_what_has_changed_since(lab
     bench.receive({"t": "hello", "known": "another session's"})
     until(lambda: "me" in parts(sent))
     bench.stop()
+
+
+def test_the_buttons_of_a_cell_act_on_its_run(lab: hx.Lab, run: hx.Run) -> None:
+    cell = Screen(lab, only=run)
+    until(lambda: "run" in cell.parts)
+    assert cell.act("rerun", node="fit") == ""
+    assert len(run.proposals) == 1
+    cell.bench.stop()
+
+
+def test_an_action_on_a_run_says_so_if_no_run_is_open(lab: hx.Lab) -> None:
+    empty = Screen(lab)
+    assert empty.act("steer", verb="pause").startswith("no run is open")
+    empty.bench.stop()
 
 
 def test_a_cell_that_has_run_again_costs_nothing_more(lab: hx.Lab, run: hx.Run) -> None:

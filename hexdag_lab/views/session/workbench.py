@@ -154,6 +154,7 @@ class Workbench:
         if self._run is not None:
             state = self._run.run.feed.state
             self._tell(state)
+            self._draw(state)  # what has changed between `first` and now was not drawn
         self._refresh()
 
     def _open_only(self, only: Callable[[], Run]) -> None:
