@@ -46,6 +46,7 @@ from ..worker.calls import as_model
 from ..worker.results.preview import Preview
 from . import runs
 from .connection.connection import Connection
+from .file_check import checked_state
 from .inputs import checked_place, inputs_of
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of
 from .plumbing import public_names
@@ -111,8 +112,10 @@ class Run:
 
     @property
     def stale(self) -> dict[str, str]:
-        """The nodes whose results are older than their code or inputs, with the reason for each."""
-        return self.view.stale
+        """The nodes whose results are older than their code, inputs or files, with the reason for each.
+
+        Reading it compares the files with the disk."""
+        return other_results.stale(checked_state(self._connection, self.id))
 
     @property
     def versions(self) -> tuple[Version, ...]:
@@ -472,7 +475,8 @@ class Run:
             by: The proposer. Defaults to the lab's owner.
             reason: Why they should run again.
         """
-        return self.proposed(by, other_results.rerun_stale(self.state), reason or "their results are stale")
+        change = other_results.rerun_stale(checked_state(self._connection, self.id))
+        return self.proposed(by, change, reason or "their results are stale")
 
     def set_result(self, node: NodeRef, value: Any, reason: str = "", by: Agent | str | None = None) -> ProposalHandle:
         """Propose a value as a node's result. It is marked as set by hand, and is never reused from the cache.

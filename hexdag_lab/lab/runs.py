@@ -23,6 +23,7 @@ from ..runtime.journal import store_schema
 from .agents.invitation import seat_guests
 from .agents.seats import seats_of
 from .connection.connection import Connection
+from .file_check import check_files
 from .run_index import GOING_ON, checked_id, free_id, lessons_of, summary_of
 
 
@@ -119,6 +120,7 @@ def attach(connection: Connection, run_id: str) -> None:
     _adopt(connection, run_id)
     connection.held.add(run_id)
     seat_guests(connection, [run_id])
+    check_files(connection, run_id)
 
 
 def _adopt(connection: Connection, run_id: str) -> None:

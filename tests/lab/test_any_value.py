@@ -281,6 +281,7 @@ def messages(lab, run, proposal):
         ms.Withdraw(now, proposal, "dana"),
         *(kind(now, "dana") for kind in (ms.Pause, ms.Resume, ms.Finish, ms.Attach)),
         ms.Want(now, "dana", ("held",)),
+        ms.MarkFiles(now, (("held", 1, 1, "a.csv changed"),)),
         ms.PoolChanged(now, 4),
         ms.WorkerSeen(now, "inline", WorkerState.IDLE),
         ms.Started(now, *attempt),

@@ -19,7 +19,7 @@ from . import effects as ef
 from . import events as ev
 from . import messages as ms
 from .budget import budget_requests
-from .execution import attempt_failures, attempts, locks, lost_results, run_control
+from .execution import attempt_failures, attempts, changed_files, locks, lost_results, run_control
 from .proposals import agent_suspension, apply_proposal, proposals, signatures, voter_outcomes
 from .questions import questions
 from .questions.questions import unanswered
@@ -206,6 +206,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.Resume: _resume,
     ms.Finish: _finish,
     ms.Want: lost_results.want,
+    ms.MarkFiles: changed_files.mark_files,
     ms.Propose: proposals.propose,
     ms.CastBallot: proposals.cast_ballot,
     ms.AnswerQuestion: questions.answer,

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 from ..dag.changeset import Changeset
 from ..dag.dag import Dag
 from ..runs.attempt import Task
+from ..runs.files import Files
 from ..runs.reuse import Recipe
 from ..runs.value import Kept
 
@@ -72,6 +73,7 @@ class Index(NamedTuple):
     seq: int
     recipe: Recipe
     preview: Kept | None = None
+    files: Files | None = None
 
 
 class AskVote(NamedTuple):

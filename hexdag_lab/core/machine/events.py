@@ -12,6 +12,7 @@ from ..base.codec import record
 from ..base.frozen import FrozenDict
 from ..dag.catalog import Listed
 from ..dag.dag import Dag
+from ..runs.files import Files
 from ..runs.region import Reach
 from ..runs.reuse import Made
 from ..runs.run import Outcome, RunStatus
@@ -26,6 +27,7 @@ from .event import Base as Base
 from .event import Event as Event
 from .execution.events import AttemptsSubmitted as AttemptsSubmitted
 from .execution.events import AttemptsWithdrawn as AttemptsWithdrawn
+from .execution.events import FilesMarked as FilesMarked
 from .execution.events import LeaseAwaited as LeaseAwaited
 from .execution.events import LeaseHeld as LeaseHeld
 from .execution.events import LeasesClaimed as LeasesClaimed
@@ -209,6 +211,7 @@ class NodeReused(Event):
     version: int
     made: Made
     why: str
+    files: Files | None = None
 
 
 # -- agents
@@ -244,5 +247,5 @@ class AgentSuspended(Event):
 UNHOOKED = (
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,
-    NodeCheckpointed, ResultsLost, AnswerMissing, SeatLeft,
+    NodeCheckpointed, ResultsLost, AnswerMissing, SeatLeft, FilesMarked,
 )  # fmt: skip

@@ -80,7 +80,7 @@ def _run_started(state: RunState, e: ev.RunStarted) -> RunState:
         if (known := e.known.get(name)) is not None:
             records[name] = records[name]._replace(
                 why=known.why if known.by else why, seconds=known.seconds, code=known.code, stale=known.stale,
-                set_by=known.by, preview=known.preview,
+                set_by=known.by, preview=known.preview, files=known.files, changed_file=known.changed_file,
             )  # fmt: skip
     left = sum(rec.state not in SETTLED for rec in records.values())
     state = state._replace(nodes=type(state.nodes)(records), left=left)
@@ -202,7 +202,7 @@ def _begun_again(rec: NodeRecord, e: ev.NodeRepeated) -> NodeRecord:
 
 
 def _result_held(state: RunState, e: ev.ResultHeld) -> RunState:
-    held = FrozenDict({**state.held, e.node: (e.fence, e.seconds, e.result, e.worker, e.preview)})
+    held = FrozenDict({**state.held, e.node: (e.fence, e.seconds, e.result, e.worker, e.preview, e.files)})
     return state._replace(held=held)
 
 
@@ -211,7 +211,7 @@ def _node_succeeded(state: RunState, e: ev.NodeSucceeded) -> RunState:
     paid = {} if rec.begun else charge(state, e.node, rec)  # the report of its start was lost
     done = rec._replace(
         state=NodeState.SUCCEEDED, submitted=False, result=e.result, preview=e.preview, seconds=e.seconds, why="",
-        failure=None,
+        failure=None, files=e.files, changed_file="",
         worker=e.worker or rec.worker, started=rec.started + (not rec.begun), begun=rec.begun or 1,
         saved=None, waits_for="", version=e.version,
         reuse=made(state, rec.reuse, e.seq), place="",
@@ -231,6 +231,11 @@ def _node_succeeded(state: RunState, e: ev.NodeSucceeded) -> RunState:
     nodes = state.nodes.update(changed)
     state = state._replace(nodes=nodes, outstanding=state.outstanding - 1, left=state.left - 1, held=held, **paid)
     return queued(state, met)
+
+
+def _files_marked(state: RunState, e: ev.FilesMarked) -> RunState:
+    marked = {name: state.nodes[name]._replace(changed_file=why) for name, why in e.why.items()}
+    return state._replace(nodes=state.nodes.update(marked))
 
 
 def _node_retrying(state: RunState, e: ev.NodeRetrying) -> RunState:
@@ -355,6 +360,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.NodeRepeated: _node_repeated,
     ev.ResultHeld: _result_held,
     ev.NodeSucceeded: _node_succeeded,
+    ev.FilesMarked: _files_marked,
     ev.NodeKept: node_kept,
     ev.ResultsLost: _results_lost,
     ev.ResultsSought: results_sought,

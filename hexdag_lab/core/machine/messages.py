@@ -13,6 +13,7 @@ from ..base.frozen import FrozenDict
 from ..dag.catalog import Listed
 from ..dag.changeset import Changeset
 from ..dag.dag import Dag
+from ..runs.files import Files, Stamp
 from ..runs.region import Reach
 from ..runs.reuse import Found
 from ..runs.run import Bookmark, Failure, Outcome
@@ -198,6 +199,15 @@ class Want:
 
 
 @record
+class MarkFiles:
+    """The files of some results were compared with the disk. `marks` has the node, its fence and version at that time,
+    and how its files have changed; empty if they have not."""
+
+    at: float
+    marks: tuple[tuple[str, int, int, str], ...]
+
+
+@record
 class Attach:
     """A controller takes over a run whose controller has ended: everything in the old pool is lost.
 
@@ -245,6 +255,7 @@ class Succeeded:
     worker: str = ""
     preview: Kept | None = None
     sampled: bool = False
+    files: Files | None = None
 
 
 @record
@@ -434,13 +445,13 @@ class Dispatch:
 
 Message = (
     StartRun | Join | Propose | CastBallot | AnswerQuestion | TryOut | Judge | Withdraw | Pause | Resume | Finish | Want
-    | Attach | Leave
+    | Attach | Leave | MarkFiles
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
     | ResultKept | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | Called | Tick | Dispatch
 )  # fmt: skip
 
-check_nested(Ask, Bookmark, Call, Failure, Kept, Proof)
+check_nested(Ask, Bookmark, Call, Failure, Files, Kept, Proof, Stamp)
 
 #: reports of processes that call agents, which may be another process than the leader
 ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Called)
@@ -448,5 +459,5 @@ ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Called)
 DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
-    Leave,
+    Leave, MarkFiles,
 )  # fmt: skip

@@ -14,6 +14,7 @@ from ..dag.catalog import Listed
 from ..dag.dag import Dag
 from ..dag.node import NodeSpec
 from ..runs.claim import Claim
+from ..runs.files import Files
 from ..runs.rank import Ranks, ranked
 from ..runs.region import Reach
 from ..runs.run import RESTING, SETTLED, NodeRecord, NodeState, RunStatus
@@ -140,7 +141,7 @@ class RunState(NamedTuple):
     outstanding: int = 0
     left: int = 0
     dues: FrozenDict[float] = FrozenDict()
-    held: FrozenDict[tuple[int, float, Kept, str, Kept | None]] = FrozenDict()
+    held: FrozenDict[tuple[int, float, Kept, str, Kept | None, Files | None]] = FrozenDict()
     moves: FrozenDict[Moving] = FrozenDict()
     waiters: FrozenDict[tuple[str, ...]] = FrozenDict()
     claims: FrozenDict[Claim] = FrozenDict()

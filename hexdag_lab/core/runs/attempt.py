@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 
 from ..base.canon import hash_of
 from ..dag.changeset import Changeset
+from .files import Site
 from .run import Bookmark, Failure
 from .value import Kept
 
@@ -67,6 +68,7 @@ class Task(NamedTuple):
     questions: tuple[Any, ...] = ()  # the `Question` of each answer, oldest first
     proposals: tuple[tuple[int, bytes], ...] = ()  # the node's earlier proposals without a key: number and content
     bookmark: Bookmark | None = None  # of `saved`
+    site: Site | None = None  # where the lab is; None: files are not watched
 
     @property
     def id(self) -> AttemptId:

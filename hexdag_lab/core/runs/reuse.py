@@ -13,6 +13,7 @@ from ..base.canon import hash_of
 from ..base.codec import namedtuple
 from ..dag.keys import KeyedInput, action_key, spec_key
 from ..dag.node import NodeSpec
+from .files import Files
 from .value import Kept
 
 NONE = "no cached result"
@@ -64,13 +65,16 @@ class Made(NamedTuple):
 
 class Found(NamedTuple):
     """The answer to the look-up of an action key: the result. If there is none, `before` is the recipe of the last
-    result of a node with the same name, and `run` its run."""
+    result of a node with the same name, and `run` its run. `files` are those of the result; `changed_file` says why a
+    stored result cannot be used."""
 
     node: str
     key: str
     made: Made | None = None
     before: Recipe | None = None
     run: str = ""
+    files: Files | None = None
+    changed_file: str = ""
 
 
 for _kind in (KeyedInput, Part, Recipe, Made, Found):

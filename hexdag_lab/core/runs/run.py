@@ -10,6 +10,7 @@ from ..base.codec import enum, record
 from ..base.fast_replace import wide
 from ..base.frozen import FrozenDict
 from ..base.safe_text import safe
+from .files import Files
 from .reuse import UNUSED, Reuse
 from .value import Kept
 
@@ -130,6 +131,8 @@ class NodeRecord(NamedTuple):
     stale      why its result is older than its code or its inputs;  set_by  the person who set its result by hand
     preview    a small picture of its result and its metrics, where they cannot be read from a small result itself
     bookmark   the answers and proposals that `saved` already accounts for
+    files      the files that its result was made of; None: they are not watched
+    changed_file  how these files had changed when they were last compared: "data/a.csv changed"
     """
 
     state: NodeState = N.WAITING
@@ -170,11 +173,18 @@ class NodeRecord(NamedTuple):
     set_by: str = ""
     preview: Kept | None = None
     bookmark: Bookmark = Bookmark()
+    files: Files | None = None
+    changed_file: str = ""
 
     def is_new(self, fence: int, repeat: int) -> bool:
         """Whether an execution of one of its last submissions has not been counted yet."""
         known, back = (*self.earlier, self.begun), self.fence - fence
         return 0 <= back < len(known) and repeat >= known[-1 - back]
+
+    @property
+    def why_stale(self) -> str:
+        """Why its result is older than its code, its inputs or its files; empty if it is not."""
+        return self.stale or (self.changed_file if self.state is N.SUCCEEDED else "")
 
     @property
     def passed(self) -> bool:
@@ -207,6 +217,8 @@ class Outcome:
     by: str = ""
     version: int = 0
     preview: Kept | None = None
+    files: Files | None = None
+    changed_file: str = ""
 
 
 def backoff(seconds: float, failures: int) -> float:

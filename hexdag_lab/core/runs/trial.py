@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ..base.codec import record
 from ..base.frozen import FrozenDict
+from .files import Files
 from .run import SETTLED, Failure, NodeState
 from .value import Kept
 
@@ -26,6 +27,7 @@ class Tried:
     preview: Kept | None = None
     failure: Failure | None = None
     sampled: bool = False
+    files: Files | None = None
 
 
 @record

@@ -7,6 +7,7 @@ With `controller="process"` it never leads: it starts a process that does, unles
 from __future__ import annotations
 
 import asyncio
+import socket
 import tempfile
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -17,6 +18,7 @@ from ...core.machine.decide import decide
 from ...core.machine.effects import Reply
 from ...core.machine.messages import DECISIONS
 from ...core.machine.state import RunState
+from ...core.runs.files import Site
 from ...ports import Blobs, Store
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.follower import Remote
@@ -29,7 +31,8 @@ from ...runtime.pools import pool_of
 from ...runtime.stores import owner_id, store_of
 from ...runtime.temporary_folders import remove_abandoned
 from .blob_place import BlobPlace, initial_blobs
-from .gitignore import ignore_keys
+from .blob_users import sqlite_path
+from .gitignore import OWN_FOLDER, ignore_keys
 from .launch import Launch
 from .paths import home_of, key_of
 
@@ -92,6 +95,15 @@ class Entrance(NamedTuple):
         return BlobPlace(self.store, self.url, self.home, self.shipping.key, self.blobs, explicit=self.explicit_blobs)
 
     @property
+    def site(self) -> Site:
+        """Where the lab is, for watching the files of its nodes."""
+        file, home, blobs = sqlite_path(self.url), self.home.resolve(), getattr(self.blobs, "url", "")
+        own = [home] if home.name == OWN_FOLDER else [home / name for name in ("key", "keys", "blobs")]
+        own += [Path(blobs.removeprefix("file://"))] if blobs.startswith("file://") else []
+        own += [Path(f"{file}{ending}") for ending in ("", "-wal", "-shm", "-journal")] if file else []
+        return Site(socket.gethostname(), str(home) if file else "", tuple(map(str, own)))
+
+    @property
     def keeps(self) -> bool:
         """Whether other processes can read the results after this one has ended."""
         return self.temporary is None or not getattr(self.blobs, "url", "").startswith(self.home.as_uri())
@@ -130,7 +142,7 @@ class Entrance(NamedTuple):
         )  # fmt: skip
         if hasattr(made, "blobs"):
             made.blobs = self.blobs
-        controller = Controller(self.store, made, self.shipping, self.owner, self.keys, self.ttl)
+        controller = Controller(self.store, made, self.shipping, self.owner, self.keys, self.ttl, site=self.site)
         pools = self.pool.values() if isinstance(self.pool, Mapping) else (self.pool,)
         wait = "dask" not in pools if wait_for_pool is None else wait_for_pool
         return controller if await controller.open(wait_for_pool=wait) else None

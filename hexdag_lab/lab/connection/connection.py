@@ -61,6 +61,7 @@ class Connection:
         address: The store as other processes open it, from any directory; "" for a lab in memory.
         agents: The agents that were added in this process, by name.
         guests: The invited agents by name, as they were last read from the store.
+        site: Where the lab is, for watching the files of its nodes.
         held: The runs that this process has started or attached.
         given: By run, the graph that `lab.start` got, if its code had changed by then.
     """
@@ -97,6 +98,7 @@ class Connection:
             self.thread.run(entrance.store.close())
             self._end()
             raise
+        self.site = entrance.site
         announced.made(self.leads)
         if not self.leads:
             self.thread.submit(entrance.place.follow(lambda: self.leads))

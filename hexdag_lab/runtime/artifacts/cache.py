@@ -1,7 +1,7 @@
 """`Cache` finds earlier results in the store by their action key.
 
 An entry is written in the same commit as the result's event, and only refers to that row of the journal. If the result
-can no longer be read, it is a miss.
+can no longer be read, or one of its files has changed, it is a miss.
 """
 
 from __future__ import annotations
@@ -13,8 +13,10 @@ from typing import Any
 
 from ...core.base.serial import dumps, loads
 from ...core.machine.effects import Index
+from ...core.runs.files import Site
 from ...core.runs.reuse import Found, Made, Recipe
 from ...ports import Store
+from ...worker.files.stamps import Disk, working_directory
 from ..journal import store_schema
 from ..journal.journal import Journal
 from .shipping import Shipping
@@ -33,6 +35,8 @@ def entries(run: str, index: Index) -> dict[str, bytes]:
     }
     if index.preview is not None:
         row["preview"] = dumps(index.preview).decode()
+    if index.files is not None:
+        row["files"] = dumps(index.files).decode()
     last = {"run": run, "recipe": dumps(index.recipe).decode()}
     return {
         store_schema.cached(index.key): json.dumps(row).encode(),
@@ -43,20 +47,18 @@ def entries(run: str, index: Index) -> dict[str, bytes]:
 class Cache:
     """Reads the entries that `entries` has created."""
 
-    def __init__(self, store: Store, journal: Journal, shipping: Shipping) -> None:
-        self._store, self._journal, self._shipping = store, journal, shipping
+    def __init__(self, store: Store, journal: Journal, shipping: Shipping, site: Site) -> None:
+        self._store, self._journal, self._shipping, self._site = store, journal, shipping, site
 
     async def find(self, node: str, key: str) -> Found:
         """A stored result by its action key. On a miss, the inputs of the node's last result, if known."""
         try:
-            made = await self._made(key)
-            before, run = (None, "") if made else await self._before(node)
-            return Found(node, key, made, before, run)
+            return await self._found(node, key) or Found(node, key, None, *await self._before(node))
         except Exception as error:  # the cache is optional, so the node runs instead
             _log.warning("the cached result of %s cannot be used, so the node runs: %s", node, error)
             return Found(node, key)
 
-    async def _made(self, key: str) -> Made | None:
+    async def _found(self, wanted: str, key: str) -> Found | None:
         value = await self._store.get(store_schema.cached(key))
         if value is None:
             return None
@@ -66,10 +68,16 @@ class Cache:
         event: Any = None if found is None else loads(found.data)
         if event is None or event.node != node:
             return None
+        files = loads(row["files"]) if "files" in row else None
+        if files is not None and files.stamps:
+            changed = await asyncio.to_thread(Disk(self._site).change_for_reuse, files, working_directory())
+            if changed:
+                return Found(wanted, key, changed_file=changed)
+            files = files if changed is not None else None
         preview = loads(row["preview"]) if "preview" in row else None
         made = Made(run, node, int(row["version"]), float(row["seconds"]), event.result, preview)
         here = await asyncio.to_thread(self._shipping.has, made.result, f"the cached result of {node}")
-        return made if here else None
+        return Found(wanted, key, made, files=files) if here else None
 
     async def _before(self, node: str) -> tuple[Recipe | None, str]:
         value = await self._store.get(store_schema.last(node))

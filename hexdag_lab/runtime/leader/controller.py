@@ -19,6 +19,7 @@ from ...core.base.errors import AlreadyDecided, HexdagError, Refused, SchemaErro
 from ...core.machine import effects as ef
 from ...core.machine import messages as ms
 from ...core.machine.state import RunState
+from ...core.runs.files import Site
 from ...core.runs.region import Region
 from ...core.runs.value import Kept
 from ...core.runs.worker import Worker
@@ -63,11 +64,12 @@ class Controller:
 
     def __init__(
         self, store: Store, pool: Pool, shipping: Shipping, owner_id: str, keys: Keys | None = None,
-        ttl: float | None = None,
+        ttl: float | None = None, *, site: Site,
     ) -> None:  # fmt: skip
         self._store, self._pool, self._shipping, self._keys = store, pool, shipping, keys or Keys()
         self._journal = Journal(store, shipping.blobs, shipping.key)
         self._lead = Lead(store, owner_id, ttl)
+        self._site = site
         self._runs = LedRuns()
         self._timers = Timers()
         self._unanswered: set[Future[Any]] = set()
@@ -90,8 +92,8 @@ class Controller:
         )
         self._sections = Sections(self._store, self._lead.owner, self.put)
         self._results = Results(self._pool, self._shipping, self._loop, lambda run: self.feed(run).state)
-        cache = Cache(self._store, self._journal, self._shipping)
-        self._effects = EffectHandlers(self._pool, self.desk, self._shipping, cache, self.put)
+        cache = Cache(self._store, self._journal, self._shipping, self._site)
+        self._effects = EffectHandlers(self._pool, self.desk, self._shipping, cache, self.put, self._site)
         self._code = ProposedCode(self._shipping.accept, self._task, self._inbox.put_back)
         self._loader = RunLoader(
             self._store, self._journal, self._shipping, self._runs, self._consumer, self.desk, self._inbox, self.command

@@ -21,6 +21,7 @@ from ...core.machine import messages as ms
 from ...core.machine.events import NodeKept
 from ...core.machine.state import RunState
 from ...core.runs.attempt import Task
+from ...core.runs.files import Site
 from ...core.runs.run import NodeRecord, NodeState
 from ...ports import Pool
 from ...worker.failures import failure_of
@@ -40,9 +41,10 @@ class EffectHandlers:
     """Performs effects with a pool and a desk, in order for each run. `put` sends the outcomes to the controller."""
 
     def __init__(
-        self, pool: Pool, desk: Desk, shipping: Shipping, cache: Cache, put: Callable[[str, Any], None]
+        self, pool: Pool, desk: Desk, shipping: Shipping, cache: Cache, put: Callable[[str, Any], None], site: Site
     ) -> None:
         self._pool, self._desk, self._shipping, self._cache, self._put = pool, desk, shipping, cache, put
+        self._site = site
         self.queues = RunQueues()  #: a slow pool, cache or blob store delays only the run that needs it
 
     def begin(self, run: str, effects: Sequence[ef.Effect], state: RunState, events: Iterable[Any]) -> None:
@@ -93,7 +95,7 @@ class EffectHandlers:
         self._put(run, ms.LookedUp(time.time(), tuple(found)))
 
     async def _submit(self, run: str, tasks: Iterable[Task]) -> None:
-        fit = [made for task in tasks if (made := await self._fit(run, task)) is not None]
+        fit = [made for task in tasks if (made := await self._fit(run, task._replace(site=self._site))) is not None]
         try:
             await self._pool.submit(fit, self._shipping.code)
         except Exception as error:  # a pool is the edge of the world

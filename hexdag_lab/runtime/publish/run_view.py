@@ -57,7 +57,9 @@ class NodeView(NamedTuple):
     code_hash      of the code that the head version has, with which its next attempt runs
     ran_code_hash  of the code that its latest attempt has run with: after a reload, another one; empty before the first
     reused   where its result was taken from, if it did not run;  missed  with `cache=True`: why it had to run
-    stale    why its result is older than its code or its inputs;  set_by  who has set its result by hand
+    stale    why its result is older than its code, inputs or files;  set_by  who has set its result by hand
+    files    the files and folders that its result was made of, relative to its working directory if they are below it
+    files_watched  False for a result of an earlier release, or of a worker on another machine
     """
 
     name: str
@@ -76,6 +78,8 @@ class NodeView(NamedTuple):
     ran_code_hash: str = ""
     stale: str | None = None
     set_by: str | None = None
+    files: tuple[str, ...] = ()
+    files_watched: bool = True
 
 
 class ProposalView:
@@ -321,11 +325,14 @@ class RunView:
         """One node of any version, as it is. Raises `UnknownNode`."""
         rec = self._record(name)
         entry = self.state.dag.entries.get(name)
+        made = rec.state is NodeState.SUCCEEDED and not rec.set_by
+        files = rec.files if made else None
         return NodeView(
             name, rec.state, why(self.state, name), max(1, rec.started), rec.version, rec.worker, rec.seconds,
             entry.spec.code.digest.hex() if entry else "", str(rec.failure or ""),
             rec.failure.trace if rec.failure else "", rec.result is None or rec.result.where != "pool",
-            rec.reuse.origin or None, rec.reuse.why or None, rec.code, rec.stale or None, rec.set_by or None,
+            rec.reuse.origin or None, rec.reuse.why or None, rec.code, rec.why_stale or None, rec.set_by or None,
+            files.paths if files else (), files is not None or not made,
         )  # fmt: skip
 
     @property

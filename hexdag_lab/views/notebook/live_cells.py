@@ -85,4 +85,4 @@ class LiveCells:
             return f"{name}: {rec.state}" + (f" ({rec.why})" if rec.why else "")
         shown = view.result_preview(name)
         value = f" = {shown.text[:SHORT]}" if shown.text else ""
-        return f"{name}{value}  ({rec.seconds:.1f} s)" + (f", stale: {rec.stale}" if rec.stale else "")
+        return f"{name}{value}  ({rec.seconds:.1f} s)" + (f", stale: {rec.why_stale}" if rec.why_stale else "")

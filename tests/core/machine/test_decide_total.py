@@ -29,6 +29,7 @@ from hexdag_lab.core.machine.explain.story import sentence, story
 from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.machine.invariants import violations
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.files import Files, Stamp
 from hexdag_lab.core.runs.reuse import Found, Made
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.votes.agent import Role, Seat
@@ -69,7 +70,8 @@ class Nonsense:
             (
                 ms.Started(at, node, fence, worker, rng.randrange(3), "it was lost"),
                 ms.Succeeded(at, node, fence, 1.0, result(node, where), worker),
-                ms.Succeeded(at, node, fence, 1.0, result(node, where), worker),
+                ms.Succeeded(at, node, fence, 1.0, result(node, where), worker, files=Files((Stamp("a.csv"),))),
+                ms.MarkFiles(at, ((node, fence, state.version, rng.choice(("", "a.csv changed"))),)),
                 ms.Failed(at, node, fence, 1.0, Failure("ValueError", "no"), worker),
                 ms.Lost(at, node, fence, "it died"),
                 ms.Suspended(at, node, fence, 1.0, rng.choice(IDS), rng.choice((None, result(node)))),

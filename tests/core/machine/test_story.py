@@ -42,6 +42,8 @@ SENTENCES = [
     (ev.RunEnding(1, 0.0, RunStatus.CANCELLED, "ada"), "ada ends the run: it is CANCELLED once it has cleaned up"),
     (ev.RunWoken(1, 0.0), "the run goes on"),
     (ev.ResultsLost(1, 0.0, (("fit", 1),)), "fit lost with the workers that had the result"),
+    (ev.FilesMarked(1, 0.0, FrozenDict({"load": "a.csv changed"})), "load: a.csv changed"),
+    (ev.FilesMarked(1, 0.0, FrozenDict({"load": ""})), "load: its files are as they were"),
     (ev.RunClosed(1, 0.0, "ada"), "ada finished the run: nothing changes any more"),
     (ev.SeatTaken(1, 0.0, Seat("dot", Role.OBSERVER)), "dot takes part as observer"),
     (ev.PoolOffered(1, 0.0, 1, 4), "the pool offers 1 slot"),

@@ -40,6 +40,7 @@ from .suspension import resume
 
 NOTHING = Kept("json", 4, sha256(b"null").hexdigest(), b"null")  #: None, which clean-up gets where there is no result
 EXECUTOR = "executor"  #: the lab's own agent: proposes for nodes that do not name one
+_RESULT = ("fence", "seconds", "result", "worker", "preview", "files")  #: in the order of `RunState.held`
 _NUMBERED = re.compile("(.+)-([1-9][0-9]{0,8})")
 
 
@@ -293,7 +294,7 @@ def succeeded(step: Step, m: ms.Succeeded) -> None:
     rec = step.current(m)
     if rec is None:
         return ended_again(step, m)
-    result = {"fence": m.fence, "seconds": m.seconds, "result": m.result, "worker": m.worker, "preview": m.preview}
+    result = {name: getattr(m, name) for name in _RESULT}
     if rec.unmet:  # its upstream's own report is still on the way
         return step.emit(ev.ResultHeld, node=m.node, version=step.state.version, **result)
     return _accept(step, m.node, **result)
@@ -310,8 +311,7 @@ def _accept(step: Step, node: str, **result: Any) -> None:
         for down in sorted(step.state.dag.dependents(name)) if step.state.held else ():
             held = step.state.held.get(down)
             if held is not None and not step.state.nodes[down].unmet:
-                keys = ("fence", "seconds", "result", "worker", "preview")
-                accepted.append((down, dict(zip(keys, held, strict=True))))
+                accepted.append((down, dict(zip(_RESULT, held, strict=True))))
 
 
 def result_kept(step: Step, m: ms.ResultKept) -> None:

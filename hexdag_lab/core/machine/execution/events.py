@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ...base.codec import record
 from ...base.frozen import FrozenDict
+from ...runs.files import Files
 from ...runs.run import Bookmark, Failure
 from ...runs.value import Kept
 from ..event import Event
@@ -66,6 +67,7 @@ class NodeSucceeded(Event):
     result: Kept
     worker: str = ""
     preview: Kept | None = None
+    files: Files | None = None
 
 
 @record
@@ -79,6 +81,14 @@ class ResultHeld(Event):
     result: Kept
     worker: str = ""
     preview: Kept | None = None
+    files: Files | None = None
+
+
+@record
+class FilesMarked(Event):
+    """The files of these nodes' results have changed, and `why` says how. An empty reason: they are as they were."""
+
+    why: FrozenDict[str]
 
 
 @record

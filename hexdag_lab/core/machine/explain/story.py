@@ -71,6 +71,8 @@ def _concerns(event: Any, node: str) -> bool:
             return node in event.nodes
         case ev.ResultsMissed():
             return bool(event.why.get(node))
+        case ev.FilesMarked():
+            return node in event.why
         case ev.RunAttached() | ev.RunPaused() | ev.RunResumed() | ev.RunEnding():
             return True
         case ev.RunFinished() | ev.RunWoken() | ev.RunClosed():
@@ -117,6 +119,9 @@ def _about_run(event: Any, node: str | None) -> str:
         case ev.ResultsMissed():
             told = {name: why for name, why in event.why.items() if why and node in (None, name)}
             return "; ".join(f"{name}: {why}" for name, why in told.items())
+        case ev.FilesMarked():
+            marks = {name: why for name, why in event.why.items() if node in (None, name)}
+            return "; ".join(f"{name}: {why or 'its files are as they were'}" for name, why in marks.items())
         case ev.ResultsSought():
             return ""
         case ev.ResultsLost():

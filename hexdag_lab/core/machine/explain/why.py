@@ -40,8 +40,8 @@ def _why(state: RunState, node: str) -> str | None:
         return f"on_error stands in for its result: {rec.rescue}"
     if rec.state is NodeState.RUNNING and (away := cut_off(state, [LABEL + rec.worker.partition("/")[0]])):
         return f"{away}; what runs there goes on"
-    if rec.state is NodeState.SUCCEEDED and rec.stale:
-        return f"stale: {rec.stale}"
+    if rec.state is NodeState.SUCCEEDED and rec.why_stale:
+        return f"stale: {rec.why_stale}"
     if rec.state in (NodeState.RUNNING, NodeState.SUCCEEDED):
         return rec.reuse.origin or (rec.why if rec.set_by else None)
     if rec.state in ENDED:

@@ -35,7 +35,7 @@ def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
         outstanding -= rec.submitted
         left += rec.state in SETTLED
         fresh = _untried(rec)._replace(state=NodeState.WAITING, submitted=False, result=None, why=_why(name, e))
-        asked = name in e.changeset.results and not rec.stale and not dag.dependencies(name) & reopened
+        asked = name in e.changeset.results and not rec.why_stale and not dag.dependencies(name) & reopened
         fresh = fresh._replace(reuse=made_again(rec.reuse) if asked else Reuse(made=rec.reuse.made), place="")
         nodes = nodes.set(name, fresh._replace(saved=None, waits_for="", decision=None, failure=None))
     for name in e.changeset.changed:
@@ -86,7 +86,7 @@ def _with_outcome(rec: NodeRecord, outcome: Outcome, version: int, optional: boo
         state=outcome.state, submitted=False, result=outcome.result, seconds=outcome.seconds, why=outcome.why,
         failure=outcome.failure, code=outcome.code, stale=outcome.stale, set_by=outcome.by, version=version,
         preview=outcome.preview, reuse=UNUSED, saved=None, waits_for="", place="", excused=failed and optional,
-        declined=skipped,
+        declined=skipped, files=outcome.files, changed_file=outcome.changed_file,
     )  # fmt: skip
 
 

@@ -62,8 +62,9 @@ def set_in_name_of(change: Changeset, by: str) -> Changeset:
 
 
 def stale(state: RunState) -> dict[str, str]:
-    """The nodes whose results are older than their code or inputs, with the reason for each."""
-    return {name: rec.stale for name, rec in state.nodes.items() if rec.stale and rec.state is NodeState.SUCCEEDED}
+    """The nodes whose results are older than their code, inputs or files, with the reason for each."""
+    done = NodeState.SUCCEEDED
+    return {name: why for name, rec in state.nodes.items() if rec.state is done and (why := rec.why_stale)}
 
 
 def rerun_stale(state: RunState) -> Changeset:
@@ -138,7 +139,7 @@ def restored(rec: NodeRecord, version: int) -> Outcome:
     """The outcomes of nodes when a version was replaced, to be restored later."""
     return Outcome(
         rec.state, rec.result, rec.seconds, rec.why, rec.failure, rec.code, rec.stale, rec.set_by, version,
-        rec.preview,
+        rec.preview, rec.files, rec.changed_file,
     )  # fmt: skip
 
 

@@ -37,18 +37,20 @@ def to_look_up(state: RunState, name: str) -> tuple[str, str]:
 def looked_up(step: Step, m: ms.LookedUp) -> None:
     """Use the results that were found; nodes without one have to run."""
     missed = {}
-    for name, key, made, before, run in m.found:
+    for name, key, made, before, run, files, changed_file in m.found:
         rec = step.record(name)
         if rec is None or rec.reuse.asked != key or step.state.resting:
             continue
         if not _still(step.state, name, rec, key):
             missed[name] = ""
+        elif changed_file:
+            missed[name] = f"re-run: {changed_file}"
         elif made is None:
             last, where = (rec.reuse.made, "") if rec.reuse.made else (before, run)
             missed[name] = reuse.why_run(last, recipe_of(step.state, name), where)
         else:
             why = reuse.origin(made, step.state.run, name)
-            step.emit(ev.NodeReused, node=name, version=step.state.version, made=made, why=why)
+            step.emit(ev.NodeReused, node=name, version=step.state.version, made=made, why=why, files=files)
     if missed:
         step.emit(ev.ResultsMissed, why=FrozenDict(missed))
 
@@ -70,4 +72,4 @@ def index(step: Step, names: Iterable[str]) -> None:
         if rec.decisions or rec.reuse.origin or rec.rescue:  # it is not of code and inputs alone; or is found already
             continue
         if key := made.key:
-            step.act(ef.Index(key, name, rec.version, rec.seconds, rec.reuse.seq, made, rec.preview))
+            step.act(ef.Index(key, name, rec.version, rec.seconds, rec.reuse.seq, made, rec.preview, rec.files))

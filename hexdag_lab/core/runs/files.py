@@ -1,0 +1,68 @@
+"""The files that a result was made of, as they were when its node ran."""
+
+from __future__ import annotations
+
+from typing import Literal, NamedTuple
+
+from ..base.codec import record
+
+Kind = Literal["file", "database", "listing", "matches", "tree", "trees"]
+"""What a stamp covers: the content of a file; that of an SQLite file with its log; the names in a folder; the names
+that match a glob pattern; all files below a folder; or all files that match a pattern or are below a match."""
+PATTERNS = ("matches", "trees")  #: the kinds whose path is a glob pattern
+
+
+@record
+class Stamp:
+    """The state of one file, folder or pattern.
+
+    Attributes:
+        path: Relative to the attempt's working directory if it is below it, else absolute.
+        digest: Identifies the content. Empty if the file was absent.
+        stat: Identifies sizes, times and inodes. While it stays the same, the content is not read again.
+        kind: A `Kind`.
+    """
+
+    path: str
+    digest: str = ""
+    stat: str = ""
+    kind: str = "file"
+
+
+@record
+class Files:
+    """The files that an attempt has read. A result that has None in its place is not watched.
+
+    Attributes:
+        stamps: Sorted by path.
+        folder: The attempt's working directory.
+        host: The machine that has the files.
+        home: The lab's folder at that time. If it is elsewhere now, the project was moved.
+    """
+
+    stamps: tuple[Stamp, ...] = ()
+    folder: str = ""
+    host: str = ""
+    home: str = ""
+
+    @property
+    def paths(self) -> tuple[str, ...]:
+        """The paths of the files and folders, and the glob patterns, sorted."""
+        return tuple(dict.fromkeys(stamp.path for stamp in self.stamps))
+
+
+NO_FILES = Files()
+
+
+class Site(NamedTuple):
+    """Where a lab is.
+
+    Attributes:
+        host: The name of its machine.
+        home: The folder of its store; empty unless that is a file.
+        own: The lab's own files and folders, which no result depends on.
+    """
+
+    host: str = ""
+    home: str = ""
+    own: tuple[str, ...] = ()

@@ -1,0 +1,51 @@
+"""Compares the files that results were made of with the disk, in the caller's thread.
+
+The leader only hears of it when a mark changes.
+"""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+
+from ..core.base.errors import HexdagError
+from ..core.machine import events as ev
+from ..core.machine import messages as ms
+from ..core.machine.evolve import evolve
+from ..core.machine.execution.changed_files import new_marks
+from ..core.machine.state import RunState
+from ..core.runs.run import NodeRecord, NodeState
+from ..worker.files.stamps import Disk
+from .connection.connection import Connection
+
+
+def check_files(connection: Connection, run_id: str) -> None:
+    """Mark the results of a run whose files have changed, and unmark those whose files are as they were.
+
+    When this returns, the run's state has the marks, unless the run is finished or has no leader."""
+    checked_state(connection, run_id)
+
+
+def checked_state(connection: Connection, run_id: str) -> RunState:
+    """Do `check_files`, and return the run's state with the marks, also where they cannot be journaled."""
+    state, disk, marks = connection.feed(run_id).state, Disk(connection.site), []
+    for name, rec in state.nodes.items():
+        if rec.files is not None and rec.files.stamps and rec.state is NodeState.SUCCEEDED:
+            why = disk.change(rec.files)
+            if why is not None and why != rec.changed_file:
+                marks.append((name, rec.fence, rec.version, why))
+    if not marks:
+        return state
+    message = ms.MarkFiles(time.time(), tuple(marks))
+    with suppress(HexdagError, TimeoutError):  # the store or the leader is away; the next check tries again
+        if connection.open and not state.finished and connection.goes_on(run_id):
+            connection.command(run_id, message)
+    state = connection.feed(run_id).state
+    left = new_marks(state, message)
+    return evolve(state, ev.FilesMarked(state.seq, state.at, left)) if left else state
+
+
+def changed_file(connection: Connection, record: NodeRecord) -> str:
+    """Return how the files of a result have changed, as in "data/a.csv changed"; empty if they have not."""
+    why = None if record.files is None else Disk(connection.site).change(record.files)
+    return record.changed_file if why is None else why

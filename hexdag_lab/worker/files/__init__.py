@@ -1,0 +1,1 @@
+"""The files that results are made of: observing reads, and comparing the files later."""

@@ -1,0 +1,259 @@
+"""Takes the stamp of a file, folder or pattern, and compares it with the disk later.
+
+A comparison costs one `stat` for each file. A file is only read if its `stat` differs, and then once in each process.
+"""
+
+from __future__ import annotations
+
+import errno
+import glob
+import os
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import lru_cache
+from hashlib import sha256
+from itertools import islice
+from stat import S_ISREG
+from typing import BinaryIO
+
+from ...core.base.field_types import encodable
+from ...core.runs.files import PATTERNS, Files, Kind, Site, Stamp
+
+MOST_BYTES = 2**30  #: that are hashed for one attempt; further files are compared by size and time
+MOST_STAMPS = 1500  #: of one result, so that its event fits into every store; also the most files hashed in a tree
+MOST_IN_TREE = 250_000  #: files of one folder that are compared
+UNSTEADY = "unsteady"  #: the digest of a file that changed while it was read; it equals no other
+BY_TIME = "t"  #: the first letter of a digest of sizes and times
+_BLOCK = 2**20
+_TICK = 20_000_000  #: nanoseconds within which a second write may leave a file's times as they are
+
+Members = list[tuple[str, os.stat_result | None]]
+"""The files that a stamp covers. Those of which only the name counts have no `stat`."""
+
+
+def status(path: str) -> os.stat_result | None:
+    """The `stat` of a path; None if it is absent or cannot be reached."""
+    try:
+        return os.stat(path)
+    except (OSError, ValueError):
+        return None
+
+
+def signature(found: os.stat_result | None) -> str:
+    """Text that changes whenever a file is written or replaced."""
+    return "" if found is None else f"{found.st_size}:{found.st_mtime_ns}:{found.st_ctime_ns}:{found.st_ino}"
+
+
+def is_below(path: str, folder: str) -> bool:
+    """Whether a path is a folder or inside it. Both are absolute and normalized."""
+    return path == folder or path.startswith(folder.rstrip(os.sep) + os.sep)
+
+
+class Disk:
+    """The files of this machine, without those of the lab itself. Use one for one attempt or comparison."""
+
+    def __init__(self, site: Site) -> None:
+        self._site, self._own, self._bytes_left = site, frozenset(site.own), MOST_BYTES
+
+    def stamp(self, path: str, kind: Kind, *, name: str) -> Stamp:
+        """The stamp of an absolute path as it is now, under another `name`."""
+        members = self.members(path, kind)
+        size = sum(_bytes_to_read(found) for _, found in members if found)
+        by_time = size > self._bytes_left or len(members) > MOST_STAMPS
+        self._bytes_left -= 0 if by_time else size
+        settled = all(_is_settled(found) for _, found in members if found)
+        return Stamp(name, _digest(path, kind, members, by_time), _stat(members) if settled else "", kind)
+
+    def change(self, files: Files) -> str | None:
+        """How files have changed, as in "data/a.csv changed". Empty if they have not; None if they cannot be seen."""
+        if not files.stamps:
+            return ""
+        if (folder := self._folder_of(files)) is None:
+            return None
+        return _in_words([change for stamp in files.stamps if (change := self._change(stamp, files, folder))])
+
+    def change_for_reuse(self, files: Files, folder: str) -> str | None:
+        """The same for a node that would now run in `folder`, where its relative paths may name other files."""
+        if (change := self.change(files)) != "" or folder == self._folder_of(files):
+            return change
+        others = [stamp for stamp in files.stamps if self.members(_located(stamp, folder), stamp.kind)]
+        return _in_words([change for stamp in others if (change := self._change(stamp, files, folder))])
+
+    def members(self, path: str, kind: str) -> Members:
+        """The files that a stamp of an absolute path covers now."""
+        if kind in ("file", "database"):
+            found = status(path)
+            members: Members = [(path, found)] if found and S_ISREG(found.st_mode) else []
+            if kind == "database" and (log := status(f"{path}-wal")) and log.st_size:
+                members.append((f"{path}-wal", log))
+            return members
+        if kind == "listing":
+            return [(entry.path, None) for entry in self._entries(path)]
+        if kind == "matches":
+            return [(match, None) for match in self.matches(path)]
+        tops = self.matches(path) if kind == "trees" else [path]
+        below = dict.fromkeys(islice((file for top in tops for file in self._walk(top)), MOST_IN_TREE))
+        return [(file, found) for file in below if (found := status(file)) and S_ISREG(found.st_mode)]
+
+    def matches(self, pattern: str) -> list[str]:
+        """The paths that match an absolute glob pattern, sorted."""
+        found = islice(glob.iglob(pattern, recursive=True), MOST_IN_TREE)
+        return sorted(path for path in found if "__pycache__" not in path and not self.is_own(path))
+
+    def is_own(self, path: str) -> bool:
+        """Whether a path belongs to the lab."""
+        return path.startswith(self._site.own) and any(is_below(path, own) for own in self._own)
+
+    def _entries(self, folder: str) -> list[os.DirEntry[str]]:
+        """The entries of a folder, sorted, without hidden ones: editors and tools leave those everywhere."""
+        try:
+            with os.scandir(folder) as entries:
+                found = [e for e in entries if e.name[0] != "." and e.name != "__pycache__" and e.path not in self._own]
+        except OSError:
+            return []
+        return sorted(found, key=lambda entry: entry.name)
+
+    def _walk(self, top: str) -> Iterator[str]:
+        if not os.path.isdir(top):
+            yield top
+        for entry in self._entries(top):
+            if entry.is_dir(follow_symlinks=False):
+                yield from self._walk(entry.path)
+            else:
+                yield entry.path
+
+    def _change(self, stamp: Stamp, files: Files, folder: str) -> str:
+        path = self._moved(stamp.path, files) if os.path.isabs(stamp.path) else _located(stamp, folder)
+        members = self.members(path, stamp.kind)
+        if stamp.stat and _stat(members) == stamp.stat:
+            return ""
+        if stamp.digest == UNSTEADY:
+            return f"{stamp.path} changed while it was read"
+        if stamp.kind in ("file", "database") and bool(members) != bool(stamp.digest):
+            return f"{stamp.path} was {'created' if members else 'deleted'}"
+        same_size = int(stamp.digest.lstrip(BY_TIME).partition(":")[0] or 0) == _size(members)
+        if same_size and _digest(path, stamp.kind, members, stamp.digest.startswith(BY_TIME)) == stamp.digest:
+            return ""
+        return f"{stamp.path} changed"
+
+    def _folder_of(self, files: Files) -> str | None:
+        """Where the working directory of an attempt is now; None if this process cannot see it."""
+        if files.host != self._site.host and not (files.home and self._site.home):
+            return None  # a store in a file moves with its project, also to another machine
+        if os.path.isdir(folder := self._moved(files.folder, files)):
+            return folder
+        folder = working_directory()  # the project may have been renamed while its lab is elsewhere
+        return folder if any(self.members(_located(stamp, folder), stamp.kind) for stamp in files.stamps) else None
+
+    def _moved(self, path: str, files: Files) -> str:
+        """Where an absolute path is now, if it has moved together with the lab's folder."""
+        old, new = files.home, self._site.home
+        if old == new or not old or not new:
+            return path
+        while not is_below(path, old) and os.path.basename(old) == os.path.basename(new) != "":
+            old, new = os.path.dirname(old), os.path.dirname(new)
+        moved = os.path.normpath(os.path.join(new, os.path.relpath(path, old))) if is_below(path, old) else path
+        return moved if os.path.exists(moved) or not os.path.exists(path) else path
+
+
+def working_directory() -> str:
+    """The working directory; the root folder if it was deleted."""
+    try:
+        return os.getcwd()
+    except OSError:
+        return os.sep
+
+
+def _located(stamp: Stamp, folder: str) -> str:
+    if stamp.path == os.curdir:
+        return folder
+    return os.path.join(glob.escape(folder) if stamp.kind in PATTERNS else folder, stamp.path)
+
+
+def _in_words(changes: list[str]) -> str:
+    more = len(changes) - 1
+    return encodable(changes[0] + (f" (and {more} more)" if more else "")) if changes else ""
+
+
+def _is_settled(found: os.stat_result) -> bool:
+    """Whether a file is old enough for its next write to change its times. Some file systems count whole seconds."""
+    tick = _TICK if found.st_ctime_ns % 10**9 else 2 * 10**9
+    return abs(time.time_ns() - found.st_ctime_ns) > tick
+
+
+def _size(members: Members) -> int:
+    return sum(found.st_size for _, found in members if found)
+
+
+def _bytes_to_read(found: os.stat_result) -> int:
+    """The size of a file without its holes, where the system can skip them."""
+    return min(found.st_size, found.st_blocks * 512) if hasattr(os, "SEEK_DATA") else found.st_size
+
+
+def _short(text: str) -> str:
+    return sha256(os.fsencode(text)).hexdigest()[:32]
+
+
+def _stat(members: Members) -> str:
+    if len(members) == 1:
+        return signature(members[0][1])
+    return _short("\0".join([f"{path}\0{signature(found)}" for path, found in members]))
+
+
+def _digest(top: str, kind: str, members: Members, by_time: bool) -> str:
+    """The total size, and a hash of the contents or times with the names below `top`."""
+    if not members:
+        return ""
+    shared = len(fixed_part(top) if kind in PATTERNS else top)
+    parts = []
+    for path, found in members:
+        content = "" if found is None else f"{found.st_size}:{found.st_mtime_ns}" if by_time else _content(path, found)
+        parts += [path[shared:], content]
+    whole = _short("\0".join(parts))
+    return f"{BY_TIME * by_time}{_size(members)}:{whole}"
+
+
+def fixed_part(pattern: str) -> str:
+    """The deepest folder of an absolute pattern that has no wildcard."""
+    plain = pattern.replace("[[]", "\0")  # as `glob.escape` writes a bracket
+    while glob.escape(plain) != plain:
+        plain = os.path.dirname(plain)
+    return plain.replace("\0", "[")
+
+
+def _content(path: str, found: os.stat_result) -> str:
+    try:
+        return _known_hash(path, signature(found)) if _is_settled(found) else _hash(path)
+    except OSError:
+        return "unreadable"
+
+
+@lru_cache(maxsize=20_000)
+def _known_hash(path: str, _signature: str) -> str:
+    return _hash(path)
+
+
+def _hash(path: str) -> str:
+    """The SHA-256 of a file's blocks. Blocks of zeros are left out, so that holes need not be read."""
+    whole, at = sha256(), 0
+    with open(path, "rb", buffering=0) as file:
+        size = os.fstat(file.fileno()).st_size
+        while at < size and (at := _next_block(file, at, size)) < size:
+            file.seek(at)
+            block = file.read(min(_BLOCK, size - at))
+            if block != bytes(len(block)):
+                whole.update(at.to_bytes(8))
+                whole.update(block)
+            at += _BLOCK
+    return f"{size}:{whole.hexdigest()}"
+
+
+def _next_block(file: BinaryIO, at: int, size: int) -> int:
+    """The start of the next block that has data."""
+    with suppress(AttributeError):  # Windows
+        try:
+            return os.lseek(file.fileno(), at, os.SEEK_DATA) // _BLOCK * _BLOCK
+        except OSError as error:
+            return size if error.errno == errno.ENXIO else at
+    return at
