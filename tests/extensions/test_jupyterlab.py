@@ -61,6 +61,7 @@ def test_a_wheel_has_all_that_jupyter_looks_for(tmp_path: Path) -> None:
         data = {name.partition(".data/data/")[2]: name for name in archive.namelist()}
         package = json.loads(archive.read(data["share/jupyter/labextensions/hexdag-lab/package.json"]))
         assert f"share/jupyter/labextensions/hexdag-lab/{package['jupyterlab']['_build']['load']}" in data
+        assert wheel.name.split("-")[1] == package["version"]
         assert "share/jupyter/labextensions/hexdag-lab/static/third-party-licenses.json" in data
         config = json.loads(archive.read(data["etc/jupyter/jupyter_server_config.d/hexdag_jupyterlab.json"]))
     assert config == {"ServerApp": {"jpserver_extensions": {"hexdag_jupyterlab": True}}}

@@ -55,3 +55,12 @@ def test_all_pages_and_panes_are_sent_as_declared_and_every_declared_part_is_sen
 )
 def test_an_undeclared_message_is_noticed(message: dict[str, Any], union: Any) -> None:
     assert not is_declared(message, union)
+
+
+@pytest.mark.parametrize("message", [{}, {"t": "jump"}])
+def test_a_workbench_ignores_a_message_that_it_does_not_know(message: Any) -> None:
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        screen = Screen(lab)
+        screen.bench.receive(message)
+        assert screen.act("jump") == "there is no action 'jump'"
+        screen.bench.stop()

@@ -12,6 +12,7 @@ import traitlets
 
 from ...lab import Lab, Run
 from ...lab.kernel import deaf_in_cells
+from ..model.messages import ToPage, ToServer
 from ..render.module import workbench_module
 from ..session.updates import Gone
 from ..session.user_session import Identity, UserSession
@@ -32,10 +33,10 @@ class WorkbenchWidget(anywidget.AnyWidget):
         self.on_msg(self._heard)
         heard_beside_cells(self)
 
-    def _heard(self, _: Any, message: dict[str, Any], __: Any) -> None:
+    def _heard(self, _: Any, message: ToServer, __: Any) -> None:
         self.bench.receive(message)
 
-    def _put(self, message: dict[str, Any]) -> None:
+    def _put(self, message: ToPage) -> None:
         if self.comm is None:
             raise Gone
         self.send(message)

@@ -20,6 +20,7 @@ from ...runtime.publish.run_view import RunView
 from ..model import models, run_panel
 from ..model.decision import decided, decision
 from ..model.graph import Stream
+from ..model.messages import LabelsMessage, ShownParts
 from ..model.node_panel import group_panel, node_panel
 from ..model.questions import asked
 from ..model.replay import Moment, Replay
@@ -32,13 +33,12 @@ LARGE = 10_000  #: nodes; the graph of a larger run is sent after its page has l
 FIRST_ESTIMATE = 5.0  #: seconds until the remaining time of a large run is estimated
 ESTIMATE_REUSE = 20  #: an estimate that took 0.1 s is shown for 20 times as long
 PANES = ("Timeline", "Log", "Results", "History")
-ScreenParts = dict[str, Any]
 
 
 class RunScreen:
     """One run. `send(message)` gets the messages of the graph, `parts()` returns everything else."""
 
-    def __init__(self, run: Run, viewer: str, send: Callable[[dict[str, Any]], None]) -> None:
+    def __init__(self, run: Run, viewer: str, send: Callable[[Any], None]) -> None:
         self.run, self._viewer, self._send = run, viewer, send
         self._replay, self._stream, self._spans = Replay(run.feed), Stream(), Spans()
         self._read: Overlay[NodeRecord] = Overlay({})  # the nodes whose metrics are in `_found`
@@ -88,7 +88,7 @@ class RunScreen:
         events = self.run.feed.events[:]
         return self._replay.at(bisect.bisect_right(events, self.past, key=lambda event: event.at))
 
-    def parts(self, whole: bool = True) -> ScreenParts:
+    def parts(self, whole: bool = True) -> ShownParts:
         """All that is shown now; without `whole`, only the header."""
         moment = self._moment()
         state, view = moment.state, self.run.view
@@ -142,7 +142,7 @@ class RunScreen:
         changed |= dict.fromkeys(self._labels.keys() - labels.keys(), "")
         if changed or old != self._stale:
             self._labels, self._stale = dict(labels), old
-            self._send({"t": "labels", "labels": changed, "stale": old})
+            self._send(LabelsMessage(t="labels", labels=changed, stale=old))
 
     def _decisions(self, moment: Moment) -> list[dict[str, Any]]:
         """The open proposals, and the latest decided ones."""

@@ -11,9 +11,9 @@ from ...core.replica.conflicts import Resolution
 from ...core.votes.agent import Role
 from ...core.votes.ballot import choice_of
 from ...lab import Lab, Run, SharedDraft
+from ..model import messages
 from .editing import edited, literal
 
-UserAction = Mapping[str, Any]
 VERBS = ("pause", "resume", "cancel", "finish")
 DRAIN_TIMEOUT = 0.5  #: seconds to wait for a refusal; after that the drain continues in the background
 ACTIVE = ("RUNNING", "PAUSED")
@@ -139,7 +139,7 @@ class UserSession:
 # -- the actions of a page, by name
 
 
-def perform(user: UserSession, run: Run | None, message: UserAction) -> str:
+def perform(user: UserSession, run: Run | None, message: messages.DoMessage) -> str:
     """Perform an action. Raises `HexdagError`, or ValueError for a message that makes no sense."""
     act = str(message.get("act"))
     if act in _ON_LAB:
@@ -151,30 +151,30 @@ def perform(user: UserSession, run: Run | None, message: UserAction) -> str:
     return _ON_RUN[act](user, run, message)
 
 
-def _vote(user: UserSession, m: UserAction) -> str:
+def _vote(user: UserSession, m: messages.DoVote) -> str:
     reason, seen = str(m.get("reason", "")), str(m.get("seen", ""))
     limit = None if m.get("most_lost") in (None, "") else float(m["most_lost"])
     return user.vote(str(m["proposal"]), str(m["choice"]), reason, seen, limit)
 
 
-def _try(user: UserSession, m: UserAction) -> str:
+def _try(user: UserSession, m: messages.DoTry) -> str:
     """Let the proposed nodes run once before the vote."""
     id_, found = str(m["proposal"]), user.identity
     proposal, via = user.lab.open_run(id_.rpartition("/")[0]).proposal(id_), found.via if found else ""
     return user.act("try a proposal", lambda by: proposal.try_out(by, via=via, seen=str(m.get("seen", ""))))
 
 
-def _answer(user: UserSession, m: UserAction) -> str:
+def _answer(user: UserSession, m: messages.DoAnswer) -> str:
     return user.answer(str(m["question"]), str(m["value"]), int(m["seen"]))
 
 
-def _vote_all(user: UserSession, m: UserAction) -> str:
+def _vote_all(user: UserSession, m: messages.DoVoteAll) -> str:
     """Approve several proposals, each in the state that the screen shows."""
     said = [user.vote(str(id_), "approve", "", str(seen)) for id_, seen in m["proposals"]]
     return "; ".join(text for text in said if text)
 
 
-def _edit(user: UserSession, m: UserAction) -> str:
+def _edit(user: UserSession, m: messages.DoEdit) -> str:
     """Propose a change of a proposal in its place."""
     id_ = str(m["proposal"])
     run = user.lab.open_run(id_.rpartition("/")[0])
@@ -188,41 +188,41 @@ def _edit(user: UserSession, m: UserAction) -> str:
     return user.vote(id_, "request_changes", f"edited by {user.viewer}: see the newer proposal", "")
 
 
-def _again(user: UserSession, m: UserAction) -> str:
+def _again(user: UserSession, m: messages.DoAgain) -> str:
     id_ = str(m["proposal"])
     proposal = user.lab.open_run(id_.rpartition("/")[0]).proposal(id_)
     return user.act("propose again", lambda by: proposal.propose_again(by))
 
 
-def _steer(user: UserSession, run: Run, m: UserAction) -> str:
+def _steer(user: UserSession, run: Run, m: messages.DoSteer) -> str:
     verb = str(m["verb"])
     if verb not in VERBS:
         raise ValueError(f"a run cannot be told to {verb}")
     return user.steer(run, verb)
 
 
-def _retry(user: UserSession, run: Run, m: UserAction) -> str:
+def _retry(user: UserSession, run: Run, m: messages.DoRetry) -> str:
     return user.act("run a node again", lambda by: run.retry(m.get("node") or None, by=by))
 
 
-def _rerun(user: UserSession, run: Run, m: UserAction) -> str:
+def _rerun(user: UserSession, run: Run, m: messages.DoRerun) -> str:
     return user.act("run a node again", lambda by: run.rerun(str(m["node"]), by=by))
 
 
-def _stale(user: UserSession, run: Run, _: UserAction) -> str:
+def _stale(user: UserSession, run: Run, _: messages.DoStale) -> str:
     return user.act("run nodes again", lambda by: run.run_stale(by=by))
 
 
-def _revert(user: UserSession, run: Run, m: UserAction) -> str:
+def _revert(user: UserSession, run: Run, m: messages.DoRevert) -> str:
     return user.act("go back to a version", lambda by: run.revert(int(m["to"]), by=by))
 
 
-def _set_result(user: UserSession, run: Run, m: UserAction) -> str:
+def _set_result(user: UserSession, run: Run, m: messages.DoSet) -> str:
     value = literal(str(m["value"]), "the result")
     return user.act("set a result", lambda by: run.set_result(str(m["node"]), value, str(m.get("reason", "")), by=by))
 
 
-def _change(user: UserSession, run: Run, m: UserAction) -> str:
+def _change(user: UserSession, run: Run, m: messages.DoChange) -> str:
     """New parameters for a node, which runs again with them."""
     node, given = str(m["node"]), {str(key): str(text) for key, text in m["params"].items()}
     spec = run.view.dag.nodes[node]
@@ -232,12 +232,12 @@ def _change(user: UserSession, run: Run, m: UserAction) -> str:
     return user.act("change a node", lambda by: run.set_params(node, new, by=by, reason=str(m.get("reason", ""))))
 
 
-def _drain(user: UserSession, m: UserAction) -> str:
+def _drain(user: UserSession, m: messages.DoDrain) -> str:
     worker = str(m["worker"])
     return user.drain(worker) or f"{worker} has stopped."
 
 
-def _choose(user: UserSession, m: UserAction) -> str:
+def _choose(user: UserSession, m: messages.DoChoose) -> str:
     """Settle a conflict of a draft."""
     for draft in user.lab.drafts():
         for held in draft.conflicts if draft.name == m["draft"] else ():
@@ -246,11 +246,11 @@ def _choose(user: UserSession, m: UserAction) -> str:
     return "this conflict is settled already"
 
 
-_ON_LAB: Mapping[str, Callable[[UserSession, UserAction], str]] = {
+_ON_LAB: Mapping[str, Callable[[UserSession, Any], str]] = {
     "vote": _vote, "vote_all": _vote_all, "try": _try, "answer": _answer, "edit": _edit, "again": _again,
     "drain": _drain, "choose": _choose,
 }  # fmt: skip
-_ON_RUN: Mapping[str, Callable[[UserSession, Run, UserAction], str]] = {
+_ON_RUN: Mapping[str, Callable[[UserSession, Run, Any], str]] = {
     "steer": _steer, "retry": _retry, "rerun": _rerun, "stale": _stale, "revert": _revert, "set": _set_result,
     "change": _change,
 }  # fmt: skip

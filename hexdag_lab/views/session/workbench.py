@@ -1,16 +1,6 @@
 """`Workbench`: the server's side of one open screen. It knows neither Panel nor widgets.
 
-The browser sends messages, and gets messages with what is to be shown:
-
-    {t: "hello"}                        a screen is new: it gets everything
-    {t: "graph"}                        its graph is new, or has missed a message: it gets all of the graph
-    {t: "go", page, run, node, …}       look at something else
-    {t: "do", n, act, …}                an action of the user; the answer is {t: "done", n, text}
-    {t: "bye"}                          a screen is gone, for example because its cell ran again
-
-    {t: "graph"} {t: "delta"} {t: "labels"}     the graph, see model/graph.py
-    {t: "show", parts: {name: data}}            the parts of the screen that have changed
-    {t: "there"}                                a screen is gone; if there is another one, it says hello
+The messages that it gets and sends are declared in model/messages.py.
 """
 
 from __future__ import annotations
@@ -19,16 +9,17 @@ import logging
 import secrets
 import threading
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Unpack, cast
 
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.machine.state import RunState
 from ...lab import Lab, Run
 from ...lab.run import reopener
 from ...lab.run_index import RunRow
+from ..model.messages import DoMessage, GoMessage, ShownParts, ToPage, ToServer
 from .lab_pages import LabPages
 from .run_screen import PANES, RunScreen
 from .updates import Gone, Updates
@@ -47,7 +38,7 @@ ORPHANED = (
 
 AWAY = "The store does not answer: {}. This page continues when it does."
 
-SendToPage = Callable[[dict[str, Any]], None]
+SendToPage = Callable[[ToPage], None]
 
 
 class PageAddress(NamedTuple):
@@ -94,24 +85,26 @@ class Workbench:
 
     # -- messages
 
-    def receive(self, message: Mapping[str, Any]) -> None:
+    def receive(self, message: ToServer) -> None:
         """A message of the browser. It may be called on any thread."""
-        match message.get("t"):
+        if "t" not in set(message):  # ignored, like a message of an unknown kind
+            return
+        match message["t"]:
             case "hello":
                 self.updates.do(partial(self._hello, message.get("known")))
             case "graph":
                 self.updates.do(self._greet)
             case "go":
-                self.updates.do(partial(self._go, dict(message)))
+                self.updates.do(partial(self._go, message.copy()))
             case "bye":
                 self.updates.do(self._rest)
             case "do":  # in a thread of its own, because it may wait for a store or a leader
-                threading.Thread(target=self._act, args=(dict(message),), name="hexdag-action", daemon=True).start()
+                threading.Thread(target=self._act, args=(message.copy(),), name="hexdag-action", daemon=True).start()
 
     def first(self) -> dict[str, Any]:
         """The messages that a new page would get, so that it can have them from the start; none if that takes long. It
         says by their `key` that it has them."""
-        found: list[dict[str, Any]] = []
+        found: list[ToPage] = []
         ready = threading.Event()
 
         def look() -> None:
@@ -138,7 +131,7 @@ class Workbench:
         """The page is closed."""
         self.updates.stop()
 
-    def _send(self, message: dict[str, Any]) -> None:
+    def _send(self, message: ToPage) -> None:
         self._to_page(message)
 
     def _hello(self, known: object = None) -> None:
@@ -198,7 +191,7 @@ class Workbench:
             "warning": self._warning,
         }  # fmt: skip
 
-    def _go(self, message: dict[str, Any]) -> None:
+    def _go(self, message: GoMessage) -> None:
         """Look at another page, run, node, moment or pane."""
         page, run = str(message.get("page", self._place.page)), str(message.get("run", self._place.run))
         if self._only is None and run != self._place.run:
@@ -221,7 +214,7 @@ class Workbench:
         self._show(place=self._place._asdict())
         self._moved(self._place)
 
-    def _act(self, message: dict[str, Any]) -> None:
+    def _act(self, message: DoMessage) -> None:
         """Execute an action of the user, and report its outcome."""
         run = None if self._run is None else self._run.run
         try:
@@ -231,17 +224,17 @@ class Workbench:
             if not isinstance(error, (HexdagError, ValueError, TypeError, KeyError)):
                 _log.exception("an action failed: %s", message.get("act"))
         with suppress(Gone):
-            self._send({"t": "done", "n": message.get("n"), "text": text})
+            self._send({"t": "done", "n": message.get("n", 0), "text": text})
             self.updates.do(self._refresh)
 
     # -- the content
 
-    def _show(self, **parts: Any) -> None:
+    def _show(self, **parts: Unpack[ShownParts]) -> None:
         """Send the parts that the browser does not have already."""
         new = {part: data for part, data in parts.items() if part not in self._shown or self._shown[part] != data}
         if self._greeted and new:
             self._shown |= new
-            self._send({"t": "show", "parts": new})
+            self._send({"t": "show", "parts": cast(ShownParts, new)})
 
     def _draw(self, state: RunState) -> None:
         if self._run is not None and self._drawn and self._whole and state.run == self._run.run.id:
@@ -309,8 +302,10 @@ class Workbench:
             self._show(decide=self._pages.decide(self._rows))
         elif page == "Runs":
             self._show(runs=self._pages.runs(self._rows))
-        elif page in ("Compare", "Agents") and self._run is None:
-            self._show(**{page.lower(): {"none": True}})  # there is no run yet
+        elif page == "Compare" and self._run is None:
+            self._show(compare={"none": True})  # there is no run yet
+        elif page == "Agents" and self._run is None:
+            self._show(agents={"none": True})
         elif page == "Compare" and self._run is not None:
             self._show(compare=self._pages.compare(self._run.run, *self._sides))
         elif page == "Drafts":

@@ -16,6 +16,7 @@ import param
 from panel.custom import AnyWidgetComponent
 from panel.io.state import set_curdoc
 
+from ..model.messages import ToPage
 from ..session.updates import Gone
 
 PATIENCE = 5.0  #: seconds between two checks whether the page of an unsent message is still open
@@ -42,7 +43,7 @@ class WorkbenchPane(AnyWidgetComponent):
                 self._received = message["number"]
                 self.receive({key: value for key, value in message.items() if key != "number"})
 
-    def put(self, page: Page, message: dict[str, Any]) -> None:
+    def put(self, page: Page, message: ToPage) -> None:
         """Send a message from another thread, and return when it is on its way. Raises `Gone` if the page is closed."""
         packed = _packed(message)
 
@@ -85,9 +86,9 @@ class Page:
         done.result()
 
 
-def _packed(message: dict[str, Any]) -> dict[str, Any]:
+def _packed(message: ToPage) -> dict[str, Any]:
     """The message as JSON text. Bokeh would encode every list element separately, which is slow for a large graph."""
     try:
         return {"json": json.dumps(message, allow_nan=False, separators=(",", ":"))}
     except ValueError:  # NaN and infinity do not exist in JSON; Bokeh can send them
-        return message
+        return dict(message)

@@ -1,5 +1,5 @@
-// The workbench: six pages in one frame, or one run in a notebook's cell. The server's side is views/session/workbench.py, which
-// also has the messages. Everything stands in a shadow root, so that no style of the page around it gets in.
+// The workbench: six pages in one frame, or one run in a notebook's cell. The server's side is views/session/workbench.py, and
+// views/model/messages.py has the messages. Everything stands in a shadow root, so that no style of the page around it gets in.
 
 import { html, render as paint } from "htm/preact";
 import { useEffect, useRef, useState } from "preact/hooks";
