@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ast
 import inspect
+import re
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import fields
@@ -50,10 +51,11 @@ def event_table() -> str:
     for kind in kinds():
         if kind is events.Event:
             continue
-        said = " ".join((kind.__doc__ or "").split())
+        said, _, attributes = inspect.cleandoc(kind.__doc__ or "").partition("\nAttributes:")
+        notes = re.sub(r"(?m)^    (\w+):", r"<br>`\1`:", attributes)
         inside = " *internal*" if issubclass(kind, events.UNHOOKED) else ""
         typed = [f"`{field.name}: {field.type}`" for field in fields(kind) if field.name not in common]
-        rows.append((f"`{kind.__name__}`", said + inside, "<br>".join(typed)))
+        rows.append((f"`{kind.__name__}`", " ".join((said + inside + notes).split()), "<br>".join(typed)))
     return table(("kind", "what it says", "fields"), rows)
 
 

@@ -50,23 +50,38 @@ You do the work of one step. Answer with its result and nothing else."""
 
 @dataclass(slots=True, eq=False)
 class LLMAgent(Agent):
-    """An agent with a language model: `LLMAgent("reviewer", model="openai:…", trust=0.6, goal="…")`.
+    """An agent with a language model. It also takes the arguments of `Agent`, and needs the extra `llm`.
 
-    model      a model name of pydantic-ai, or the name of a model at `url`, an OpenAI-compatible server
-    key        the environment variable with the key for `url`; known providers have their own (OPENAI_API_KEY, …)
-    fallback   a model or `Endpoint` to use if the first one does not answer
-    goal       the goal of the lab, which the agent uses to judge and propose
-    votes      whether it votes;  proposes  events after which it may propose: {"NodeFailed", "NodeSucceeded:fit_*"}
-    runs       whether it runs the nodes that are assigned to it
-    may        "add" only adds nodes of the catalog; "edit" also removes nodes, and adds or removes edges
-    seconds    the timeout for one question with all retries; after that, the agent counts as absent
-    retries    how often it may correct an invalid answer;  looks  how often it may ask for more of the graph
-    answer_tokens  the longest answer, with what the model reasons before it
-    tokens, cost   limits on the sum of its calls in one run; these also count towards the run's budget
-    price      (in, out) for a million tokens, if it is not publicly known
-    record, rehearse   a file to record answers in, or to replay them from instead of asking a model
+    Args:
+        model: A model name of pydantic-ai, or the name of a model at `url`.
+        url: The address of an OpenAI-compatible server.
+        key: The name of the environment variable with the key for `url`. Known providers have their own, such as
+            `OPENAI_API_KEY`.
+        fallback: A model or `Endpoint` to use if the first one does not answer.
+        goal: The goal of the lab, by which the agent judges and proposes.
+        votes: Whether it votes.
+        proposes: The events after which it may propose, such as `{"NodeFailed", "NodeSucceeded:fit_*"}`.
+        runs: Whether it runs the nodes that are assigned to it.
+        may: "add" only adds nodes of the catalog. "edit" also removes nodes, and adds or removes edges.
+        seconds: The timeout for one question with all retries, after which the agent counts as absent.
+        retries: How often it may correct an invalid answer.
+        looks: How often it may ask for more of the graph. Defaults to 2, or to 0 with `url`.
+        tokens: The most tokens of all its calls in one run.
+        cost: The most that all its calls in one run may cost. They also count towards the run's budget.
+        price: The price of a million tokens as (in, out), if it is not publicly known.
+        output: How the schema of the answer is sent; see `Endpoint`.
+        answer_tokens: The longest answer, including the model's reasoning.
+        context_tokens: The most tokens for each description of the graph in a prompt.
+        temperature: The sampling temperature. None leaves it to the model.
+        record: A file to record answers in.
+        rehearse: A file to replay answers from, instead of asking a model.
 
-    Needs the extra `llm`. Raises ImportError without it, and `SchemaError` for invalid options.
+    Raises:
+        ImportError: If the extra is not installed.
+        SchemaError: If an option is invalid.
+
+    Example:
+        >>> lab.add_agent(hx.LLMAgent("reviewer", model="openai:…", trust=0.6, goal="a low error at low cost"))
     """
 
     model: str = ""
@@ -119,11 +134,25 @@ class LLMAgent(Agent):
         super(LLMAgent, self).__post_init__()  # `dataclass(slots=True)` replaces the class, so name it
 
     async def suggest(self, request: str, run: Run | None = None) -> Changeset:
-        """Draft the change of a run (default: the lab's latest) that a person describes in words, without proposing it.
+        """Draft a change that a person describes in words, without proposing it.
 
-        It is made of the lab's catalog, and passes the lab's checks for a proposal by the owner. If the operations do
-        not suffice, it is empty and its reason says what is missing. The calls count towards the agent's limits and the
-        run's budget. Raises `NoAnswer` if there is no valid answer."""
+        The calls count towards the agent's limits and the run's budget.
+
+        Args:
+            request: The description.
+            run: Defaults to the lab's latest run.
+
+        Returns:
+            A change made of the lab's catalog, which passes the checks for a proposal by the owner. If the operations
+            do not suffice, it is empty and its reason says what is missing.
+
+        Raises:
+            NoAnswer: If the model gives no valid answer.
+            ValueError: If the request is empty.
+
+        Example:
+            >>> run.propose(await helper.suggest("also fit a deeper tree"))
+        """
         context = self._lab().context(run)
         words = " ".join(request.split())
         if not words:

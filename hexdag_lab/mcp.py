@@ -141,7 +141,23 @@ class Served:
 
 
 def served(lab: Lab, *agents: str, port: int = 0, rows: bool = False) -> Served:
-    """Serve these agents of a lab on 127.0.0.1; port 0 picks a free one. `rows`: they may see the data in results."""
+    """Serve a lab to MCP clients over HTTP, on 127.0.0.1.
+
+    Args:
+        lab: The lab.
+        *agents: The names of the agents that may connect.
+        port: The port. 0 picks a free one.
+        rows: Whether the agents may see the data in results.
+
+    Returns:
+        The server.
+
+    Raises:
+        ValueError: If no agent is named.
+
+    Example:
+        >>> server = served(lab, "scout")
+    """
     if not agents or not all(agents):
         raise ValueError("name the agents that may connect, as in served(lab, 'scout')")
     return Served(lab, agents, port, rows)

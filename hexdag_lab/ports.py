@@ -42,7 +42,12 @@ class Row(NamedTuple):
 
 
 class Lease(NamedTuple):
-    """An exclusive right to a name for `ttl` seconds. `token` is greater than that of every earlier holder."""
+    """An exclusive right to a name.
+
+    Attributes:
+        token: A number that is greater than that of every earlier holder.
+        ttl: The seconds for which it lasts.
+    """
 
     name: str
     owner: str
@@ -51,14 +56,24 @@ class Lease(NamedTuple):
 
 
 class CommitRefused(NamedTuple):
-    """Why a commit was refused: `kind` is "guard" (a revision has changed) or "fence" (the lease is lost)."""
+    """The reason why a commit was refused.
+
+    Attributes:
+        kind: "guard" if a revision has changed, "fence" if the lease is lost.
+    """
 
     kind: str
     key: str
 
 
 class Durability(NamedTuple):
-    """Which faults an acknowledged commit survives: a killed process, a power cut, the loss of the leading server."""
+    """The faults that an acknowledged commit survives.
+
+    Attributes:
+        crash: A killed process.
+        power: A power cut.
+        failover: The loss of the leading server.
+    """
 
     crash: bool
     power: bool
@@ -66,7 +81,7 @@ class Durability(NamedTuple):
 
     @property
     def words(self) -> str:
-        """The same for people: "a crash and a power cut, but not the loss of its leading server"."""
+        """The faults in words, such as "a crash and a power cut, but not the loss of its leading server"."""
         faults = ("a crash", "a power cut", "the loss of its leading server")
         survived = [fault for fault, holds in zip(faults, self, strict=True) if holds]
         fatal = [fault for fault, holds in zip(faults, self, strict=True) if not holds]
@@ -76,11 +91,12 @@ class Durability(NamedTuple):
 
 
 class Limits(NamedTuple):
-    """The size limits of a store; None is no limit.
+    """The size limits of a store. None means no limit.
 
-    value   bytes of one value or row
-    commit  bytes of all values and rows of one commit
-    keys    keys in one commit, where each stream counts as two
+    Attributes:
+        value: The bytes of one value or row.
+        commit: The bytes of all values and rows of one commit.
+        keys: The keys in one commit, where each stream counts as two.
     """
 
     value: int
@@ -105,13 +121,17 @@ class Store(Protocol):
     limits: Limits
 
     async def open(self) -> None:
-        """Connect, and create what is missing. Raises `StoreUnavailable` within 5 s if there is no answer."""
+        """Connect, and create what is missing.
+
+        Raises:
+            StoreUnavailable: If there is no answer within 5 seconds.
+        """
 
     async def close(self) -> None:
         """Release all resources."""
 
     async def get(self, key: str) -> Value | None:
-        """The value under a key, or None."""
+        """Return the value of a key, or None."""
 
     async def commit(
         self,
@@ -120,44 +140,87 @@ class Store(Protocol):
         append: Mapping[str, Sequence[bytes]] = {},
         fence: Lease | None = None,
     ) -> int | CommitRefused:
-        """Atomically put all values (None deletes), append all rows, and return the new revision.
+        """Write values and append rows atomically.
 
-        If a guarded key does not have its revision (0: absent), or the fence is not the current, unexpired lease,
-        nothing changes, and the result is a `CommitRefused`. The fence is checked first. A commit beyond the store's
-        `limits` raises `SchemaError`, and nothing changes."""
+        Args:
+            guards: The revision that each of these keys must have; 0 if it must be absent.
+            puts: The new values by key. None deletes a key.
+            append: The new rows by stream.
+            fence: A lease that must be current and unexpired. It is checked before the guards.
+
+        Returns:
+            The new revision. If the fence or a guard does not hold, a `CommitRefused`, and nothing changes.
+
+        Raises:
+            SchemaError: If the commit exceeds the store's `limits`. Nothing changes.
+        """
 
     async def read(self, stream: str, after: int = 0, limit: int = 1000) -> list[Row]:
-        """The rows of a stream with seq > after, in order, at most `limit`. Trimmed rows are missing."""
+        """Return rows of a stream in order. Trimmed rows are missing.
+
+        Args:
+            stream: The stream's name.
+            after: Only rows with a greater `seq` are returned.
+            limit: The most rows to return.
+        """
 
     async def trim(self, stream: str, upto: int) -> None:
-        """Delete the rows with seq <= upto, which the caller has stored elsewhere. The last row of a stream is kept,
-        and numbers continue as before. A store may delete fewer rows. Repeating it is harmless."""
+        """Delete old rows, which the caller has stored elsewhere.
+
+        The last row of a stream is kept, and numbers continue as before. A store may delete fewer rows. Repeating the
+        call is harmless.
+
+        Args:
+            stream: The stream's name.
+            upto: The `seq` of the last row to delete.
+        """
 
     def watch(self, stream: str, after: int = 0) -> AsyncGenerator[Row, None]:
-        """Yield the rows of a stream with seq > after, at most 1 s after their commit, without end. If the server is
-        unreachable, this waits for it."""
+        """Follow a stream without end. If the server is unreachable, wait for it.
+
+        Args:
+            stream: The stream's name.
+            after: Only rows with a greater `seq` are yielded.
+
+        Yields:
+            Each row, at most 1 second after its commit.
+        """
 
     async def acquire(self, name: str, owner: str, ttl: float) -> Lease | None:
-        """Acquire a lease; None if another owner holds it. The same owner can acquire its lease again, with a new
-        token. If the holder was a process on this host and has died, its lease is free at once."""
+        """Acquire a lease. If its holder was a process on this host and has died, it is free at once.
+
+        Args:
+            name: The name of the lease.
+            owner: The new holder. The same owner can acquire its lease again, with a new token.
+            ttl: The seconds for which the lease lasts.
+
+        Returns:
+            The lease, or None if another owner holds it.
+        """
 
     async def renew(self, lease: Lease) -> bool:
-        """Extend a lease by its ttl. Returns False if it was lost."""
+        """Extend a lease by its `ttl`.
+
+        Returns:
+            False if the lease was lost.
+        """
 
     async def release(self, lease: Lease) -> None:
         """Release a lease. Later tokens are still greater."""
 
     async def holder(self, name: str) -> str | None:
-        """The owner of a lease; None if nobody holds it."""
+        """Return the owner of a lease, or None if nobody holds it."""
 
 
 @runtime_checkable
 class BatchStore(Store, Protocol):
-    """A store that reads many values at once. With any other store, they are read one by one. Define `get_all` in the
-    class that defines `get`, because an inherited one is not used with a `get` of your own."""
+    """A store that reads many values at once. From any other store, they are read one by one.
+
+    Define `get_all` in the class that defines `get`: an inherited one is not used with a `get` of your own.
+    """
 
     async def get_all(self, keys: Sequence[str]) -> list[Value | None]:
-        """The value under each key, or None. They may be of different revisions."""
+        """Return the value of each key, or None. The values may be of different revisions."""
 
 
 class ListedBlob(NamedTuple):
@@ -179,10 +242,14 @@ class Blobs(Protocol):
         """Store bytes and return their SHA-256."""
 
     def get(self, sha256: str) -> bytes:
-        """The bytes of a blob. Raises `StoreUnavailable` if it is missing or damaged."""
+        """Return the bytes of a blob.
+
+        Raises:
+            StoreUnavailable: If it is missing or damaged.
+        """
 
     def has(self, sha256: str) -> bool:
-        """Whether a blob exists."""
+        """Return whether a blob exists."""
 
 
 @runtime_checkable
@@ -190,7 +257,7 @@ class ListedBlobs(Blobs, Protocol):
     """A blob store whose unused blobs can be collected."""
 
     def listed(self) -> Iterator[ListedBlob]:
-        """All blobs. Those that are written or deleted at the same time may be missing."""
+        """Iterate over all blobs. Those that are written or deleted meanwhile may be missing."""
 
     def remove(self, sha256: str) -> None:
         """Delete a blob if it exists."""
@@ -199,7 +266,11 @@ class ListedBlobs(Blobs, Protocol):
         """Register the URL of a store whose labs keep blobs here."""
 
     def used_by(self) -> tuple[str, ...]:
-        """The URLs of all registered stores, sorted. Raises `StoreUnavailable` if one of them cannot be read."""
+        """Return the URLs of all registered stores, sorted.
+
+        Raises:
+            StoreUnavailable: If one of them cannot be read.
+        """
 
 
 class Pool(Protocol):
@@ -208,10 +279,16 @@ class Pool(Protocol):
     The controller calls it in order for each run, and for several runs at the same time."""
 
     async def open(self, put: Put) -> None:
-        """Start workers or connect to them, then send a `PoolChanged` report. Raises `PoolUnavailable` within 5 s if
-        there is no answer.
+        """Start workers or connect to them, then send a `PoolChanged` report.
 
-        The other methods may be called before this has finished. They take effect once there are workers."""
+        The other methods may be called before this has finished. They take effect once there are workers.
+
+        Args:
+            put: The function that takes all reports.
+
+        Raises:
+            PoolUnavailable: If there is no answer within 5 seconds.
+        """
 
     async def close(self) -> None:
         """Stop everything that it has started, but not a cluster that it was given."""
@@ -220,16 +297,26 @@ class Pool(Protocol):
         """Make a graph version available to workers. The first is a whole graph, later ones are changesets on it."""
 
     async def submit(self, tasks: Sequence[Task], code: ReadCode) -> None:
-        """Run attempts. An input that is not computed yet is given by the node and fence of its attempt. `code` returns
-        the bytes for a task's reference to code. If a finished result that an attempt needs is gone, report both as
-        `Lost`."""
+        """Run attempts. If a finished result that an attempt needs is gone, report both as `Lost`.
+
+        Args:
+            tasks: The attempts. An input that is not computed yet is given by the node and fence of its attempt.
+            code: Returns the bytes for a task's reference to code.
+        """
 
     async def withdraw(self, run: str, attempts: Sequence[tuple[str, int]]) -> None:
         """Cancel attempts. Running ones may run to their end."""
 
     async def hold(self, run: str, attempts: Sequence[tuple[str, int]]) -> None:
-        """Stop queued attempts from starting. Running ones continue, but are not repeated if their worker dies. Each
-        stopped attempt is reported as `Unbegun`, at the latest when it would have started."""
+        """Stop queued attempts from starting.
+
+        Running ones continue, but are not repeated if their worker dies. Each stopped attempt is reported as `Unbegun`,
+        at the latest when it would have started.
+
+        Args:
+            run: The run's id.
+            attempts: The node and fence of each attempt.
+        """
 
     async def answer(self, run: str, answer: Answer) -> None:
         """Tell an attempt at a safe point whether to continue. If the answer is lost, the attempt asks again."""
@@ -241,14 +328,21 @@ class Pool(Protocol):
         """Release everything that is held for a run that has ended, except for the results of these attempts."""
 
     async def value(self, run: str, node: str, fence: int) -> Any:
-        """A result that is only in the pool. Raises `NotFinished` if it is lost."""
+        """Return a result that is only in the pool.
+
+        Raises:
+            NotFinished: If it is lost.
+        """
 
     def workers(self) -> list[Worker]:
-        """The workers with their current state."""
+        """Return the workers with their current state."""
 
     async def drain(self, worker: str) -> None:
-        """Stop a worker after its running nodes, and first move results that only it has. Raises `Refused` if there is
-        no such worker, or if it cannot be stopped."""
+        """Stop a worker after its running nodes. Results that only it has are moved first.
+
+        Raises:
+            Refused: If there is no such worker, or it cannot be stopped.
+        """
 
 
 @runtime_checkable

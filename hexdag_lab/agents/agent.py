@@ -37,17 +37,33 @@ class Bench(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class Agent:
-    """A member of a lab. `trust` is its weight in votes; `family` groups agents that tend to make the same errors.
+    """A member of a lab that votes, proposes, answers questions or runs nodes, through plain functions.
 
-    id            its name, which appears in proposals and ballots
-    role          "orchestrator" proposes and votes, "executor" runs nodes, proposes and advises, "observer" watches
-    capabilities  what it can do, as text: {"llm"}
-    vote, on_event, run, answer   plain functions, see the module
-    public_key    the public key (64 hexadecimal digits) of an agent that signs its own ballots and proposals; unsigned
-                  ones are refused. Default: the lab makes a key and signs for the agent
-    caps          how much it may propose in one run: `Caps(proposals=…, nodes=…, depth=…)`; None: the default limits
-    seconds       the timeout for one vote or event; None: two minutes. After that, the agent counts as absent
-    catalogued    whether it may only add nodes of the lab's catalog
+    The functions may be `async`. They should keep no state, because after a crash they are called in a new process.
+
+    Args:
+        id: Its name in proposals and ballots.
+        role: An "orchestrator" proposes and votes. An "executor" runs nodes, proposes and advises. An "observer"
+            watches.
+        trust: Its weight in votes.
+        family: Groups agents that tend to make the same errors.
+        capabilities: What it can do, such as `{"llm"}`.
+        vote: `vote(context)` returns True, False, "approve", "reject", "abstain", "request_changes" or a `Ballot`.
+        on_event: `on_event(event, context)` returns a `Changeset` to propose, or None.
+        public_key: The public key (64 hexadecimal digits) of an agent that signs its own ballots and proposals.
+            Unsigned ones are then refused. By default, the lab makes a key and signs for the agent.
+        caps: How much it may propose in one run. Defaults to the limits of `Caps`.
+        run: `run(inputs)` returns the result of a node with `@hx.node(agent=…)`. It runs on a worker.
+        seconds: The timeout for one vote or event, after which the agent counts as absent. Defaults to two minutes.
+        catalogued: Whether it may only add nodes of the lab's catalog.
+        answer: `answer(question)` returns the answer to a node's question, or None. It can also take the context.
+
+    Raises:
+        ValueError: If a value is invalid, or `public_key` is combined with `vote`, `on_event` or `answer`.
+        TypeError: If `caps` or one of the functions has the wrong type.
+
+    Example:
+        >>> lab.add_agent(hx.Agent("thrifty", vote=lambda context: context.proposal.effect.cost < 5))
     """
 
     id: str
@@ -106,31 +122,50 @@ class Agent:
     # Shortcuts for an agent that has been added to a lab.
 
     def context(self, run: object = None, proposal: Any = None) -> Any:
-        """The `context` that `vote` and `on_event` get at this moment, so that a test can call them.
+        """Return the context that `vote` and `on_event` would get now, so that a test can call them.
 
-        run       default: the lab's latest one
-        proposal  the one to vote on"""
+        Args:
+            run: Defaults to the lab's latest run.
+            proposal: The proposal to vote on.
+        """
         found = self._lab().context(run)
         return found if proposal is None else found._replace(proposal=found.run.proposals[proposal.id])
 
     def propose_node_addition(self, spec: Any, reason: str = "") -> Any:
-        """Propose one more node in the lab's latest run."""
+        """Propose to add a node to the lab's latest run.
+
+        Args:
+            spec: A node, spec or function.
+            reason: The reason that voters read.
+
+        Returns:
+            The `ProposalHandle`.
+        """
         return self._lab().propose(lambda dag: Changeset.on(dag).add_node(spec), reason)
 
     def propose_subgraph(self, parent: str, sub: Any, reason: str = "") -> Any:
-        """Propose a whole graph downstream of a node."""
+        """Propose to add a whole graph to the lab's latest run.
+
+        Args:
+            parent: The node that becomes the upstream of the graph's roots.
+            sub: The graph.
+            reason: The reason that voters read.
+
+        Returns:
+            The `ProposalHandle`.
+        """
         return self._lab().propose(lambda dag: Changeset.on(dag).add_subgraph(parent, sub), reason)
 
     def wait_for_approval(self, proposal: Any, timeout: float | None = None) -> Any:
-        """The final state of a proposal."""
+        """Wait for the final state of a proposal, as `ProposalHandle.wait` does."""
         return proposal.wait(timeout)
 
     def validate_proposal(self, proposal: Any) -> bool:
-        """Whether all checks of a proposal hold."""
+        """Return whether a proposal passes all its checks."""
         return all(check.ok for check in proposal.checks)
 
     def estimate_execution_cost(self, proposal: Any) -> float:
-        """The estimated cost of the nodes that a proposal starts."""
+        """Return the estimated cost of the nodes that a proposal starts."""
         return 0.0 if proposal.effect is None else float(proposal.effect.cost)
 
     def _lab(self) -> Bench:

@@ -13,15 +13,21 @@ from .agent import Agent
 
 @dataclass(slots=True, eq=False)
 class HumanAgent(Agent):
-    """A person in a lab, by default with a trust of 1.
+    """A person in a lab. It also takes the arguments of `Agent`.
 
-    With a function `vote`, a script votes for her, for rehearsals and tests.
+    Args:
+        id: The person's name.
+        trust: The person's weight in votes.
+        vote: A function that votes in the person's place, for rehearsals and tests.
+        remind: The seconds before a deadline at which the person is reminded, but not before half the time has passed.
+        otherwise: The ballot that is cast for the person, with `via` "default", if there is none at the policy's
+            deadline. None casts no ballot. Only the policy's deadline can approve.
 
-    remind     how many seconds before a deadline she gets a reminder, but not before half of the time has passed
-    otherwise  the ballot that is cast in her name, with `via` "default", if she has not voted at the policy's deadline:
-               "abstain" or "reject"; None: no ballot. Only the policy's deadline can approve
+    Raises:
+        ValueError: If a value is invalid.
 
-    Raises ValueError for invalid values.
+    Example:
+        >>> lab.add_agent(hx.HumanAgent("marie", otherwise="abstain"))
     """
 
     trust: float = 1.0

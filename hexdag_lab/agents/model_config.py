@@ -48,11 +48,20 @@ def check_extra() -> None:
 
 @dataclass(frozen=True)
 class Endpoint:
-    """A model: "provider:name", or its name at an OpenAI-compatible server with a `url`.
+    """A language model and its address.
 
-    key     the environment variable with the key, for an endpoint with a `url`; known providers have their own
-    output  how the schema of the answer is sent: "native" as a JSON schema, "tool" as a tool; None: automatic
-    price   (in, out) in money for a million tokens; None: the publicly known price, else 0
+    Args:
+        model: "provider:name", or the model's name at `url`.
+        url: The address of an OpenAI-compatible server.
+        key: The name of the environment variable with the key for `url`. Known providers have their own.
+        output: How the schema of the answer is sent: "native" as a JSON schema, "tool" as a tool. None chooses one.
+        price: The price of a million tokens as (in, out). Defaults to the publicly known price, or 0.
+
+    Raises:
+        SchemaError: If an argument is invalid, or `key` or `url` contains a secret.
+
+    Example:
+        >>> hx.LLMAgent("reviewer", model="openai:…", fallback=hx.Endpoint("qwen", "http://127.0.0.1:8080/v1"))
     """
 
     model: str
@@ -99,7 +108,11 @@ class Endpoint:
         return self.output == "native" if self.output else bool(self.url) or self.model.startswith("openai:")
 
     def secret(self) -> str | None:
-        """The key, from the environment. Raises `NoAnswer` if its variable is empty."""
+        """Read the key from the environment; None if `key` is not set.
+
+        Raises:
+            NoAnswer: If the variable is empty.
+        """
         if self.key is None:
             return None
         value = os.environ.get(self.key, "")
@@ -109,7 +122,7 @@ class Endpoint:
         return value
 
     def cost(self, tokens: tuple[int, int]) -> Fraction | None:
-        """The cost of tokens (in, out); None if there is no `price`."""
+        """Return the cost of tokens, given as (in, out); None if there is no `price`."""
         if self.price is None:
             return None
         price: Fraction = (tokens[0] * self.price[0] + tokens[1] * self.price[1]) / MILLION

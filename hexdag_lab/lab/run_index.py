@@ -18,7 +18,17 @@ GOING_ON = ("RUNNING", "PAUSED")
 
 
 class RunRow(NamedTuple):
-    """A run in a list. `led`: a live process leads it."""
+    """A run in a list of runs.
+
+    Attributes:
+        version: The number of its latest version.
+        done: The number of nodes that are done.
+        nodes: The number of all nodes.
+        open: The number of open proposals.
+        by: Who started it.
+        started: When it started, in unix seconds.
+        led: Whether a live process leads it.
+    """
 
     id: str
     status: str

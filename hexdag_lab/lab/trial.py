@@ -17,10 +17,10 @@ from .waiting import wait
 
 
 class TrialHandle(Mapping[str, Any]):
-    """The results of a trial by node: `p.trial["fit"]`. To read them waits until the trial is over.
+    """The results of a trial, by node. Reading one waits until the trial is over.
 
-    by, at     who has tried it, and when (unix seconds);  over  whether it has ended
-    nodes      what each node has come to: .state .seconds .why .failure .sampled
+    Example:
+        >>> p.try_out()["fit"]
     """
 
     def __init__(self, connection: Connection, run: str, proposal: str) -> None:
@@ -33,26 +33,37 @@ class TrialHandle(Mapping[str, Any]):
 
     @property
     def by(self) -> str:
-        """The person who has tried it."""
+        """The person who started the trial."""
         return self._trial.by
 
     @property
     def at(self) -> float:
-        """When, in unix seconds."""
+        """When it started, in unix seconds."""
         return self._trial.at
 
     @property
     def over(self) -> bool:
-        """Whether nothing of it runs any more."""
+        """Whether the trial has ended."""
         return self._trial.over
 
     @property
     def nodes(self) -> Mapping[str, Tried]:
-        """The current state of each node."""
+        """The current state of each node, with `state`, `seconds`, `why`, `failure` and `sampled`."""
         return self._trial.nodes
 
     def wait(self, timeout: float | None = None) -> dict[str, Any]:
-        """The results by node, once all have ended. Raises `RunFailed` if one has failed, and TimeoutError."""
+        """Wait until all nodes have ended.
+
+        Args:
+            timeout: The most seconds to wait.
+
+        Returns:
+            The results by node.
+
+        Raises:
+            RunFailed: If a node has failed.
+            TimeoutError: After `timeout` seconds.
+        """
         self._wait(timeout)
         bad = [f"{name}: {tried.why}" for name, tried in self.nodes.items() if tried.state is NodeState.FAILED]
         if bad:
@@ -66,7 +77,7 @@ class TrialHandle(Mapping[str, Any]):
         wait(self._connection.feed(self._run), over, timeout, lambda state: "")
 
     def preview(self, node: str) -> Preview:
-        """The preview of a node's result, as `run.result_preview` returns it."""
+        """Return the preview of a node's result, as `Run.result_preview` does."""
         tried = self.nodes[node]
         return preview(self._read, node, tried)
 

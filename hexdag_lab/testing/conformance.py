@@ -1,7 +1,7 @@
 """The conformance suite for stores: one coroutine function for each guarantee of `ports.Store`.
 
 Pass a function that returns a store which is not open yet. All of its stores must share the same data, like two
-processes that use one server. Run all checks with `await check_store(make)`, or each one as a test:
+processes that use one server. Run all checks with `await check_store(make)`, or each one as a test::
 
     @pytest.mark.parametrize("check", STORE_CHECKS, ids=lambda check: check.__name__)
     def test_store(check):
@@ -41,7 +41,20 @@ SHORT = 1.0  # seconds: a lease that expires during a check
 
 
 async def check_store(make: MakeStore) -> list[str]:
-    """Run all checks in order and return their names. Raises AssertionError for the first one that fails."""
+    """Run all checks on a store, in order.
+
+    Args:
+        make: Returns a store that is not open yet. All of its stores must share the same data.
+
+    Returns:
+        The names of the checks.
+
+    Raises:
+        AssertionError: For the first check that fails.
+
+    Example:
+        >>> await check_store(lambda: MyStore("my://server"))
+    """
     for check in STORE_CHECKS:
         await check(make)
     return [check.__name__ for check in STORE_CHECKS]

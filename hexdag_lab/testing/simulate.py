@@ -33,12 +33,14 @@ Right = tuple[bool, ...]
 
 
 class Voter(NamedTuple):
-    """One voter.
+    """A simulated voter.
 
-    right     the probability that the ballot is right
-    trust     the declared trust, as for an agent
-    family    voters that tend to make the same errors
-    together  the probability that a voter shares one random number with the family, instead of an independent one
+    Args:
+        name: Its name.
+        right: The probability that its ballot is right.
+        trust: Its declared trust, as for an agent.
+        family: Groups voters that tend to make the same errors.
+        together: The probability that it shares one random number with its family, instead of drawing its own.
     """
 
     name: str
@@ -49,7 +51,14 @@ class Voter(NamedTuple):
 
     @classmethod
     def several(cls, number: int, name: str, right: float, **more: Any) -> list[Voter]:
-        """Several equal voters: name-1, name-2, …"""
+        """Create equal voters, named `name-1`, `name-2`, and so on.
+
+        Args:
+            number: The number of voters.
+            name: The start of their names.
+            right: The probability that a ballot is right.
+            **more: Further arguments of `Voter`.
+        """
         return [cls(f"{name}-{i}", right, **more) for i in range(1, number + 1)]
 
 
@@ -99,13 +108,24 @@ def simulate_votes(
     histories: int = HISTORIES,
     seed: int = 0,
 ) -> Table:
-    """How often policies decide correctly for a group of voters.
+    """Measure how often policies decide correctly for a group of voters.
 
-    past       the number of earlier proposals with a known outcome, from which trust is learned
-    good       the share of proposals that are good
-    histories  the number of random histories to average over, for policies that learn
+    Args:
+        cast: The voters.
+        compare: The policies by name. Defaults to a selection of the built-in ones.
+        past: The number of earlier proposals with a known outcome, from which trust is learned.
+        good: The share of proposals that are good.
+        histories: The number of random histories to average over, for policies that learn.
+        seed: The seed of the random numbers.
 
-    Raises ValueError for an invalid group.
+    Returns:
+        A table with a row for each policy.
+
+    Raises:
+        ValueError: If the group is invalid, or a number is out of its range.
+
+    Example:
+        >>> print(simulate_votes([Voter("expert", 0.9), *Voter.several(4, "novice", 0.6)]))
     """
     voters = checked(cast)
     if not 0 < good < 1 or past < 0 or histories < 1:

@@ -55,16 +55,20 @@ class _Command:
 
 
 class World:
-    """One simulated run. All arguments but the seed have defaults that depend on the seed only.
+    """One simulated run. The defaults of all other arguments depend only on the seed.
 
-    dag, policy    the graph and the policy; the policy needs a deadline, because people may never answer
-    crashes        the probability that the controller crashes in a step
-    judged         how often a proposal is judged
-    moves          how often a move of a node is proposed; if above 0, half of the nodes have safe points
-    second_thoughts  how often other results are proposed: a node runs again, gets a value, or the run is reverted
-    pace           a factor for the duration of nodes, which is a few seconds
-    apply          the core under test
-    effects_first  perform effects before the journal is written, a fault that the simulation has to detect
+    Args:
+        seed: The seed of the random numbers.
+        dag: The graph.
+        policy: The policy. It needs a deadline, because people may never answer.
+        crashes: The probability that the controller crashes in a step.
+        apply: The core under test.
+        effects_first: Whether to perform effects before the journal is written, a fault that the simulation must
+            detect.
+        judged: How often a proposal is judged.
+        moves: How often a move of a node is proposed. If above 0, half of the nodes have safe points.
+        pace: A factor for the duration of nodes, which is a few seconds.
+        second_thoughts: How often other results are proposed: a node runs again, gets a value, or the run is reverted.
     """
 
     def __init__(

@@ -47,11 +47,15 @@ class CodeBlob:
 
 @record
 class Note:
-    """Progress (0 to 1), a log line, or printed lines of a running attempt. Notes are shown, but not journaled.
+    """Progress, a log line, or printed lines of a running attempt. Notes are shown, but not journaled.
 
-    stream    "stdout" or "stderr" if it was printed;  left_out  how many lines before these were dropped
-    passing   the line is not final, as in a progress bar;  attempt  1, 2, ...; 0 if the note is not from the node
-    metric    name, value and step (or None) of a number that `ctx.metric` reports
+    Attributes:
+        fraction: The progress, from 0 to 1.
+        attempt: The number of the attempt, from 1; 0 if the note is not from the node.
+        stream: "stdout" or "stderr" if the text was printed.
+        left_out: The number of lines that were dropped before these.
+        passing: Whether the line will be overwritten, as in a progress bar.
+        metric: The name, value and step (or None) of a number that `RunContext.metric` reported.
     """
 
     at: float
@@ -119,15 +123,19 @@ class Proposed:
 
 @dataclass(slots=True)
 class RunContext:
-    """The running attempt.
+    """The running attempt of a node, as `hx.context()` returns it.
 
-    run_id, node, attempt, version, worker   identify it, the version of the graph and the worker
-    values    the values of the node's parameters
-    restored  the state that an earlier attempt saved last, with `checkpoint` or `yield`, or None.
-              If a generator reads it, each yielded item is its whole state, and the last one is its result
-    decision  the final state of the last proposal waited for ("APPLIED", "REJECTED", ...), or None
-    asked     for a node that is assigned to an agent: the node's own function, which describes the task
-    returns   the pydantic model of its result, if it has one
+    Attributes:
+        worker: The worker that runs it.
+        values: The values of the node's parameters.
+        asked: For a node that is assigned to an agent, the node's own function, which describes the task.
+        returns: The pydantic model of the node's result, if it has one.
+
+    Example:
+        >>> ctx = hx.context()
+        >>> for epoch in range(ctx.restored or 0, 10):
+        ...     ctx.metric("loss", train(), step=epoch)
+        ...     ctx.checkpoint(epoch + 1)
     """
 
     task: Task
@@ -151,7 +159,10 @@ class RunContext:
 
     @property
     def restored(self) -> Any:
-        """The state that an earlier attempt saved last, with `checkpoint` or `yield`, or None."""
+        """The state that an earlier attempt saved last, with `checkpoint` or `yield`, or None.
+
+        If a generator reads it, each item that it yields is its whole state, and the last one is its result.
+        """
         self.goes_on = True
         return self._restored
 
@@ -167,31 +178,50 @@ class RunContext:
 
     @property
     def attempt(self) -> int:
-        """Which attempt of the node this is: 1, 2, 3."""
+        """The number of this attempt, from 1."""
         return self.task.attempt
 
     @property
     def version(self) -> int:
-        """The version of the graph that it was submitted from."""
+        """The version of the graph that the attempt was submitted from."""
         return self.task.version
 
     @property
     def decision(self) -> str | None:
-        """The final state of the last proposal that the node has waited for; None if there is none."""
+        """The final state of the last proposal that the node waited for, such as "APPLIED"; None if there is none."""
         return self.task.decision
 
     @property
     def dag(self) -> Dag:
-        """The graph as of the submission of this attempt. After a wait it is that of the node's first call, so that the
-        same code makes the same proposals."""
+        """The graph at the time this attempt was submitted.
+
+        After a wait, it is the graph of the node's first call, so that the same code makes the same proposals.
+        """
         return self._dag(self.task.run, self.task.sees)
 
     def propose(
         self, change: Changeset | Dag, reason: str = "", *, key: str | None = None, priority: int = 0
     ) -> Proposed:
-        """Propose a change of the graph. `key` identifies the proposal within the node: the same key, also in a later
-        attempt, is the same proposal. Without a key, the node's proposals are numbered, and a later attempt that makes
-        the same change finds the earlier proposal."""
+        """Propose a change of the graph.
+
+        Args:
+            change: A changeset, or the graph as it should be.
+            reason: The reason that voters read.
+            key: Identifies the proposal within the node, also in later attempts. Without a key, the node's proposals
+                are numbered, and a later attempt that makes the same change finds the earlier proposal.
+            priority: The order in queue and inbox, from -100 to 100, higher first.
+
+        Returns:
+            The proposal, for `wait_for`.
+
+        Raises:
+            DagError: If `change` is neither a changeset nor a graph.
+
+        Example:
+            >>> p = ctx.propose(hx.Changeset.on(ctx.dag).add_node(refine), "the fit is poor")
+            >>> ctx.wait_for(p)
+            'APPLIED'
+        """
         changeset = Changeset.between(self.dag, change) if isinstance(change, Dag) else change
         if not isinstance(changeset, Changeset):
             raise DagError(f"propose a Changeset or a Dag, not {type(change).__name__}")
@@ -223,8 +253,17 @@ class RunContext:
         return Changeset(changeset.base, nodes, changeset.edges, changeset.handling, results=changeset.results)
 
     def wait_for(self, proposal: Proposed | str) -> str:
-        """The final state of a proposal. If it is not decided yet, this ends the attempt and frees its slot. The
-        function is called again once there is a decision."""
+        """Wait for the decision on a proposal.
+
+        If it is not decided yet, this ends the attempt and frees its slot. The node's function is called again once
+        there is a decision.
+
+        Args:
+            proposal: The result of `propose`, or a proposal's id.
+
+        Returns:
+            The final state, such as "APPLIED".
+        """
         id_ = checked_as(str, getattr(proposal, "id", proposal), "the id of the proposal to wait for")
         decided = (self.task.decisions or {}).get(id_)
         if decided is None:
@@ -235,17 +274,30 @@ class RunContext:
         self, text: str, options: Any = None, *, to: Any = None, form: Any = None, default: Any = ...,
         seconds: float | None = None, key: str | None = None,
     ) -> Any:  # fmt: skip
-        """Ask people or agents for a value. Until there is an answer, this ends the attempt and frees its slot. The
-        function is called again once there is one, and this returns it.
+        """Ask people or agents for a value.
 
-        options  answers to choose from: a list, an enum class, or a dict of what people see and what you get
-        form     instead: a pydantic model, or a type such as int, that the answer has to fit. Without both it is text
-        to       who may answer: an agent, a name, or several; None: everybody who may vote
-        default  what counts if nobody has answered after `seconds`. Without it, it waits as long as it takes
-        key      a name for the question: it keeps its answer even if its text differs on the next call
+        If there is no answer yet, this ends the attempt and frees its slot. The node's function is called again once
+        there is one. An answer counts only for a question with the same text, options, form and `to`.
 
-        An answer counts only for a question with the same text, options, form and `to`.
-        Raises `SchemaError` for arguments that do not go together."""
+        Args:
+            text: The question.
+            options: The answers to choose from: a list, an enum class, or a dict from labels to values.
+            to: Who may answer: an agent, a name, or several. Defaults to everybody who may vote.
+            form: Instead of `options`, a pydantic model or a type such as `int` that the answer has to fit. Without
+                either, the answer is text.
+            default: The answer if nobody has answered after `seconds`. Without it, the node waits indefinitely.
+            seconds: The time after which `default` counts.
+            key: A name for the question. It then keeps its answer even if its text differs on the next call.
+
+        Returns:
+            The answer.
+
+        Raises:
+            SchemaError: If the arguments cannot be combined.
+
+        Example:
+            >>> target = hx.context().question("Which column?", ["price", "rent"])
+        """
         self._asked += 1
         asking = Asking.of(text, options, to, form, default, seconds)
         ask = replace(asking.ask, key=_key(key))
@@ -259,29 +311,52 @@ class RunContext:
             raise Suspend(found.id, replace(ask, why=_text(error)[:MAX_MESSAGE])) from None
 
     def skip(self, why: str) -> NoReturn:
-        """End this attempt: the node is skipped, with this reason, and has no result."""
+        """End this attempt and skip the node, which then has no result.
+
+        Args:
+            why: The reason that screens show.
+        """
         raise Skip(_text(why)[:MAX_MESSAGE] or "it skipped itself")
 
     def checkpoint(self, state: Any = UNCHANGED) -> None:
         """Save the state of the node at a safe point. A later attempt finds it in `restored`.
 
-        Returns when the state is in the journal, which takes some milliseconds. If the worker dies or the node is
-        moved, the node continues from here. If it already runs on another worker, this attempt ends here. Without a
-        state, only that check is made: call it right before a side effect that must not happen twice."""
+        This returns when the state is in the journal, which takes some milliseconds. If the worker dies or the node is
+        moved, the node continues from here. If it already runs on another worker, this attempt ends here.
+
+        Args:
+            state: The state to save. Without it, only the check for another worker is made: call it like this right
+                before a side effect that must not happen twice.
+        """
         has_history = self._proposed or self.task.questions or self.task.proposals
         self._save(state, self._earlier.bookmark(resumed=self.goes_on) if has_history else None)
         if state is not UNCHANGED:
             self.saved[:] = [state]
 
     def progress(self, fraction: float, text: str = "") -> None:
-        """Report the progress of the node, 0 to 1."""
+        """Report the progress of the node.
+
+        Args:
+            fraction: From 0 to 1.
+            text: A remark to show with it.
+        """
         number = number_of(fraction, "progress")
         self._note(_text(text), 0.0 if isnan(number) else min(1.0, max(0.0, number)))
 
     def metric(self, name: str, value: Any, step: float | None = None) -> None:
-        """Report a number, as `ctx.metric("loss", loss, step=epoch)`: the last one counts, and all make a curve.
+        """Report a number. The last value counts, and all values form a curve.
 
-        Raises `SchemaError` if the value is not a number, or the step is not a finite number."""
+        Args:
+            name: The name of the metric.
+            value: The number.
+            step: Its position on the curve.
+
+        Raises:
+            SchemaError: If the value is not a number, or the step is not a finite number.
+
+        Example:
+            >>> hx.context().metric("loss", loss, step=epoch)
+        """
         name = _name(name, "the name of a metric")
         if step is not None:
             what = f"the step of metric {name!r}"
@@ -340,7 +415,14 @@ _current: ContextVar[RunContext] = ContextVar("hexdag_lab_context")
 
 
 def context() -> RunContext:
-    """The `RunContext` of the running node. Raises `HexdagError` outside of a node."""
+    """Return the `RunContext` of the running node.
+
+    Raises:
+        HexdagError: Outside of a node.
+
+    Example:
+        >>> hx.context().progress(0.5, "half of the files")
+    """
     try:
         return _current.get()
     except LookupError:

@@ -16,10 +16,27 @@ def question(
     name: str, text: str, options: Any = None, *, to: Any = None, form: Any = None, default: Any = NOT_GIVEN,
     seconds: float | None = None, **node: Any,
 ) -> NodeSpec:  # fmt: skip
-    """A node that is nothing but a question; its result is the answer: `hx.question("ok", "Go on?", [True, False])`.
+    """Create a node that only asks a question. Its result is the answer.
 
-    The arguments are those of `RunContext.question`; `form` is a pydantic model. `node`: further fields of `NodeSpec`.
-    The text can show results of upstreams: `hx.question("ok", "Publish {draft}?", ["yes", "no"]).after("draft")`."""
+    Args:
+        name: The node's name.
+        text: The question. `{draft}` in it shows the result of the upstream `draft`.
+        options: The answers to choose from, as for `RunContext.question`.
+        to: Who may answer. Defaults to everybody who may vote.
+        form: Instead of `options`, a pydantic model that the answer has to fit.
+        default: The answer if nobody has answered after `seconds`.
+        seconds: The time after which `default` counts.
+        **node: Further fields of `NodeSpec`.
+
+    Returns:
+        The node's spec.
+
+    Raises:
+        SchemaError: If the arguments cannot be combined, or `form` is not a pydantic model.
+
+    Example:
+        >>> hx.question("ok", "Publish {draft}?", ["yes", "no"]).after("draft")
+    """
     Asking.of(text, options, to, form, default, seconds)  # raises an error for arguments that cannot be combined
     if form is not None and not is_model(form):
         raise SchemaError(f"{name}: form must be a pydantic model, not {form!r}; hx.context().question takes any type")

@@ -60,14 +60,24 @@ def least_cost(operations: Mapping[str, Listed], spec: NodeSpec) -> Fraction | i
 
 @dataclass(frozen=True, eq=False)
 class Operation:
-    """Code that agents may make nodes of: `Operation(send_mail, risk="high", needs={"mail"})`.
+    """Code from which agents may create nodes.
 
-    fn      a function, `@node` or spec; its options, such as `requires` and `retries`, apply to all its nodes
-    name    default: the function's;  doc  what it does, in a sentence; default: the first paragraph of its docstring
-    params  a pydantic model of the parameters that an agent may choose; default: the function's parameters that have
-            a default, or that take a number, text or a bool
-    risk    "high" if it has effects that are hard to undo: then a person has to vote for it
-    cost    of one attempt;  needs  capabilities that a worker must have
+    Args:
+        fn: A function, node or spec. Its options, such as `requires` and `retries`, apply to all its nodes.
+        name: Defaults to the function's name.
+        doc: What it does, in a sentence. Defaults to the first paragraph of the function's docstring.
+        params: A pydantic model of the parameters that an agent may choose. Defaults to the function's parameters that
+            have a default, or that take a number, text or a bool.
+        risk: "high" if its effects are hard to undo. A person then has to vote for it.
+        cost: The cost of one attempt.
+        needs: The capabilities that a worker must have.
+
+    Raises:
+        SchemaError: If `risk` or `params` is invalid.
+        InvalidName: If the name cannot be a node's name.
+
+    Example:
+        >>> hx.Operation(send_mail, risk="high", needs={"mail"})
     """
 
     fn: Any
@@ -105,7 +115,19 @@ class Operation:
         return Listed(key_of(current(self.spec)), self.risk, self.spec.cost)
 
     def node(self, name: str, params: Mapping[str, Any] | None = None, after: Iterable[str] = ()) -> NodeSpec:
-        """A node of this operation. Raises `SchemaError`, with a sentence for each parameter that does not fit."""
+        """Create a node of this operation.
+
+        Args:
+            name: The node's name.
+            params: The values of its parameters.
+            after: The names of its upstreams.
+
+        Returns:
+            The node's spec.
+
+        Raises:
+            SchemaError: If parameters do not fit the model, with a sentence for each.
+        """
         given = dict(params or {})
         try:
             checked = self.model.model_validate(given)
@@ -116,9 +138,14 @@ class Operation:
 
 
 class Catalog(Mapping[str, NodeSpec]):
-    """Registered operations: `Catalog(load, fit, hx.Operation(send, risk="high"))`; each name stands for a node's spec.
+    """The operations that agents may use, as a mapping from their names to node specs.
 
-    `.operation(name)` gives the whole `Operation`.
+    Args:
+        *nodes: Functions, nodes, specs or `Operation` objects, under their own names.
+        **named: The same, under other names.
+
+    Example:
+        >>> catalog = hx.Catalog(load, fit, hx.Operation(send, risk="high"))
     """
 
     def __init__(self, *nodes: Any, **named: Any) -> None:
@@ -133,7 +160,15 @@ class Catalog(Mapping[str, NodeSpec]):
         self._operations[made.name] = made
 
     def register(self, **how: Any) -> Callable[[Any], Any]:
-        """`@catalog.register(risk="high", cost=0.5)` above a function or `@node`: the fields of `Operation`."""
+        """Return a decorator that adds a function or node to the catalog.
+
+        Args:
+            **how: The arguments of `Operation`.
+
+        Example:
+            >>> @catalog.register(risk="high", cost=0.5)
+            ... def send(report): ...
+        """
 
         def add(fn: Any) -> Any:
             self._add(fn, **how)
@@ -142,7 +177,11 @@ class Catalog(Mapping[str, NodeSpec]):
         return add
 
     def operation(self, name: str) -> Operation:
-        """An operation by name; raises `UnknownNode`, which lists the names."""
+        """Return the whole `Operation` of a name.
+
+        Raises:
+            UnknownNode: If there is none. The message lists the names.
+        """
         if name not in self._operations:
             raise UnknownNode(f"the catalog has no operation {name!r}; it has {', '.join(self) or 'nothing'}")
         return self._operations[name]
@@ -158,9 +197,12 @@ class Catalog(Mapping[str, NodeSpec]):
         return FrozenDict({name: self._operations[name].listed for name in self})
 
     def relevant(self, text: str, most: int = MAX_SHOWN) -> tuple[Operation, ...]:
-        """The `most` operations that match a text best, sorted by name.
+        """Return the operations that match a text best, sorted by name.
 
-        Words that appear in few operations count more (inverse document frequency)."""
+        Args:
+            text: The words to look for. Those that appear in few operations count more (inverse document frequency).
+            most: The number of operations to return at most.
+        """
         if len(self) <= most:
             return self.operations
         words = {name: _words(f"{name} {operation.doc}") for name, operation in self._operations.items()}

@@ -8,11 +8,13 @@ from ..base.errors import CycleError, DagError, TypeMismatch, UnboundParameter
 
 @record
 class Conflict:
-    """Why a changeset no longer applies.
+    """The reason why a changeset no longer applies.
 
-    kind    both-added, both-changed, remove-vs-change, dangling, cycle, unbound or type
-    keys    the nodes or edges that it is about
-    ours    what the changeset does;  theirs  what has changed in the graph. Together they form one sentence
+    Attributes:
+        kind: "both-added", "both-changed", "remove-vs-change", "dangling", "cycle", "unbound" or "type".
+        keys: The nodes or edges concerned.
+        ours: What the changeset does.
+        theirs: What has changed in the graph. With `ours`, it forms one sentence.
     """
 
     kind: str
@@ -24,7 +26,7 @@ class Conflict:
         return f"{self.kind} on {', '.join(self.keys)}: this change {self.ours}, but meanwhile {self.theirs}"
 
     def error(self) -> DagError:
-        """The conflict as an exception, for methods that return a graph."""
+        """Return the conflict as an exception, for methods that return a graph."""
         if self.kind == "cycle":
             return CycleError(self.keys)
         return {"unbound": UnboundParameter, "type": TypeMismatch}.get(self.kind, DagError)(str(self))

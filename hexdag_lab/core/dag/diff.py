@@ -13,10 +13,15 @@ from .structure.entry import Edge
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Diff:
-    """The differences of two graphs; every field is sorted.
+    """The differences between two graphs. Names and edges are sorted.
 
-    changed   nodes with another spec, and nodes whose upstreams fill other parameters than before
-    graphs    the old and the new graph, for drawing
+    Attributes:
+        added: The new nodes.
+        removed: The nodes that are gone.
+        changed: The nodes with another spec, and those whose upstreams fill other parameters than before.
+        edges_added: The new edges, as (upstream, downstream).
+        edges_removed: The edges that are gone.
+        graphs: The old and the new graph, for drawing.
     """
 
     added: tuple[str, ...] = ()
@@ -41,7 +46,19 @@ class Diff:
 
 
 def diff(old: Dag, new: Dag) -> Diff:
-    """The differences from `old` to `new`: O(changes x log n)."""
+    """Compare two graphs, in O(changes x log n).
+
+    Args:
+        old: The graph before.
+        new: The graph after.
+
+    Returns:
+        The differences, to print or to show in a cell.
+
+    Example:
+        >>> hx.diff(dag, dag.add_node(report)).added
+        ('report',)
+    """
     return replace(diff_of(Changeset.between(old, new)), graphs=(old, new))
 
 

@@ -27,11 +27,13 @@ class Base:
 
 @record
 class Event(Base):
-    """What every event has.
+    """The fields of every event.
 
-    seq        its place in the run's journal: 1, 2, 3, …
-    at         when it was journaled, in unix seconds
-    happened   only if the report came late: when it happened, by the clock of the process that reported it"""
+    Attributes:
+        seq: Its position in the run's journal, from 1.
+        at: When it was journaled, in unix seconds.
+        happened: If the report came late, when it happened by the clock of the process that reported it.
+    """
 
     seq: int
     at: float

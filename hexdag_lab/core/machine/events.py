@@ -72,8 +72,12 @@ from .trials.events import TrialStarted as TrialStarted
 
 @record
 class RunStarted(Event):
-    """A run begins, with all that it begins with. `done` are finished results that a fork takes over; `known` is what
-    else it knows of them: how long they took, whether they are stale or set by hand, their previews."""
+    """A run started. The event has everything that it starts with.
+
+    Attributes:
+        done: The finished results that a fork takes over.
+        known: Their durations and previews, and whether they are stale or set by hand.
+    """
 
     run: str
     dag: Dag
@@ -92,7 +96,11 @@ class RunStarted(Event):
 
 @record
 class RunAttached(Event):
-    """Another controller continues the run. `again`: finished nodes whose results were lost with the old one."""
+    """Another controller continues the run.
+
+    Attributes:
+        again: The finished nodes whose results were lost with the old controller.
+    """
 
     by: str
     again: tuple[str, ...] = ()
@@ -101,7 +109,11 @@ class RunAttached(Event):
 
 @record
 class RunPaused(Event):
-    """`short`: the part of the budget that is missing, if that is the reason."""
+    """The run was paused.
+
+    Attributes:
+        short: The missing part of the budget, if that is the reason.
+    """
 
     by: str
     short: Budget | None = None
@@ -116,7 +128,11 @@ class RunResumed(Event):
 
 @record
 class BudgetRaised(Event):
-    """`budget` is the limit from now on."""
+    """The run's budget was raised.
+
+    Attributes:
+        budget: The limit from now on.
+    """
 
     budget: Budget
     proposal: str
@@ -133,7 +149,7 @@ class RunFinished(Event):
 
 @record
 class RunEnding(Event):
-    """The run is to end with this status: all is cancelled but its clean-up, which still runs."""
+    """The run will end with this status. Everything is cancelled except its clean-up, which still runs."""
 
     status: RunStatus
     by: str
@@ -153,7 +169,11 @@ class RunClosed(Event):
 
 @record
 class SeatTaken(Event):
-    """An agent joined, or its settings changed. `past`: it first hears the events so far."""
+    """An agent joined, or its settings changed.
+
+    Attributes:
+        past: Whether it first gets the events so far.
+    """
 
     seat: Seat
     past: bool = False
@@ -169,7 +189,7 @@ class SeatLeft(Event):
 
 @record
 class PoolOffered(Event):
-    """The slots of the pool, its lookahead, and the capabilities of each worker."""
+    """The pool reported its slots, its lookahead, and the capabilities of each worker."""
 
     slots: int
     lookahead: int
@@ -191,21 +211,25 @@ class WorkerChanged(Event):
 
 @record
 class ResultsSought(Event):
-    """The intent to look results up by their action keys; `nodes` are (node, key)."""
+    """Results are about to be looked up by their action keys.
+
+    Attributes:
+        nodes: Each node with its key.
+    """
 
     nodes: tuple[tuple[str, str], ...]
 
 
 @record
 class ResultsMissed(Event):
-    """Nodes that have to run, with the reason for each. An empty reason: the lookup does not matter any more."""
+    """No results were found for nodes, each with a reason. An empty reason means that the lookup no longer matters."""
 
     why: FrozenDict[str]
 
 
 @record
 class NodeReused(Event):
-    """A node has a result without having run: one of the same code and the same inputs."""
+    """A node got a result without running: an earlier one of the same code and inputs."""
 
     node: str
     version: int
@@ -219,7 +243,11 @@ class NodeReused(Event):
 
 @record
 class HooksSeen(Event):
-    """`broke`: the agent's function itself failed, as opposed to a refusal of its proposal."""
+    """An agent's `on_event` has processed events.
+
+    Attributes:
+        broke: Whether the function itself failed, as opposed to a refusal of its proposal.
+    """
 
     agent: str
     upto: int

@@ -32,9 +32,16 @@ from ..votes.trust import Trust
 
 
 class Version(NamedTuple):
-    """One version of a run's graph: who, why, by which proposal, and when (unix seconds).
+    """One version of a run's graph.
 
-    nodes  what its nodes had come to when the next version took its place; empty for the last one
+    Attributes:
+        number: Its number, from 1.
+        dag: The graph.
+        by: Who made it.
+        reason: Why it was made.
+        proposal: The id of the proposal that made it, if any.
+        at: When it was made, in unix seconds.
+        nodes: The outcomes of its nodes when the next version replaced it; empty for the latest version.
     """
 
     number: int

@@ -28,23 +28,23 @@ namedtuple(Dot)
 
 
 class Clock(FrozenDict[int]):
-    """Replica -> how many of its writes have been seen; 0 for a missing replica."""
+    """The number of writes seen of each replica; 0 for a missing replica."""
 
     __slots__ = ()
 
     def has(self, dot: Dot) -> bool:
-        """Whether it includes the write with that id."""
+        """Return whether the clock includes the write with this id."""
         return dot.number <= self.get(dot.replica, 0)
 
     def covers(self, other: Mapping[str, int]) -> bool:
-        """Whether it includes every write of `other`."""
+        """Return whether the clock includes every write of `other`."""
         for replica, number in other.items():  # noqa: SIM110  # a generator takes twice as long
             if number > self.get(replica, 0):
                 return False
         return True
 
     def joined(self, other: Mapping[str, int]) -> Clock:
-        """The union: all writes that either clock includes."""
+        """Return the union: all writes that either clock includes."""
         if isinstance(other, Clock) and other.covers(self):
             return other
         if self.covers(other):
@@ -52,17 +52,17 @@ class Clock(FrozenDict[int]):
         return Clock(_pointwise(max, self, other))
 
     def met(self, other: Mapping[str, int]) -> Clock:
-        """The intersection: the writes that both clocks include."""
+        """Return the intersection: the writes that both clocks include."""
         return Clock({replica: number for replica, number in _pointwise(min, self, other).items() if number})
 
     def since(self, other: Mapping[str, int]) -> Iterator[Dot]:
-        """The writes that are in this clock and not in `other`, by replica."""
+        """Yield the writes that are in this clock and not in `other`, by replica."""
         for replica, number in self.items():
             for missing in range(other.get(replica, 0) + 1, number + 1):
                 yield Dot(replica, missing)
 
     def after(self, dot: Dot) -> Clock:
-        """The author's clock after making that write."""
+        """Return the author's clock after making this write."""
         return self.updated({dot.replica: dot.number})
 
     @property

@@ -29,30 +29,37 @@ AUTHORS = (BASE, PINS)  #: prefixes of ids that are not copies of the draft
 
 
 def is_edit(dot: Dot) -> bool:
-    """Whether a write is an edit, and not part of the initial graph or a pin."""
+    """Return whether a write is an edit, and not part of the initial graph or a pin."""
     return not dot.replica.startswith(AUTHORS)
 
 
 def values(change: Changeset) -> dict[str, Any]:
-    """The new values of a change of the graph, by key."""
+    """Return the new values of a change of the graph, by key."""
     nodes: dict[str, Any] = {name: node.new for name, node in change.nodes.items()}
     return nodes | {edge_key(*edge): wire.new for edge, wire in change.edges.items()}
 
 
 def write(replica: Replica, wanted: Mapping[str, Any], by: str = "", at: int = 0) -> Replica:
-    """With new values for keys, `at` in unix milliseconds. Pinned keys stay pinned."""
+    """Return the replica with new values for keys, `at` in unix milliseconds. Pinned keys stay pinned."""
     return replica.write(wanted, by, at, pinned(replica, wanted))
 
 
 def edit(replica: Replica, change: Changeset, by: str = "", at: int = 0) -> Replica:
-    """With a change of the shown graph."""
+    """Return the replica with a change of the shown graph."""
     return write(replica, values(change), by, at)
 
 
 def settled(replica: Replica, key: str, dot: Dot | None) -> dict[str, Any]:
-    """The values that resolve a conflict in favour of one write; with `dot` None, the key is removed.
+    """Return the values that resolve a conflict in favour of one write.
 
-    Raises `DagError` if there is no such write."""
+    Args:
+        replica: The copy that has the conflict.
+        key: The node or edge.
+        dot: The write to keep. None removes the key.
+
+    Raises:
+        DagError: If there is no such write.
+    """
     slot = replica.slots.get(key)
     found = [w for w in slot.writes if w.dot == dot] if slot else []
     if slot is None or (dot is not None and not found):
@@ -61,12 +68,12 @@ def settled(replica: Replica, key: str, dot: Dot | None) -> dict[str, Any]:
 
 
 def settle(replica: Replica, key: str, dot: Dot | None, by: str = "", at: int = 0) -> Replica:
-    """With a conflict resolved by an ordinary edit."""
+    """Return the replica with a conflict resolved by an ordinary edit; see `settled`."""
     return write(replica, settled(replica, key, dot), by, at)
 
 
 def frozen(replica: Replica, wanted: Mapping[str, Any]) -> FrozenNode | None:
-    """Why keys cannot be changed: a node has started, so that it and its inputs are fixed. None if they can."""
+    """Return the refusal if the values would change a started node or its inputs, otherwise None."""
     for key, value in wanted.items():
         edge, slot = edge_of(key), replica.slots.get(key)
         node = edge[1] if edge else key
@@ -82,7 +89,7 @@ def frozen(replica: Replica, wanted: Mapping[str, Any]) -> FrozenNode | None:
 
 
 def began(replica: Replica) -> Replica | None:
-    """The initial graph of a draft, as a replica."""
+    """Return the initial graph of a draft, as a replica."""
     names = [name for name in replica.seen if name.startswith(BASE)]
     if not names:
         return None
@@ -90,9 +97,15 @@ def began(replica: Replica) -> Replica | None:
 
 
 def proposed(replica: Replica, shown: Dag, head: Dag) -> Changeset:
-    """The changes of a draft since its initial graph, as a change of a run whose graph is now `head`.
+    """Return the changes of a draft since its initial graph, as a change of a run.
 
-    The run may have applied an earlier state of the draft. That is not a conflict: the change then starts from it."""
+    The run may have applied an earlier state of the draft. That is not a conflict: the change then starts from it.
+
+    Args:
+        replica: A copy of the draft.
+        shown: The graph that it shows.
+        head: The run's current graph.
+    """
     base = began(replica) or Replica("")
     start = {key: _wanted(slot.shown.value) for key, slot in base.slots.items()}
     change = Changeset.between(moved(EMPTY, Replica(base.id), base).dag, shown)
@@ -122,9 +135,10 @@ def _wanted(value: Any) -> Any:
 
 
 def pins(replica: Replica, ran: Dag, nodes: Iterable[str], by: str = "", at: int = 0) -> tuple[Write, ...]:
-    """The writes that pin nodes and the edges into them to their state in a run. Deliver and send them like edits.
+    """Return the writes that pin nodes and the edges into them to their state in a run.
 
-    Nodes that are not in the initial graph, or are pinned already, are left out."""
+    Deliver and send them like edits. Nodes that are not in the initial graph, or are pinned already, are left out.
+    """
     base = began(replica)
     known = [name for name in sorted(nodes) if base is not None and name in base.slots]
     fresh = sorted({*known} - pinned(replica, known))

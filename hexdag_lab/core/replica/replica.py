@@ -37,10 +37,14 @@ NOBODY = FrozenDict[Clock]()  #: no status from any replica
 class Write(NamedTuple):
     """A new value for a key.
 
-    dot     its id;  seen  the author's clock before it
-    key     a node, or an edge (see `view`);  value  the new value; None removes it
-    by, at  the author and the time in unix milliseconds, for display only
-    pinned  set for a node that has started, and for the edges into it: takes precedence over other writes
+    Attributes:
+        dot: Its id.
+        seen: The author's clock before it.
+        key: A node or an edge; see `edge_key`.
+        value: The new value. None removes the key.
+        by: The author, for display only.
+        at: The time in unix milliseconds, for display only.
+        pinned: Whether it takes precedence over other writes. True for a started node and the edges into it.
     """
 
     dot: Dot
@@ -107,13 +111,16 @@ class Slot(NamedTuple):
 
 
 class Replica(NamedTuple):
-    """One copy of a draft. Its id must be unique among the copies.
+    """One copy of a draft.
 
-    seen     the writes it has applied, including its own
-    slots    key -> `Slot`
-    log      dot as text -> write, to send to other copies;  cut  the writes that were trimmed from the log
-    waiting  writes that arrived before others that their authors had seen, by dot
-    heard    replica -> the clock that it last reported; `trim` keeps what these replicas may still need
+    Attributes:
+        id: Its id, which must be unique among the copies.
+        seen: The writes that it has applied, including its own.
+        slots: The `Slot` of each key.
+        log: The writes by dot as text, to send to other copies.
+        cut: The writes that were trimmed from the log.
+        waiting: By dot, the writes that arrived before others that their authors had seen.
+        heard: The clock that each replica last reported. `trim` keeps what these replicas may still need.
     """
 
     id: str
@@ -127,7 +134,14 @@ class Replica(NamedTuple):
     # -- writing
 
     def write(self, values: Mapping[str, Any], by: str = "", at: int = 0, pinned: Container[str] = ()) -> Replica:
-        """With one more write of its own for each key. It supersedes all writes to the key, including rivals."""
+        """Return the replica with a write of its own for each key. It supersedes all writes to the key, also rivals.
+
+        Args:
+            values: The new values by key.
+            by: The author.
+            at: The time in unix milliseconds.
+            pinned: The keys whose writes are pinned.
+        """
         made, seen = [], self.seen
         for key, value in values.items():
             w = Write(Dot(self.id, seen.get(self.id, 0) + 1), seen, key, value, by, at, key in pinned)
@@ -138,9 +152,15 @@ class Replica(NamedTuple):
     # -- merging
 
     def deliver(self, writes: Iterable[Write] = (), told: Mapping[str, Clock] = NOBODY) -> Replica:
-        """With writes of any replica, in any order, possibly repeated. Raises `SchemaError` for a forged write.
+        """Return the replica with more writes.
 
-        `told`: the clocks that replicas have reported. From then on, `trim` keeps what these replicas still need."""
+        Args:
+            writes: Writes of any replica, in any order, possibly repeated.
+            told: The clocks that replicas have reported. From then on, `trim` keeps what these replicas still need.
+
+        Raises:
+            SchemaError: If a write is forged.
+        """
         seen, heard = dict(self.seen), self.heard
         for replica, clock in told.items():
             heard = heard.updated({replica: heard.get(replica, NOTHING).joined(clock)})
@@ -173,7 +193,7 @@ class Replica(NamedTuple):
         )
 
     def merge(self, other: Replica) -> Replica:
-        """With everything that another copy has seen. Needed if `missing` returns None."""
+        """Return the replica with everything that another copy has seen. Use it if `missing` returns None."""
         slots: dict[str, Slot | None] = {}
         for key, mine, theirs in self.slots.diff(other.slots):
             if mine is None or theirs is None or mine.dots != theirs.dots:
@@ -194,7 +214,7 @@ class Replica(NamedTuple):
         return whole.deliver(other.waiting.values())
 
     def missing(self, seen: Mapping[str, int]) -> tuple[Write, ...] | None:
-        """The writes that are not in the clock `seen`, in order; None if some have been trimmed from the log."""
+        """Return the writes that are not in the clock `seen`, in order; None if some were trimmed from the log."""
         if any(number > seen.get(replica, 0) for replica, number in self.cut.items()):
             return None
         return tuple(sorted((self.log[str(dot)] for dot in self.seen.since(seen)), key=_order))
@@ -206,7 +226,7 @@ class Replica(NamedTuple):
         return self._replace(heard=FrozenDict({name: clock for name, clock in self.heard.items() if name != replica}))
 
     def known(self, replica: str) -> Clock:
-        """The writes that another copy has certainly seen: from its last report and its last write."""
+        """Return the writes that another copy has certainly seen, from its last report and its last write."""
         last = self.log.get(str(Dot(replica, self.seen.get(replica, 0))))
         told = self.heard.get(replica, NOTHING)
         return told if last is None else told.joined(last.after)
@@ -221,7 +241,7 @@ class Replica(NamedTuple):
         return clock
 
     def trim(self) -> Replica:
-        """Without log entries and removals that every known copy has seen."""
+        """Return the replica without the log entries and removals that every known copy has seen."""
         stable = self.stable
         gone = [w for dot in stable.since(self.cut) if (w := self.log.get(str(dot))) is not None]
         empty: dict[str, Slot | None] = {}

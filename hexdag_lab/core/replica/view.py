@@ -5,7 +5,7 @@ ones first, then in the order of their writes. An edge is *held back* if one of 
 is already filled, if it would close a cycle, or if it leads into a node that has started. It is shown again as soon as
 the reason is gone. Merging alone cannot keep a graph acyclic (Shapiro et al., INRIA RR-7506), so the view does.
 
-    the graph + the conflicts = all writes that are not superseded
+Together, the graph and the conflicts contain all writes that are not superseded.
 
 Only edges between nodes on cycles need a search. If no edge is held back, a view is updated for the changed keys only.
 """
@@ -31,12 +31,12 @@ from .replica import Replica, Slot, Write
 
 
 def edge_key(up: str, down: str) -> str:
-    """The key of an edge; the key of a node is its name."""
+    """Return the key of an edge. The key of a node is its name."""
     return f"{up} {down}"
 
 
 def edge_of(key: str) -> Edge | None:
-    """The edge of a key; None if it is the key of a node."""
+    """Return the edge of a key, or None for the key of a node."""
     up, space, down = key.partition(" ")
     return (up, down) if space else None
 
@@ -45,10 +45,13 @@ def edge_of(key: str) -> Edge | None:
 class Held:
     """Writes that the graph does not show, and the reason.
 
-    kind   both-changed, remove-vs-change: another write to the same key is shown;
-           dangling, taken, type, cycle, started: the edge does not fit the shown graph
-    key    the node or edge;  dots  the writes that are held back;  text  one sentence with the intents
-    rivals the keys of the nodes or edges that an edge does not fit
+    Attributes:
+        kind: "both-changed" or "remove-vs-change" if another write to the same key is shown. "dangling", "taken",
+            "type", "cycle" or "started" if an edge does not fit the shown graph.
+        key: The node or edge.
+        dots: The writes that are held back.
+        text: One sentence with the intents.
+        rivals: The keys of the nodes or edges that an edge does not fit.
     """
 
     kind: str
@@ -82,7 +85,7 @@ EMPTY = View(Dag.of(), MerkleMap())
 
 
 def view(replica: Replica) -> View:
-    """The view of a replica: O(n log n)."""
+    """Compute the view of a replica, in O(n log n)."""
     specs: dict[str, NodeSpec] = {}
     edges: list[Write] = []
     held: dict[str, Held] = {}
@@ -104,12 +107,18 @@ def view(replica: Replica) -> View:
 
 
 def pinned(replica: Replica, keys: Iterable[str]) -> set[str]:
-    """The pinned ones among some keys: nodes that a run has started, and the edges into them."""
+    """Return those of `keys` that are pinned: nodes that a run has started, and the edges into them."""
     return {key for key in keys if (slot := replica.slots.get(key)) is not None and slot.shown.pinned}
 
 
 def moved(old: View, before: Replica, after: Replica) -> View:
-    """`view(after)`, updated from the view of an earlier state of the draft: O(changes), unless edges are held back."""
+    """Compute `view(after)` from an earlier view, in O(changes) unless edges are held back.
+
+    Args:
+        old: The view of `before`.
+        before: An earlier state of the draft.
+        after: Its current state.
+    """
     if not all(h.shown for h in old.conflicts.values()):
         return view(after)
     nodes: dict[str, NodeChange] = {}
@@ -265,5 +274,5 @@ def _held_edge(slot: Slot, reason: _Reason) -> Held:
 
 
 def named(key: str) -> str:
-    """A key for display: the name of a node, or "up -> down"."""
+    """Return a key for display: the name of a node, or "up -> down"."""
     return key.replace(" ", " -> ")

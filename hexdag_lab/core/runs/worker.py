@@ -11,11 +11,15 @@ from ..base.codec import enum, record
 
 @enum
 class WorkerState(StrEnum):
-    """idle, busy    it accepts nodes, and runs none or some
-    paused        it finishes its nodes and accepts no more
-    failed        it does not respond, or its process died
-    standby       it is paused, and replaces a worker that fails
-    gone          it has stopped on request
+    """The state of a worker.
+
+    Attributes:
+        IDLE: It accepts nodes and runs none.
+        BUSY: It accepts nodes and runs some.
+        PAUSED: It finishes its nodes and accepts no more.
+        FAILED: It does not respond, or its process died.
+        STANDBY: It is paused until it replaces a failed worker.
+        GONE: It has stopped on request.
     """
 
     IDLE = "idle"
@@ -38,12 +42,16 @@ class WorkerState(StrEnum):
 
 @record
 class Worker(Mapping[str, Any]):
-    """One worker. Also a mapping of plain data, so that `dict(worker)` is a row of a table.
+    """One worker. It is also a mapping of plain data, so `dict(worker)` is a row of a table.
 
-    nodes      the nodes that it runs;  node  the first of them;  slots  how many it can run at once
-    heartbeat  its last heartbeat in unix seconds by the scheduler's clock; None for threads of this process
-    memory     bytes that its process uses;  limit  bytes that it may use; None: no limit
-    why        why it is paused or failed
+    Attributes:
+        nodes: The nodes that it runs.
+        slots: The number of nodes that it can run at once.
+        capabilities: What it offers to nodes with `requires`.
+        heartbeat: Its last heartbeat, in unix seconds by the scheduler's clock; None for threads of this process.
+        memory: The bytes that its process uses.
+        limit: The bytes that it may use; None for no limit.
+        why: Why it is paused or failed.
     """
 
     id: str

@@ -28,13 +28,20 @@ RoleName = Literal["orchestrator", "executor", "observer"]
 
 @record
 class Caps:
-    """Limits on what one agent may propose in one run; None is no limit. By default, people have no limits.
+    """Limits on what one agent may propose in one run. None means no limit. By default, people have no limits.
 
-    proposals   how many proposals
-    nodes       how many nodes one proposal may add or replace
-    depth       how many proposals may follow from each other. A proposal has a depth of one more than the proposal
-                that it answers, or that added the node which made it
-    cost        how much work its proposals may start, in money, by the nodes' own estimates; by default without limit
+    Args:
+        proposals: The number of proposals.
+        nodes: The number of nodes that one proposal may add or replace.
+        depth: The number of proposals that may follow from each other. A proposal is one deeper than the proposal that
+            it answers, or that added the node which made it.
+        cost: The cost of the work that its proposals may start, by the nodes' own estimates.
+
+    Raises:
+        ValueError: If a limit is negative, or a count is not a whole number.
+
+    Example:
+        >>> hx.Agent("scout", caps=hx.Caps(proposals=20, cost=5))
     """
 
     proposals: int | None = MOST_PROPOSALS

@@ -33,14 +33,22 @@ CHOICES = (Choice.APPROVE, Choice.REJECT, Choice.ABSTAIN, Choice.REQUEST_CHANGES
 
 @record
 class Ballot:
-    """`Ballot("approve", "cheap")`. The lab fills in the voter, the time and `via`.
+    """One voter's answer to a proposal. The lab fills in `voter`, `at` and `via`.
 
-    at      unix seconds
-    via     how the voter was identified: "notebook", "token", "key", "rule", "default"
-    nodes   the nodes that a request for changes is about
-    proof   the signed text, if the seat has a key
-    most_lost, most_cost   of a yes: the most seconds of work that it may throw away, and the most that it may cost;
-            None: what the voter was shown, with some room
+    Args:
+        choice: "approve", "reject", "abstain" or "request_changes".
+        reason: The voter's reason.
+        voter: The voter's name.
+        at: When it was cast, in unix seconds.
+        via: How the voter was identified: "notebook", "token", "key", "rule" or "default".
+        nodes: The nodes that a request for changes is about.
+        proof: The signed text, if the voter's seat has a key.
+        most_lost: For a yes, the most seconds of work that the change may discard.
+        most_cost: For a yes, the most that the change may cost. Both limits default to what the voter was shown, with
+            some margin.
+
+    Example:
+        >>> hx.Agent("critic", vote=lambda context: hx.Ballot("approve", "cheap"))
     """
 
     choice: Choice

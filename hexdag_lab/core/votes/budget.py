@@ -13,11 +13,18 @@ from ..base.errors import SchemaError
 
 @record
 class Budget:
-    """Limits of a run; None is no limit. Also used for amounts, such as an increase, where None is 0.
+    """The limits of a run. None means no limit; in an amount, such as an increase, it means 0.
 
-    seconds   time in which the run had attempts in the pool; pauses and waits for people do not count
-    cost      money or units: the sum of `@hx.node(cost=…)` over all attempts
-    nodes     how many different nodes may start
+    Args:
+        seconds: The time in which the run has attempts in the pool. Pauses and waits for people do not count.
+        cost: The sum of `@hx.node(cost=…)` over all attempts, in money or other units.
+        nodes: The number of different nodes that may start.
+
+    Raises:
+        SchemaError: If a limit is negative or not a finite number, or `nodes` is not a whole number.
+
+    Example:
+        >>> lab.start(dag, budget=hx.Budget(seconds=600, cost=5))
     """
 
     seconds: float | None = None
@@ -43,7 +50,7 @@ class Budget:
         return self.seconds is None and self.cost is None and self.nodes is None
 
     def plus(self, more: Budget) -> Budget:
-        """These limits, increased. A field without a limit stays without one."""
+        """Return these limits increased by `more`. A field without a limit stays without one."""
         return Budget(
             None if self.seconds is None else self.seconds + (more.seconds or 0.0),
             None if self.cost is None else self.cost + (more.cost or 0),
@@ -51,7 +58,7 @@ class Budget:
         )
 
     def beyond(self, limits: Budget) -> Budget:
-        """By how much these amounts exceed some limits; empty if they do not."""
+        """Return by how much these amounts exceed `limits`; an empty budget if they do not."""
         seconds, cost, nodes = self.seconds or 0.0, self.cost or Fraction(0), self.nodes or 0
         return Budget(
             seconds - limits.seconds if limits.seconds is not None and seconds > limits.seconds else None,

@@ -35,7 +35,14 @@ class Verdict(StrEnum):
 
 
 class Opinion(NamedTuple):
-    """A verdict with one sentence that explains it. `needs`: the missing voters; `expired`: a deadline decided."""
+    """A policy's verdict on a vote.
+
+    Attributes:
+        verdict: Yes, no, pending, or no opinion.
+        text: One sentence that explains it.
+        needs: The voters whose ballots are missing.
+        expired: Whether a deadline decided.
+    """
 
     verdict: Verdict
     text: str
@@ -47,12 +54,17 @@ class Opinion(NamedTuple):
 class Electorate:
     """The voters on one proposal and the facts that policies use, frozen when voting opens.
 
-    seats      all members who may cast a ballot, sorted by id
-    opened_at  unix seconds;  cost  of the nodes that the proposal starts;  additive  it only adds nodes
-    touches    the nodes that it adds, removes, changes or rewires, sorted
-    earned     the learned weights of the seats, if the policy uses them
-    risky      its nodes of high risk, unless a person proposed them; these need the vote of a person under any policy
-    wakes      an agent would wake a resting run with it; this also needs the vote of a person
+    Attributes:
+        seats: All members who may cast a ballot, sorted by id.
+        proposer: The proposer's name.
+        owner: The name of the lab's owner.
+        opened_at: When voting opened, in unix seconds.
+        cost: The cost of the nodes that the proposal starts.
+        additive: Whether it only adds nodes.
+        touches: The nodes that it adds, removes, changes or rewires, sorted.
+        earned: The learned weights of the seats, if the policy uses them.
+        risky: Its nodes of high risk, unless a person proposed them. They need a person's vote under any policy.
+        wakes: Whether an agent would wake a resting run with it. This also needs a person's vote.
     """
 
     seats: tuple[Seat, ...]
@@ -76,23 +88,32 @@ class Policy:
     __slots__ = ()
 
     def evaluate(self, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
-        """The opinion on ballots (voter -> ballot) at `now`, in unix seconds. Must be a pure function."""
+        """Decide on the ballots so far. This must be a pure function.
+
+        Args:
+            ballots: The ballot of each voter.
+            electorate: The voters and the facts of the proposal.
+            now: The time, in unix seconds.
+
+        Returns:
+            The verdict with its explanation.
+        """
         raise NotImplementedError  # each policy has its own
 
     def deadline(self, electorate: Electorate, after: float = -inf) -> float | None:
-        """The next time after `after` at which the opinion may change without a new ballot, in unix seconds."""
+        """Return the next time after `after` at which the opinion may change without a ballot, in unix seconds."""
         return None
 
     def weights(self, electorate: Electorate) -> Mapping[str, Fraction]:
-        """Seat -> its learned weight, for policies that `learns`; others use the seat's own weight."""
+        """Return the learned weight of each seat, if the policy `learns`. Others use the seat's own weight."""
         return {}
 
     def seals(self) -> bool:
-        """Whether voters who have not voted yet only see who has voted, not how."""
+        """Return whether those who have not voted yet see only who has voted, not how."""
         return False
 
     def learns(self) -> bool:
-        """Whether it uses weights learned from past votes."""
+        """Return whether the policy uses weights learned from past votes."""
         return False
 
     def __and__(self, other: Policy) -> Policy:
@@ -171,7 +192,18 @@ def joined(verdict: Verdict, opinions: list[Opinion], word: str = "; ") -> Opini
 
 @record
 class Deadline(Policy):
-    """Decides a vote that is still pending after `seconds`: `otherwise` is "reject" or "approve" (or "accept")."""
+    """Decides a vote that is still pending after some time.
+
+    Args:
+        seconds: The time from the opening of the vote.
+        otherwise: The decision at the deadline. "accept" means the same as "approve".
+
+    Raises:
+        ValueError: If `seconds` is not above 0, or `otherwise` is another word.
+
+    Example:
+        >>> hx.HumanApproval() & hx.Deadline(3600, otherwise="reject")
+    """
 
     seconds: float
     otherwise: str = "reject"

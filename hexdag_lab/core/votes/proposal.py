@@ -72,7 +72,15 @@ TERMINAL = frozenset(state for state, following in TRANSITIONS.items() if not fo
 
 @record
 class Check:
-    """A fact about a proposal that no vote can overrule: whether it meets a `rule`, the node, and the fix."""
+    """A fact about a proposal that no vote can overrule.
+
+    Attributes:
+        rule: The name of the rule.
+        ok: Whether the proposal meets it.
+        message: What the check found.
+        node: The node concerned, if any.
+        fix: What to do if the rule is not met.
+    """
 
     rule: str
     ok: bool
@@ -98,13 +106,16 @@ def covered(lost: float) -> float:
 class Estimate:
     """The estimated impact of a proposal, from a Monte Carlo simulation. Pairs are P50 and P90.
 
-    later   seconds by which the run ends later (negative: sooner)
-    cost    the additional cost of the run (negative: less)
-    work    seconds of work of the nodes that the proposal starts;  spend  their cost
-    ends    seconds from the estimate until the run ends, if the proposal is applied
-    usual   the assumption for code that had not run yet: log seconds, variances between and within kinds of nodes
-    known   all nodes that it starts have code with a few measurements. If not, the estimate of the work is too
-            uncertain to limit an approval, and only the cost does
+    Attributes:
+        later: The seconds by which the run ends later; negative if sooner.
+        cost: The additional cost of the run; negative if it costs less.
+        work: The seconds of work of the nodes that the proposal starts.
+        spend: The cost of these nodes.
+        ends: The seconds from the estimate until the run ends, if the proposal is applied.
+        usual: The assumption for code that has not run yet: log seconds, and the variances between and within kinds of
+            nodes.
+        known: Whether the code of all nodes that it starts has been measured a few times. If not, the estimate of the
+            work is too uncertain to limit an approval, and only the cost does.
     """
 
     later: tuple[float, float] = (0.0, 0.0)
@@ -116,9 +127,16 @@ class Estimate:
     known: bool = True
 
     def objection(self, now: Estimate) -> str:
-        """Why an approval of this estimate does not cover a later one; empty if it does.
+        """Explain why an approval of this estimate does not cover a later one.
 
-        Compares the new P50 with the old P90, so that small changes of an estimate do not cause another vote."""
+        The new P50 is compared with the old P90, so that small changes do not cause another vote.
+
+        Args:
+            now: The later estimate.
+
+        Returns:
+            The reason; empty if the approval covers it.
+        """
         if now.spend[0] > ENVELOPE * self.spend[1]:
             return f"it is now likely to cost {now.spend[0]:.2f}, and {self.spend[1]:.2f} (P90) was voted on"
         if self.known and now.work[0] > ENVELOPE * self.work[1]:
@@ -128,17 +146,21 @@ class Estimate:
 
 @record
 class Effect:
-    """What applying a proposal does to the work in progress: names of nodes, sorted.
+    """What applying a proposal does to the work in progress. Names of nodes are sorted.
 
-    keep      how many finished or running nodes are not affected
-    start     nodes that will run because of it;  restart, cancel, rerun  nodes whose work is lost
-    losses    the attempts (node, fence) that are lost
-    cost      of the additional attempts, one for each node
-    seconds   of the work that starts, P50
-    lost      seconds of lost work: as shown to voters, or the actual amount once it is applied
-    waves     how many waves the graph has before and after
-    estimate  the impact on the run as P50 and P90; None in older journals
-    asked     how often the voters had to vote again
+    Attributes:
+        keep: The number of finished or running nodes that are not affected.
+        start: The nodes that will run because of it.
+        restart: The nodes that lose their work and start again.
+        cancel: The nodes that lose their work and are cancelled.
+        rerun: The nodes that lose their result and run again.
+        losses: The attempts that are lost, as (node, fence).
+        cost: The cost of the additional attempts, one for each node.
+        seconds: The duration of the work that starts, P50.
+        lost: The seconds of lost work as shown to voters, or the actual amount once it is applied.
+        waves: The number of waves in the graph before and after.
+        estimate: The impact on the run; None in older journals.
+        asked: How often the voters had to vote again.
     """
 
     keep: int = 0
@@ -155,7 +177,7 @@ class Effect:
     asked: int = 0
 
     def verbs(self) -> dict[str, str]:
-        """Node -> start, restart, cancel or re-run."""
+        """Return "start", "restart", "cancel" or "re-run" for each affected node."""
         named = (("start", self.start), ("restart", self.restart), ("cancel", self.cancel), ("re-run", self.rerun))
         return {name: verb for verb, names in named for name in names}
 
@@ -169,7 +191,13 @@ class Effect:
 
 
 class Tally(NamedTuple):
-    """Where a vote stands. `text` explains it: "0.41 of 0.66, needs marie or critic"."""
+    """The state of a vote. Its `text` explains it, as in "0.41 of 0.66, needs marie or critic".
+
+    Attributes:
+        opinion: The policy's opinion so far.
+        ballots: The ballots that were cast.
+        weights: Each voter with its weight.
+    """
 
     opinion: Opinion
     ballots: tuple[Ballot, ...]

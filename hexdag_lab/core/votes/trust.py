@@ -167,9 +167,14 @@ class Point(NamedTuple):
 
 
 class Standing(NamedTuple):
-    """An agent's earned trust: the chance that its ballot is right, the log-odds of that, and the evidence in order.
+    """An agent's earned trust.
 
-    alike   (other agent, correlation of its errors with this one's), the highest first
+    Attributes:
+        agent: The agent's name.
+        chance: The probability that its ballot is right.
+        logit: The log-odds of that probability.
+        evidence: The evidence, in order.
+        alike: Other agents with the correlation between their errors and this agent's, the highest first.
     """
 
     agent: str

@@ -71,7 +71,7 @@ class Invitation:
         return command_of(self._connection, self.agent)
 
     def withdraw(self) -> None:
-        """Take the agent's seats back, also while it works, and take the lab out of its settings.
+        """Remove the agent's seats, even while it works, and remove the lab from its settings.
 
         Its open proposals are withdrawn, and no vote waits for it any longer.
         """

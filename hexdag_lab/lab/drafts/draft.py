@@ -58,15 +58,21 @@ class OpenChoices(NamedTuple):
 
 
 class SharedDraft:
-    """A draft of a lab, by name: `lab.draft("next", of=run)`. Edit it like a graph; each edit is shown to all.
+    """A graph that several people and agents edit together. `Lab.draft` returns it.
 
-    dag         what is shown: always a valid graph
-    conflicts   what is held back, and why: `intents(conflict)` says who wants what, `choose(choices(conflict)[0])`
-                or `settle(conflict, …)` decides, `submit(choices=[…])` lets a vote decide
-    changes()   who wanted what, and when;  copies()  who holds the draft, and how far behind each is
-    unsent      edits that the store has not taken yet;  offline  whether the store answered at the last look
+    Everybody sees each edit. Edits that do not fit together are held back as `conflicts`: `intents` says who wants
+    what, `choose` or `settle` decides, and `submit` can let a vote decide. In the draft of a run, nodes that the run
+    has started cannot change, nor can the edges into them.
 
-    While it is the draft of a run, nodes that the run has started stay as they are, and so do the edges into them.
+    Each editing method returns the draft, and takes its author as `by`, by default the lab's owner.
+
+    Attributes:
+        name: The draft's name in the lab.
+        offline: Whether the store failed to answer the last time it was read.
+
+    Example:
+        >>> draft = lab.draft("next", of=run)
+        >>> draft.add_node(report, by="dana").submit()
     """
 
     def __init__(self, connection: Connection, name: str) -> None:
@@ -83,8 +89,14 @@ class SharedDraft:
         self.offline = False
 
     def join(self, of: Dag | Run | None) -> SharedDraft:
-        """Join the draft. If it is new, begin it with a graph, or that of a run. Raises `Refused` if it exists with
-        another graph."""
+        """Join the draft.
+
+        Args:
+            of: The graph with which a new draft begins, or the run that has it.
+
+        Raises:
+            Refused: If the draft exists, and began with another graph.
+        """
         if of is not None:
             _given(of, Dag | Run, "a graph or a run that a draft begins with")
         with self._lock:
@@ -114,7 +126,7 @@ class SharedDraft:
 
     @property
     def dag(self) -> Dag:
-        """The graph that is shown."""
+        """The graph that the draft shows. It is always valid."""
         return self._looked().dag
 
     @property
@@ -129,16 +141,16 @@ class SharedDraft:
         return tuple(held[key] for key in sorted(held))
 
     def intents(self, conflict: Held) -> tuple[Intent, ...]:
-        """The intents in a conflict: who wants what, and since when (unix milliseconds)."""
+        """Return who wants what in one of `conflicts`, and since when (unix milliseconds)."""
         return intents(self._replica, _given(conflict, Held, "one of draft.conflicts"))
 
     def choices(self, conflict: Held) -> tuple[Resolution, ...]:
-        """The ways to settle a conflict, each with its `label`: one of them goes to `choose`, or to `submit`."""
+        """Return the ways to settle one of `conflicts`, each with a `label`. Pass one to `choose` or `submit`."""
         return choices(self._replica, _given(conflict, Held, "one of draft.conflicts"))
 
     @property
     def unsent(self) -> int:
-        """How many edits wait for the store."""
+        """The number of edits that the store has not taken yet."""
         return len(self._link.unsent)
 
     @property
@@ -148,14 +160,16 @@ class SharedDraft:
         return self._questions
 
     def changes(self) -> list[Edit]:
-        """All writes with author and time, in an order that respects cause and effect."""
+        """Return all edits with author and time, in causal order."""
         self._looked()
         writes = sorted(self._replica.log.values(), key=lambda w: w.order)
         return [Edit(w.by, w.at / 1000, said(w)) for w in writes if edits.is_edit(w.dot)]
 
     def copies(self) -> tuple[Copy, ...]:
-        """All copies of the draft: the owner, the latest write, and how many changes it lacks since when; the latest
-        first."""
+        """Return all copies of the draft, the latest first.
+
+        Each has its owner, its latest write, and how many changes it lacks since when.
+        """
         self._looked()
         with suppress(StoreUnavailable):
             self._told = self._link.told()
@@ -174,7 +188,11 @@ class SharedDraft:
             return self._view
 
     def refresh(self) -> None:
-        """Read the writes of others, and send unsent ones. Raises `StoreUnavailable`."""
+        """Read the edits of others, and send unsent ones.
+
+        Raises:
+            StoreUnavailable: If the store does not answer.
+        """
         with self._lock:
             fresh: list[Write] = []
             try:
@@ -217,13 +235,21 @@ class SharedDraft:
     # -- editing
 
     def edit(self, change: Changeset, by: Agent | str | None = None, *, wait: bool = True) -> SharedDraft:
-        """Make a change of the graph that is shown: `draft.edit(hx.Changeset.on(draft.dag).add_node(…), by="critic")`.
+        """Change the graph that is shown. An edit that others make at the same time can conflict with this one.
 
-        When it returns the store has the edit; without a store it waits here (`unsent`). `wait=False`, for who edits
-        many times a second, on `shown`: it is here, and goes to the store apart, together with those made meanwhile.
-        An edit that others make at the same time is its rival, and a conflict.
-        Raises a `DagError` if the change was made on another graph than is shown and does not fit, and `FrozenNode` if
-        it would change what the run has started."""
+        Args:
+            change: The change.
+            by: The author.
+            wait: If True, the store has the edit on return, unless it is unreachable (see `unsent`). If False, edits
+                are sent together in the background: use this, with changes made on `shown`, for many edits a second.
+
+        Raises:
+            DagError: If the change was made on another graph and does not fit.
+            FrozenNode: If it would change a node that the run has started.
+
+        Example:
+            >>> draft.edit(hx.Changeset.on(draft.dag).add_node(report), by="critic")
+        """
         _given(change, Changeset, "a change, as hx.Changeset.on(draft.dag).add_node(…)")
         with self._lock:
             if change.base != self._view.dag.digest:
@@ -232,23 +258,23 @@ class SharedDraft:
             return self._write(edits.values(self._connection.shipping.changeset(change)), by, wait)
 
     def add_node(self, node: Any, by: Agent | str | None = None) -> SharedDraft:
-        """With one more node."""
+        """Add a node, as `Dag.add_node` does."""
         return self._edited(lambda on: on.add_node(node), by)
 
     def replace_node(self, name: Any, node: Any, by: Agent | str | None = None) -> SharedDraft:
-        """With other code or another spec under a name."""
+        """Replace the code or spec of a node, as `Dag.replace_node` does."""
         return self._edited(lambda on: on.replace_node(name, node), by)
 
     def remove_node(self, name: Any, by: Agent | str | None = None) -> SharedDraft:
-        """Without a node and its edges."""
+        """Remove a node and its edges, as `Dag.remove_node` does."""
         return self._edited(lambda on: on.remove_node(name), by)
 
     def add_edge(self, up: Any, down: Any, by: Agent | str | None = None) -> SharedDraft:
-        """With one more edge."""
+        """Add an edge, as `Dag.add_edge` does."""
         return self._edited(lambda on: on.add_edge(up, down), by)
 
     def remove_edge(self, up: Any, down: Any, by: Agent | str | None = None) -> SharedDraft:
-        """Without an edge."""
+        """Remove an edge, as `Dag.remove_edge` does."""
         return self._edited(lambda on: on.remove_edge(up, down), by)
 
     def _edited(self, change: Callable[[Changeset], Changeset], by: Agent | str | None) -> SharedDraft:
@@ -256,15 +282,32 @@ class SharedDraft:
             return self.edit(change(Changeset.on(self.dag)), by)
 
     def choose(self, choice: Resolution, by: Agent | str | None = None) -> SharedDraft:
-        """Settle a conflict by one of its `choices`. Raises `DagError` if another copy has written there since."""
+        """Settle a conflict by one of its choices.
+
+        Args:
+            choice: One of the results of `choices`.
+            by: The author.
+
+        Raises:
+            DagError: If another copy has edited the same node or edge since.
+
+        Example:
+            >>> draft.choose(draft.choices(draft.conflicts[0])[0])
+        """
         _given(choice, Resolution, "one of draft.choices(conflict)")
         with self._lock:
             self._looked()
             return self._write(chosen(self._replica, choice), by)
 
     def settle(self, conflict: Held, keep: Dot | None = None, by: Agent | str | None = None) -> SharedDraft:
-        """Decide a conflict: keep one of its `dots`, or the version that is shown (None). An edge that is held back is
-        dropped."""
+        """Settle a conflict by keeping one write.
+
+        Args:
+            conflict: One of `conflicts`.
+            keep: One of the conflict's `dots`. None keeps the version that is shown, and drops an edge that is held
+                back.
+            by: The author.
+        """
         _given(conflict, Held, "one of draft.conflicts")
         with self._lock:
             self._looked()
@@ -295,11 +338,22 @@ class SharedDraft:
         self, run: Run | None = None, by: Agent | str | None = None, reason: str = "", *,
         choices: Sequence[Resolution] = (), running: Running = "refuse", finished: Finished = "refuse",
     ) -> ProposalHandle:  # fmt: skip
-        """Propose to a run, by default its own, what became of the graph that the draft began with.
+        """Propose all changes since the draft began to a run.
 
-        choices    of conflicts that are still open: the vote decides them. They are made in the draft once the proposal
-                   is applied, and else the conflicts stay open. Without them, conflicts must be settled first
-        running, finished   what a node becomes that was replaced and runs, or has finished: as for `replace_node`
+        Args:
+            run: Defaults to the draft's run.
+            by: The proposer. Defaults to the lab's owner.
+            reason: The reason that voters read.
+            choices: Choices for open conflicts, which the vote then decides. They are made in the draft once the
+                proposal is applied; otherwise the conflicts stay open. Without them, conflicts must be settled first.
+            running: What happens to a replaced node that is running, as in `Changeset.replace_node`.
+            finished: What happens to a replaced node that has finished.
+
+        Returns:
+            The proposal.
+
+        Raises:
+            Refused: If there is no run to propose to.
         """
         target = run or self._run
         if target is None:
@@ -335,14 +389,17 @@ class SharedDraft:
         written(self._replica, self._connection.shipping.blobs, Path(path))
 
     def merge(self, path: str | Path) -> SharedDraft:
-        """Merge a draft from a file. Raises `SchemaError` if it is not one."""
+        """Merge a draft from a file that `save` wrote.
+
+        Raises:
+            SchemaError: If the file is not a draft.
+        """
         with self._lock:
             self._looked()
             return self._wrote(self._replica.merge(taken_in(Path(path), self._connection.shipping.blobs)))
 
     def leave(self) -> None:
-        """Send the remaining edits, because the lab is being closed. If the store does not accept them, they are lost,
-        with a warning."""
+        """Send the remaining edits before the lab closes. If the store refuses them, they are lost with a warning."""
         with suppress(HexdagError):
             self._link.send()
         if self.unsent:

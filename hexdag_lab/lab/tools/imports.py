@@ -26,11 +26,22 @@ LONGEST = 100  #: characters of a node's name, before a number that tells it fro
 
 
 def from_delayed(obj: Any) -> Dag:
-    """The graph of a `dask.delayed` object: one node for each call and each value that was wrapped.
+    """Convert a `dask.delayed` object to a graph, with one node for each call and each wrapped value.
 
-    Nodes are named by their functions, `inc`, `inc_2`, …; the last one, which nothing depends on, is the result. What
-    the result does not need is left out, as `obj.compute()` does. Raises `SchemaError` for anything but one delayed
-    object, and for a call whose function or arguments cannot be shipped.
+    Nodes are named after their functions: `inc`, `inc_2`, and so on. Tasks that the result does not need are left out,
+    as in `obj.compute()`.
+
+    Args:
+        obj: One delayed object.
+
+    Returns:
+        The graph. Its last node, on which nothing depends, has the result.
+
+    Raises:
+        SchemaError: If `obj` is not one delayed object, or a call's function or arguments cannot be shipped.
+
+    Example:
+        >>> dag = hx.from_delayed(dask.delayed(inc)(1))
     """
     from dask._task_spec import convert_legacy_graph  # the one place that knows both forms of tasks
     from dask.delayed import Delayed
@@ -134,12 +145,24 @@ _DOUBLES = (None, 2.0)  #: what the delay between retries may be multiplied with
 
 
 def from_hexdag(graph: Any) -> Dag:
-    """The graph of hexdag's `DirectedGraph` (0.8), as its orchestrator runs it without ports and observers.
+    """Convert a `DirectedGraph` of hexdag 0.8, as its orchestrator runs it without ports and observers.
 
-    A node gets what it gets there: the run's input where it has no dependencies, here the input `initial_input` of the
-    graph; the result of the only one; or a dict of all. Models are applied as there: what does not fit them goes on
-    as it is. Timeouts and retries are kept. Raises `SchemaError`, with the node and what to do, for `when`, `on_error`,
-    `input_mapping` and all else that only hexdag can run, and for functions that cannot be shipped.
+    A node gets the same argument as in hexdag: the result of its only dependency, a dict of all if it has several, or
+    the graph's input `initial_input` if it has none. As in hexdag, a value that does not fit a model is passed on
+    unchanged. Timeouts and retries are kept.
+
+    Args:
+        graph: The hexdag graph.
+
+    Returns:
+        The graph.
+
+    Raises:
+        SchemaError: If a function cannot be shipped, or a node uses `when`, `on_error`, `input_mapping` or another
+            feature that only hexdag can run. The message names the node and the fix.
+
+    Example:
+        >>> lab.start(hx.from_hexdag(graph), inputs={"initial_input": 3})
     """
     if not callable(getattr(graph, "values", None)) or not callable(getattr(graph, "waves", None)):
         raise SchemaError(f"from_hexdag takes a hexdag DirectedGraph, not {type(graph).__name__}")

@@ -34,12 +34,19 @@ _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 
 @dataclass(frozen=True)
 class Webhook:
-    """An address that takes a POST of JSON for each notice: `lab.notify(hx.Webhook(url, secret="HOOK_SECRET"))`.
+    """An address that receives each notice as a POST of JSON. Needs the extra `webhook`.
 
-    secret   the environment variable with the secret that notices are signed with
-    seconds  for one request, from its beginning to its end
+    Args:
+        url: The address, with "http" or "https".
+        secret: The name of the environment variable that holds the secret for signing notices.
+        seconds: The timeout for one whole request.
 
-    Needs the extra `webhook`. Raises `HexdagError` without it, `SchemaError` for what cannot be, or an empty variable.
+    Raises:
+        HexdagError: If the extra is not installed.
+        SchemaError: If an argument is invalid, or the variable is empty.
+
+    Example:
+        >>> lab.notify(hx.Webhook(url, secret="HOOK_SECRET"))
     """
 
     url: str = field(repr=False)
@@ -69,7 +76,11 @@ class Webhook:
         return f"{parts.scheme}://{parts.hostname}" + (f":{parts.port}" if parts.port else "")
 
     def deliver(self, notice: Notice) -> None:
-        """Post a notice. Raises `NotDelivered`."""
+        """Post a notice.
+
+        Raises:
+            NotDelivered: If the address does not accept it in time.
+        """
         import httpx
 
         body = json.dumps(notice.body).encode()

@@ -13,7 +13,7 @@ from ...core.votes.question import Question, chosen
 
 
 class QuestionView:
-    """A question to people or agents, to be read. It is open until it is answered, or its node waits no more."""
+    """A read-only snapshot of a question. It is open until it is answered or its node no longer waits."""
 
     kind = "question"
 
@@ -85,12 +85,12 @@ class QuestionView:
 
     @property
     def number(self) -> int:
-        """Another one each time that it is asked."""
+        """A number that changes each time the question is asked."""
         return self._question.number
 
     @property
     def why(self) -> str:
-        """Why it is asked once more; empty if it is not."""
+        """Why it is asked again; empty the first time."""
         return self._question.ask.why
 
     @property
@@ -100,12 +100,12 @@ class QuestionView:
 
     @property
     def state(self) -> str:
-        """OPEN, ANSWERED, or CLOSED: its node waits no more."""
+        """OPEN, ANSWERED, or CLOSED if its node no longer waits."""
         return "ANSWERED" if self._question.by else "OPEN" if self.open else "CLOSED"
 
     @property
     def value(self) -> Any:
-        """The answer as JSON has it; None before, and if the default counts."""
+        """The answer as JSON data; None while there is none, and if the default counts."""
         return None if self._question.value is None else json.loads(self._question.value)
 
     @property
@@ -114,7 +114,14 @@ class QuestionView:
         return self._question.by
 
     def written(self, value: Any) -> str:
-        """An answer as JSON text. A word stands for its option, and a model for its fields. Raises `InvalidAnswer`."""
+        """Convert an answer to JSON text.
+
+        Args:
+            value: The answer. A word stands for its option, and a model for its fields.
+
+        Raises:
+            InvalidAnswer: If the value cannot be written as JSON.
+        """
         if hasattr(value, "model_dump"):
             value = value.model_dump(mode="json")
         try:

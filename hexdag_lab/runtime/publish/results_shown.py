@@ -15,7 +15,14 @@ from .run_view import RunView
 
 
 class Change(NamedTuple):
-    """A value that differs: its node, and the value before and after; None if there is none."""
+    """A parameter or metric that differs.
+
+    Attributes:
+        node: The node that has it.
+        name: Its name.
+        before: The old value; None if there is none.
+        after: The new value; None if there is none.
+    """
 
     node: str
     name: str
@@ -24,10 +31,14 @@ class Change(NamedTuple):
 
 
 class Comparison(NamedTuple):
-    """What differs between two versions, runs or moments.
+    """The differences between two versions, runs or moments.
 
-    graph     the difference of the graphs, to be printed or shown in a cell
-    params, metrics   the values that differ;  previews  by node: both previews, where their text differs
+    Attributes:
+        names: The names of the two sides.
+        graph: The differences of the graphs, to print or to show in a cell.
+        params: The parameters that differ.
+        metrics: The metrics that differ.
+        previews: Both previews of each node where their text differs.
     """
 
     names: tuple[str, str]
@@ -37,7 +48,7 @@ class Comparison(NamedTuple):
     previews: Mapping[str, tuple[Preview, Preview]]
 
     def as_data(self) -> dict[str, Any]:
-        """The same as plain data."""
+        """Return the comparison as plain data."""
         return {
             "names": list(self.names), "graph": str(self.graph).splitlines(),
             "params": [change._asdict() for change in self.params],
@@ -96,10 +107,16 @@ def nodes_compared(view: RunView, one: str, two: str) -> Comparison:
 
 
 class Receipt(NamedTuple):
-    """The outcome of a decision: cost and seconds of the nodes that it started, and the run's best metric before and
-    after.
+    """The outcome of an applied proposal.
 
-    `done`: all of these nodes have ended."""
+    Attributes:
+        done: Whether all nodes that it started have ended.
+        cost: The cost of these nodes.
+        seconds: The time that they took.
+        metric: The name of the run's best metric.
+        before: Its value before the change.
+        after: Its value after the change.
+    """
 
     done: bool
     cost: float

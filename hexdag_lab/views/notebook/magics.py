@@ -1,12 +1,14 @@
-"""Magics for IPython, after `%load_ext hexdag_lab`:
+"""Magics for IPython, after `%load_ext hexdag_lab`. They are shortcuts for the public API, and decide nothing.
 
-    %%node retries=2, requires={"gpu"}    the function that the cell defines becomes a node with these options
-    %lab                                  the runs of the lab and what waits for a decision; also `%lab inbox`
-    %lab why fit                          why a node does not move, and what has happened to it
-    %%propose because the tail is long    the change that the cell ends with, shown first; a button proposes it.
-                                          A cell of plain words is put to an agent with a language model instead
-
-They say in fewer words what the public names do, and decide nothing.
+`%%node retries=2, requires={"gpu"}`
+    Makes the function that the cell defines a node with these options.
+`%lab`, `%lab inbox`
+    Shows the runs of the lab, and what waits for a decision.
+`%lab why fit`
+    Says why a node does not move, and what has happened to it.
+`%%propose because the tail is long`
+    Shows the change that the cell ends with, and a button that proposes it. A cell of plain words goes to an agent
+    with a language model instead.
 """
 
 from __future__ import annotations

@@ -29,7 +29,17 @@ _STYLE = (STATIC / "report.css").read_text("utf-8")
 
 
 def report(events: Sequence[Any], lines: Sequence[Any], standings: Mapping[str, Any], viewer: str = "") -> str:
-    """The file's text. `lines`: the output of nodes; `standings`: earned trust by agent."""
+    """Render the report of a run as one HTML page.
+
+    Args:
+        events: The run's events.
+        lines: The output of its nodes.
+        standings: The earned trust of each agent.
+        viewer: The agent who reads it, which matters for sealed ballots.
+
+    Returns:
+        The text of the file.
+    """
     frames, state = _frames(events, viewer)
     spans = spans_of(events)
     data = {

@@ -30,7 +30,7 @@ COLUMN, ROW, WIDTH, HEIGHT, MARGIN = 190, 40, 150, 28, 20
 
 
 def run_svg(state: RunState) -> str:
-    """A run: nodes with their states, marks of the last change, and open proposals."""
+    """Draw a run as SVG: its nodes with their states, marks of the last change, and open proposals."""
     drawn = Drawn(state)
     nodes = [(name, STATES[code], mark) for name, code, mark in zip(drawn.names, drawn.codes, drawn.marks, strict=True)]
     edges = [(drawn.names[up], drawn.names[down]) for up, down in drawn.edges]
@@ -38,7 +38,7 @@ def run_svg(state: RunState) -> str:
 
 
 def dag_svg(dag: Dag) -> str:
-    """A graph without a run."""
+    """Draw a graph without a run as SVG."""
     places = layout(dag)
     nodes: list[tuple[str, NodeState | None, int]] = [(name, None, 0) for name in sorted(dag.entries)]
     return _svg(places, nodes, sorted(dag.edges), f"{len(dag)} nodes in {len(dag.waves)} waves")

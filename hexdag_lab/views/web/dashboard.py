@@ -114,7 +114,12 @@ def _refusal(document: Document, user: str | None) -> str:
 
 
 def in_cell(lab: Lab, agent: str) -> Any:
-    """The workbench in a notebook cell; votes count as the notebook owner's."""
+    """Create the workbench as a widget for a notebook cell.
+
+    Args:
+        lab: The lab to show.
+        agent: The notebook's owner, in whose name votes are cast.
+    """
     from ..notebook.widget import WorkbenchWidget
 
     return WorkbenchWidget(lab, Identity(agent, "notebook"))
@@ -149,10 +154,19 @@ def serve(
     logins: Mapping[str, str] | None = None,
     **options: Any,
 ) -> Any:
-    """Create the dashboard's server; `run` starts it. With `port=0` it chooses a free port, see its `port`.
+    """Create the dashboard's server. Its `run` method starts it.
 
-    Only pages from this address may connect; `websocket_origin` allows others. `options` are Panel's. Raises
-    ValueError if `basic_auth` is no valid file of logins, or OAuth lacks its key or secret."""
+    Args:
+        lab: The lab to show.
+        tokens: The agent of each token.
+        port: The port. With 0, the server picks a free one and has it as `port`.
+        address: The address to listen on. Only pages from there may connect, unless `websocket_origin` allows others.
+        logins: The agent of each login.
+        **options: Options of `panel.serve`.
+
+    Raises:
+        ValueError: If `basic_auth` is not a valid file of logins, or OAuth lacks its key or secret.
+    """
     options = checked_options(options)
     server = pn.serve(
         lambda: session(lab, tokens, logins), port=port, address=address, show=False, threaded=False, start=False,

@@ -26,9 +26,14 @@ VALUE = "value"  #: the name of the metric that a plain number is
 
 
 class Preview(NamedTuple):
-    """kind     "number", "text", "table", "image", "chart" or "none"
-    text     in a line or a few, for a terminal;  data  plain data for a screen, by kind
-    metrics  name -> the last value;  curves  name -> [[step, value], …], thinned
+    """A small description of a result.
+
+    Attributes:
+        kind: "number", "text", "table", "image", "chart" or "none".
+        text: A line or a few, for a terminal.
+        data: Plain data for a screen, depending on the kind.
+        metrics: The last value of each metric.
+        curves: The `[step, value]` pairs of each metric, thinned out.
     """
 
     kind: str

@@ -12,8 +12,13 @@ from ..event import Event
 
 @record
 class AttemptsSubmitted(Event):
-    """The intent to run: journaled before the pool hears of it. `nodes` are (node, fence); `taken` entries left the
-    frontier for it, and `from_lanes` of each lane."""
+    """Attempts are about to be submitted. This is journaled before the pool gets them.
+
+    Attributes:
+        nodes: The node and fence of each attempt.
+        taken: The number of entries that left the frontier for them.
+        from_lanes: The same for each lane.
+    """
 
     nodes: tuple[tuple[str, int], ...]
     taken: int = 0
@@ -22,7 +27,7 @@ class AttemptsSubmitted(Event):
 
 @record
 class AttemptsWithdrawn(Event):
-    """Attempts were taken back: their reports no longer count."""
+    """Attempts were withdrawn. Their reports no longer count."""
 
     nodes: tuple[str, ...]
     why: str
@@ -30,7 +35,12 @@ class AttemptsWithdrawn(Event):
 
 @record
 class NodeStarted(Event):
-    """An attempt begins on a worker. `repeat`: how often the pool has begun this one before, and `why`."""
+    """An attempt started on a worker.
+
+    Attributes:
+        repeat: How often the pool has started this attempt before.
+        why: The reason for the repetition.
+    """
 
     node: str
     version: int
@@ -44,8 +54,10 @@ class NodeStarted(Event):
 class NodeRepeated(Event):
     """The pool ran an attempt whose result does not count.
 
-    Either the node already has a result, which stays; or, `in_vain`, the attempt had failed or been taken back before
-    the pool heard of that."""
+    Attributes:
+        in_vain: True if the attempt had failed or been withdrawn before the pool knew. False if the node already has a
+            result, which stays.
+    """
 
     node: str
     version: int
@@ -72,7 +84,7 @@ class NodeSucceeded(Event):
 
 @record
 class ResultHeld(Event):
-    """A result came before its upstreams' own reports; it counts when they are in."""
+    """A result arrived before the reports of its upstreams. It counts once they have arrived."""
 
     node: str
     version: int
@@ -93,8 +105,11 @@ class FilesMarked(Event):
 
 @record
 class NodeKept(Event):
-    """A result that was in workers' memory only is now in a blob. `fence`: of the attempt that made it, if another
-    result has taken its place meanwhile; earlier versions still have it."""
+    """A result that was only in the memory of workers is now in a blob.
+
+    Attributes:
+        fence: The attempt that made it, if another result has replaced it meanwhile. Earlier versions still have it.
+    """
 
     node: str
     version: int
@@ -104,16 +119,23 @@ class NodeKept(Event):
 
 @record
 class ResultsLost(Event):
-    """These results were only in the memory of workers that are gone; `nodes` are (node, fence)."""
+    """Results were lost, because they were only in the memory of workers that are gone.
+
+    Attributes:
+        nodes: The node and fence of each result.
+    """
 
     nodes: tuple[tuple[str, int], ...]
 
 
 @record
 class NodeRetrying(Event):
-    """An attempt failed or was lost, or its result was, and the node is retried; `due` is the time, None: immediately.
+    """An attempt failed or was lost, or its result was lost, and the node is retried.
 
-    `rescue`: it is not retried; the return value of the node's `on_error` will replace its result."""
+    Attributes:
+        due: When it is retried; None for immediately.
+        rescue: If true, it is not retried, and the return value of its `on_error` will replace its result.
+    """
 
     node: str
     version: int
@@ -133,7 +155,7 @@ class RetryDue(Event):
 
 @record
 class NodeFailed(Event):
-    """The last attempt failed: nothing of it is tried again."""
+    """The last attempt of a node failed. It is not retried."""
 
     node: str
     version: int
@@ -143,7 +165,7 @@ class NodeFailed(Event):
 
 @record
 class NodesBlocked(Event):
-    """These will not run because `node` failed."""
+    """Nodes will not run, because `node` failed."""
 
     node: str
     version: int
@@ -152,7 +174,12 @@ class NodesBlocked(Event):
 
 @record
 class NodeCheckpointed(Event):
-    """A running node is at its safe point of that `number`, 0 before it begins; `saved`: None, nothing new."""
+    """A running node reached a safe point.
+
+    Attributes:
+        number: The number of the safe point; 0 before the node begins.
+        saved: The saved state; None if there is no new one.
+    """
 
     node: str
     version: int
@@ -164,7 +191,11 @@ class NodeCheckpointed(Event):
 
 @record
 class NodeMoving(Event):
-    """A running node is to move at its next safe point, and at `due` (unix seconds) in any case."""
+    """A running node will move at its next safe point.
+
+    Attributes:
+        due: When it moves at the latest, in unix seconds.
+    """
 
     node: str
     version: int
@@ -175,7 +206,12 @@ class NodeMoving(Event):
 
 @record
 class NodeMoved(Event):
-    """A node moved to the worker `to` (empty: any), with the state that it saved last; `why` this was possible."""
+    """A node moved to another worker, with the state that it saved last.
+
+    Attributes:
+        to: The worker; empty for any.
+        why: Why the move was possible.
+    """
 
     node: str
     version: int
@@ -186,7 +222,7 @@ class NodeMoved(Event):
 
 @record
 class NodeSkipped(Event):
-    """Its own condition said no, or it said so itself: it has no result, and what depends on it goes on without."""
+    """A node skipped itself, or its condition was false. It has no result, and its downstreams continue without."""
 
     node: str
     version: int
@@ -197,7 +233,7 @@ class NodeSkipped(Event):
 
 @record
 class NodesSkipped(Event):
-    """These have no result because they need that of `node`, which was skipped, or failed and is optional."""
+    """Nodes have no result because they need that of `node`, which was skipped, or failed and is optional."""
 
     node: str
     version: int
@@ -216,7 +252,7 @@ class NodeSuspended(Event):
 
 @record
 class NodeResumed(Event):
-    """The decision that a node waited for: "APPLIED", "REJECTED", …"""
+    """A node got the decision that it waited for, such as "APPLIED" or "REJECTED"."""
 
     node: str
     version: int
@@ -225,8 +261,12 @@ class NodeResumed(Event):
 
 @record
 class WaveCompleted(Event):
-    """With `schedule="waves"`: all nodes of a wave are settled; `wave` counts 1, 2, ... of `waves`. A change that opens
-    a wave again lets it be completed again."""
+    """With `schedule="waves"`, all nodes of a wave are settled. If a change reopens the wave, this happens again.
+
+    Attributes:
+        wave: Its number, from 1.
+        waves: The number of waves.
+    """
 
     wave: int
     waves: int
@@ -238,7 +278,11 @@ class WaveCompleted(Event):
 
 @record
 class LeasesClaimed(Event):
-    """The intent to take leases before running; `nodes` are (node, the lease's name)."""
+    """Nodes are about to acquire leases before they run.
+
+    Attributes:
+        nodes: Each node with the name of its lease.
+    """
 
     nodes: tuple[tuple[str, str], ...]
 

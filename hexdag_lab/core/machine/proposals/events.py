@@ -25,7 +25,11 @@ class VersionCommitted(Event):
 
 @record
 class ProposalMade(Event):
-    """A new proposal; `proposal` has checks, effect and electorate."""
+    """A proposal was made.
+
+    Attributes:
+        proposal: The proposal with its checks, effect and electorate.
+    """
 
     proposal: Proposal
 
@@ -39,19 +43,27 @@ class _Moved(Event):
 
 @record
 class ProposalOpened(_Moved):
-    """The vote begins."""
+    """The vote on a proposal began."""
 
 
 @record
 class ProposalApproved(_Moved):
-    """`waits`: it is applied when these nodes are done."""
+    """A proposal was approved.
+
+    Attributes:
+        waits: The nodes that have to finish before it is applied.
+    """
 
     waits: tuple[str, ...] = ()
 
 
 @record
 class ProposalApplied(_Moved):
-    """It is part of the graph, as that version. `lost`: the seconds of work that were thrown away for it."""
+    """A proposal became part of the graph, as a new version.
+
+    Attributes:
+        lost: The seconds of work that were discarded for it.
+    """
 
     version: int = 0
     lost: float | None = None
@@ -59,7 +71,11 @@ class ProposalApplied(_Moved):
 
 @record
 class ProposalRejected(_Moved):
-    """Rejected by its checks or by its voters; `why` is the reason."""
+    """A proposal was rejected by its checks or its voters.
+
+    Attributes:
+        why: The reason.
+    """
 
 
 @record
@@ -69,12 +85,18 @@ class ProposalExpired(_Moved):
 
 @record
 class ProposalWithdrawn(_Moved):
-    """Its proposer took it back."""
+    """A proposal was withdrawn by its proposer."""
 
 
 @record
 class ProposalConflicted(_Moved):
-    """`conflict` has both intents, `other` is the proposal that was quicker; `told` are the two proposers."""
+    """A proposal no longer fits the graph.
+
+    Attributes:
+        conflict: Both intents.
+        other: The proposal that was applied first.
+        told: The two proposers.
+    """
 
     conflict: Conflict | None = None
     other: str = ""
@@ -83,16 +105,23 @@ class ProposalConflicted(_Moved):
 
 @record
 class ProposalSuperseded(_Moved):
-    """`other`: the proposal that takes its place, if it is not the graph that has it already."""
+    """The graph already has a proposal's change, or another proposal replaces it.
+
+    Attributes:
+        other: The proposal that replaces it, if any.
+    """
 
     other: str = ""
 
 
 @record
 class ProposalRevised(Event):
-    """The effect of the proposal has changed with the graph, so it needs a new vote. `why` says what changed.
+    """The effect of a proposal changed with the graph, so it needs a new vote.
 
-    `asks`: only these voters are asked again, because their limits are exceeded; empty: all are."""
+    Attributes:
+        why: What changed.
+        asks: The voters who are asked again because their limits are exceeded; empty if all are.
+    """
 
     proposal: str
     changeset: Changeset

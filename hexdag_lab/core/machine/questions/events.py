@@ -20,7 +20,11 @@ class QuestionAsked(Event):
 
 @record
 class QuestionAnswered(Event):
-    """The first answer counts. `value` is JSON; None: there was no answer in time, so the default counts."""
+    """A question was answered. The first answer counts.
+
+    Attributes:
+        value: The answer as JSON; None if there was none in time, so that the default counts.
+    """
 
     node: str
     version: int

@@ -10,7 +10,11 @@ from ..event import Event
 
 @record
 class TrialStarted(Event):
-    """A person lets the nodes of a proposal run once before the vote; `sample`: on samples, where they have one."""
+    """A person let the nodes of a proposal run once before the vote.
+
+    Attributes:
+        sample: Whether nodes that have a sample run on it.
+    """
 
     proposal: str
     by: str
@@ -23,7 +27,7 @@ class TrialStarted(Event):
 
 @record
 class NodeTried(Event):
-    """A proposed node begins in a trial, or has come to something."""
+    """A proposed node started or ended in a trial."""
 
     proposal: str
     node: str

@@ -20,16 +20,26 @@ MAX_LINKS = 3  #: from a voter over her delegate's delegates to the one whose ba
 
 @record
 class Delegate(Policy):
-    """Another policy with delegation: for a voter who has not voted, the ballot of her delegate counts.
+    """Adds delegation to a policy: for a voter who has not voted, the delegate's ballot counts.
 
-    policy  the policy that decides;  to  voter -> her delegate
-    most    the largest share of all weight that one delegate can vote with, her own included; the rest abstains
-
-    A voter's own ballot always replaces that of her delegate. If the delegate has not voted either, the ballot of the
+    A voter's own ballot always replaces the delegate's. If the delegate has not voted either, the ballot of the
     delegate's delegate counts, and so on, over at most three links. A longer chain, or a loop, counts as an abstention.
     If the last delegate has not voted yet, the ballot is still open.
 
-    Under `LogOdds` a delegate's ballot is one piece of evidence and counts once, so the voters behind her abstain.
+    Under `LogOdds`, a delegate's ballot is one piece of evidence and counts once, so those who delegate abstain.
+
+    Args:
+        policy: The policy that decides.
+        to: The delegate of each voter.
+        most: The largest share of all weight that one delegate can vote with, including the delegate's own. The rest
+            abstains.
+        voters: The roles whose ballots count.
+
+    Raises:
+        ValueError: If `most` is not above 0 and at most 1.
+
+    Example:
+        >>> hx.Delegate(hx.Majority(), {"marie": "critic"})
     """
 
     policy: Policy

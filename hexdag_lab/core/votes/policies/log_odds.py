@@ -21,17 +21,28 @@ class LogOdds(Policy):
     The weight of a voter is log(p / (1 - p)), where p is the chance that its ballot is right, learned from outcomes. A
     new voter has weight 0. The weights of yes ballots, minus those of no ballots, plus the log-odds of the prior, must
     exceed log(cost_false_accept / cost_false_reject). This rule is optimal for independent voters (Nitzan and Paroush,
-    "Optimal decision rules in uncertain dichotomous choice situations", International Economic Review 23, 1982;
-    Shapley and Grofman, 1984). For voters that tend to make the same errors, `discount` divides a voter's weight by
-    1 + the correlations of its errors with those of the others.
-
-    prior                 the share of proposals that are good, above 0 and below 1
-    cost_false_accept, cost_false_reject   the cost of each kind of wrong decision, above 0; only the ratio counts
-    floor, cap            bounds of a weight, in log-odds. With a negative floor, the ballot of a voter who is mostly
-                          wrong counts for the opposite. A voter who knows that can exploit it by lying
+    "Optimal decision rules in uncertain dichotomous choice situations", International Economic Review 23, 1982; Shapley
+    and Grofman, 1984).
 
     Weights are whole thousandths, so that the result is the same on every platform. While no voter has earned a weight,
-    it rejects. Use `LogOdds() | HumanApproval()` to let a person decide until then.
+    the policy rejects.
+
+    Args:
+        prior: The share of proposals that are good, above 0 and below 1.
+        cost_false_accept: The cost of accepting a bad proposal, above 0.
+        cost_false_reject: The cost of rejecting a good proposal, above 0. Only the ratio of the two costs counts.
+        floor: The lowest weight, in log-odds. If it is negative, the ballot of a voter who is mostly wrong counts for
+            the opposite. A voter who knows that can exploit it by lying.
+        cap: The highest weight, in log-odds.
+        voters: The roles whose ballots count.
+        discount: Whether to divide a voter's weight by 1 + the correlations of its errors with those of the others.
+        sealed: Whether ballots are hidden from those who have not voted yet.
+
+    Raises:
+        ValueError: If a number is out of its range.
+
+    Example:
+        >>> hx.LogOdds() | hx.HumanApproval()  # a person decides until weights are earned
     """
 
     prior: Fraction = Fraction(1, 2)

@@ -20,10 +20,17 @@ OWNER = "owner"  #: means the lab's owner, wherever an agent can be named
 
 @record
 class Veto(Policy):
-    """Rejects if this agent, or anyone with this role, votes no. The holder "owner" is the lab's owner.
+    """Rejects if the holder votes no.
 
     The vote does not wait for the holder, so a veto must come before the others have decided. To wait for a person, use
-    `HumanApproval` or a `Quorum`."""
+    `HumanApproval` or a `Quorum`.
+
+    Args:
+        holder: An agent, a role, or "owner" for the lab's owner.
+
+    Example:
+        >>> hx.Majority() & hx.Veto("owner")
+    """
 
     holder: str
 
@@ -49,10 +56,14 @@ class OwnerDecides(Policy):
 
 @record
 class HumanApproval(Policy):
-    """A person other than the proposer must approve. If there are several, the first one to vote yes or no decides.
+    """Accepts if a person other than the proposer approves. The first person to vote yes or no decides.
 
-    above            only for proposals that cost more than this; None: all
-    unless_additive  not for proposals that only add nodes, unless they cost more than `above`
+    Args:
+        above: Applies only to proposals that cost more than this. None applies to all.
+        unless_additive: Whether proposals that only add nodes are exempt, unless they cost more than `above`.
+
+    Example:
+        >>> hx.Majority() & hx.HumanApproval(above=10)
     """
 
     above: Fraction | None = None
@@ -143,13 +154,20 @@ _ANSWERS = (Choice.APPROVE, Choice.REJECT, Choice.REQUEST_CHANGES)
 
 @record
 class Owners(Policy):
-    """The owner of a node must approve each proposal that adds, removes, changes or rewires it.
-
-    of    the name of a node or a pattern ("gpu_*") -> its owner. Of several owners, one has to approve. "owner" is the
-          lab's owner. If several patterns match a node, each needs an approval
-    more  how many other voters must approve as well
+    """Requires the approval of a node's owner for each proposal that adds, removes, changes or rewires it.
 
     The proposer counts as approving. If no node of a proposal has an owner, the policy has no opinion.
+
+    Args:
+        of: The owner of each node name or pattern; "owner" is the lab's owner. Of several owners, one has to approve.
+            If several patterns match a node, each needs an approval.
+        more: The number of other voters who must approve as well.
+
+    Raises:
+        ValueError: If `more` is not a whole number, 0 or more.
+
+    Example:
+        >>> hx.Owners({"gpu_*": "marie", "report": ["dana", "li"]})
     """
 
     of: Mapping[str, Any] = FrozenDict()

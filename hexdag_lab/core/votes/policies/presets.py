@@ -14,27 +14,31 @@ _TEN_MINUTES = Deadline(600)
 
 
 def solo() -> Policy:
-    """The owner's own changes pass after the checks; other changes need her approval."""
+    """Let the owner's changes pass after the checks, and require the owner's approval for all others."""
     return OwnerDecides() & _TEN_MINUTES
 
 
 def pair() -> Policy:
-    """One person other than the proposer approves."""
+    """Require the approval of one person other than the proposer."""
     return HumanApproval() & _TEN_MINUTES
 
 
 def owners(of: Mapping[str, Any] | None = None) -> Policy:
-    """The owners of the changed nodes and one more voter approve. Without `of`, the lab's owner owns all nodes."""
+    """Require the approval of the changed nodes' owners, and of one more voter.
+
+    Args:
+        of: The owners, as for `Owners`. By default, the lab's owner owns all nodes.
+    """
     return Owners({"*": OWNER} if of is None else of, more=1) & _TEN_MINUTES
 
 
 def committee() -> Policy:
-    """Two thirds of the yes and no votes, a turnout of 60 % of the weight, and no veto of the lab's owner."""
+    """Require two thirds of the yes and no votes, a turnout of 60 % of the weight, and no veto of the lab's owner."""
     return Supermajority(Fraction(2, 3), "cast") & Quorum(share=Fraction(3, 5)) & Veto(OWNER) & _TEN_MINUTES
 
 
 def autopilot() -> Policy:
-    """Changes that only add nodes pass after the checks; others need the approval of a person."""
+    """Let changes that only add nodes pass after the checks, and require a person's approval for all others."""
     return HumanApproval(unless_additive=True) & _TEN_MINUTES
 
 

@@ -84,11 +84,21 @@ def _shown(share: Fraction) -> str:
 
 @record
 class Supermajority(Policy):
-    """Accepts if the yes votes have at least a share `q` of the weight.
+    """Accepts if the yes votes have at least a given share of the weight.
 
-    base    "all": of all voters; "cast": of the yes and no votes
-    strict  the share must be more than `q`
-    sealed  until they have voted, voters only see who has voted, not how
+    Args:
+        q: The share, above 0 and at most 1.
+        base: "all" for the weight of all voters, "cast" for that of the yes and no votes.
+        voters: The roles whose ballots count.
+        name: The policy's name in explanations.
+        strict: Whether the share must be more than `q`.
+        sealed: If True, voters see only who has voted, not how, until they have voted themselves.
+
+    Raises:
+        ValueError: If the share, the base or a role is invalid.
+
+    Example:
+        >>> hx.Lab(policy=hx.Supermajority(0.66) & hx.Deadline(600))
     """
 
     q: Fraction = Fraction(2, 3)
@@ -130,18 +140,47 @@ class Supermajority(Policy):
 
 
 def Majority(voters: Iterable[str] = ORCHESTRATORS, base: str = "cast", sealed: bool = False) -> Policy:
-    """More than half of the weight votes yes."""
+    """Return a policy that accepts if more than half of the weight votes yes.
+
+    Args:
+        voters: The roles whose ballots count.
+        base: "cast" for the weight of the yes and no votes, "all" for that of all voters.
+        sealed: Whether ballots are hidden from those who have not voted yet.
+
+    Example:
+        >>> hx.Majority() & hx.Quorum(voters=3)
+    """
     return Supermajority(Fraction(1, 2), base, roles(voters), "majority", True, sealed)
 
 
 def Unanimous(voters: Iterable[str] = ORCHESTRATORS, sealed: bool = False) -> Policy:
-    """Every voter says yes."""
+    """Return a policy that accepts if every voter says yes.
+
+    Args:
+        voters: The roles whose ballots count.
+        sealed: Whether ballots are hidden from those who have not voted yet.
+
+    Example:
+        >>> hx.Unanimous() & hx.Deadline(600)
+    """
     return Supermajority(Fraction(1), "all", roles(voters), "unanimous", sealed=sealed)
 
 
 @record
 class Quorum(Policy):
-    """Rejects unless at least `voters` voters, or a `share` of the weight, have cast a ballot."""
+    """Rejects unless enough voters have cast a ballot.
+
+    Args:
+        voters: The least number of voters.
+        share: The least share of the weight.
+        roles: The roles whose ballots count.
+
+    Raises:
+        ValueError: If `voters` is negative, or `share` is above 1.
+
+    Example:
+        >>> hx.Majority() & hx.Quorum(share=0.6)
+    """
 
     voters: int = 0
     share: Fraction = Fraction(0)
