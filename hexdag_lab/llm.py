@@ -19,6 +19,7 @@ from .agents.model_config import ANSWER, SECONDS, Endpoint, Mind, ModelQuestion,
 from .agents.prompt_context import brief, diff_text, framed, neighbourhood, proposal_text
 from .core.base.errors import HexdagError, SchemaError
 from .core.dag.changeset import Changeset
+from .core.machine.events import AnyEvent
 from .core.machine.explain.story import sentence
 from .core.machine.state import RunState
 from .core.votes.ballot import Ballot
@@ -203,7 +204,7 @@ class Proposes:
 
     takes_past: ClassVar[bool] = True  #: what happened before it joined comes as one list, for one call of the model
 
-    async def __call__(self, event: Any, context: Context) -> Changeset | None:
+    async def __call__(self, event: AnyEvent, context: Context) -> Changeset | None:
         events = [each for each in (event if isinstance(event, list) else [event]) if self._matches(each)]
         if not events:
             return None
@@ -214,7 +215,7 @@ class Proposes:
         change = await _drafted(self.mind, context, occasion, self.edits)
         return None if change.empty else change
 
-    def _matches(self, event: Any) -> bool:
+    def _matches(self, event: AnyEvent) -> bool:
         return any(fnmatchcase(f"{event.kind}:{event.node or ''}", each) for each in self._patterns())
 
     def _patterns(self) -> list[str]:

@@ -24,6 +24,7 @@ PROGRAM = """
 from typing import assert_type
 
 import hexdag_lab as hx
+from hexdag_lab.core.machine import decide, events, state
 
 @hx.node(retries=3, timeout=10, requires={"gpu"}, cost=0.5, retry_on=OSError, best="min")
 def a(size: int = 2) -> int:
@@ -40,6 +41,13 @@ assert_type(run.nodes["a"].state, hx.NodeState)
 assert_type(run.fork(), hx.Run)
 assert_type(p.changeset, hx.Changeset)
 assert_type(lab.add_agent(hx.HumanAgent("marie", role="observer")), hx.HumanAgent)
+for event in run.events():
+    assert_type(event.node, str | None)
+    assert_type(event.version, int | None)
+    assert_type(event.kind, str)
+    print(event.proposal)
+    if isinstance(event, events.NodeSucceeded):
+        assert_type(event.seconds, float)
 
 a("three")  # wrong
 hx.node(retrys=3)  # wrong
@@ -54,6 +62,8 @@ lab.invite("claude", "claude")  # wrong
 run.stauts  # wrong
 run.propsoe(1)  # wrong
 hx.Labb()  # wrong
+run.events()[0].nod  # wrong
+decide.decide(state.RunState(), "pause")  # wrong
 p.vote("dana", "aprove")  # wrong
 p.talley  # wrong
 lab.vote("x", "dana", "approve", most_lots=3)  # wrong
@@ -142,4 +152,12 @@ def test_no_lab_run_or_part_of_them_has_lost_its_type():
         "worker/execute.py: state",
         "worker/results/pickling.py: state",
         "worker/safepoint.py: state",
+    }
+
+
+def test_no_event_or_message_of_a_run_has_lost_its_type():
+    found = {name for name in declared_as_any("event", "message") if name.startswith(("core/", "runtime/", "testing/"))}
+    assert found == {
+        "core/dag/text/yaml_text.py: event",  # of the YAML parser
+        "runtime/pools/regions/federation.py: message",  # whatever a pool sends is passed on
     }

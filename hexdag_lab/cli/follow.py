@@ -6,7 +6,6 @@ import sys
 import time
 from collections.abc import Callable, Mapping
 from contextlib import nullcontext
-from typing import Any
 
 from rich.console import Console, Group
 from rich.live import Live
@@ -162,6 +161,6 @@ def _lines(run: Run, console: Console, watch: _Watch, seen: int) -> None:
         time.sleep(FRAME)
 
 
-def _line(event: Any) -> str:
+def _line(event: ev.AnyEvent) -> str:
     reason = wording.clean(event.proposal.reason, 120) if isinstance(event, ev.ProposalMade) else ""
     return sentence(event) + (f', "{reason}"' if reason else "")

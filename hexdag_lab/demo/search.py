@@ -14,6 +14,7 @@ from ..agents import Agent, HumanAgent
 from ..core.dag.changeset import Changeset
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
+from ..core.machine.events import AnyEvent, NodeSucceeded
 from ..core.runs.run import NodeState
 from ..core.votes.ballot import Ballot, Choice
 from ..core.votes.policies.people import HumanApproval
@@ -127,7 +128,7 @@ def _point(spec: NodeSpec) -> digits.GridPoint:
 # -- the agents
 
 
-def explore(event: Any, context: Context) -> Changeset | None:
+def explore(event: AnyEvent, context: Context) -> Changeset | None:
     """When a round of fits is done, propose more fits around the best ones, within the budget."""
     if event.kind not in ("NodeSucceeded", "VersionCommitted", "ProposalRejected", "ProposalExpired"):
         return None
@@ -145,7 +146,7 @@ def explore(event: Any, context: Context) -> Changeset | None:
     return change.because(f"{best[2]:.3f} is the best score so far; its neighbours are untried")
 
 
-def prune(event: Any, context: Context) -> Changeset | None:
+def prune(event: AnyEvent, context: Context) -> Changeset | None:
     """When a fit has finished, propose to remove pending fits next to clearly worse ones, which frees budget."""
     if event.kind != "NodeSucceeded" or not str(event.node).startswith("fit_"):
         return None
@@ -162,7 +163,7 @@ def prune(event: Any, context: Context) -> Changeset | None:
     return change.because("the nearest finished fit is clearly worse than the best one")
 
 
-def stack(event: Any, context: Context) -> Changeset | None:
+def stack(event: AnyEvent, context: Context) -> Changeset | None:
     """When the search is done, propose an ensemble of the top three."""
     if event.kind not in ("NodeSucceeded", "ProposalRejected", "ProposalExpired", "ProposalApplied"):
         return None
@@ -223,9 +224,9 @@ class SearchResult(NamedTuple):
     accuracy: float
 
 
-def scores(events: Iterable[Any], results: dict[str, Any]) -> list[float]:
+def scores(events: Iterable[AnyEvent], results: dict[str, Any]) -> list[float]:
     """The scores of a run's fits, in the order in which they were done."""
-    done = dict.fromkeys(event.node for event in events if event.kind == "NodeSucceeded")
+    done = dict.fromkeys(event.node for event in events if isinstance(event, NodeSucceeded))
     return [results[name]["score"] for name in done if name.startswith("fit_") and name in results]
 
 

@@ -25,7 +25,7 @@ from ..core.dag.node import NodeLike, NodeRef
 from ..core.dag.node import name_of as node_name
 from ..core.dag.options import Amount, exact
 from ..core.machine import messages as ms
-from ..core.machine.events import Event
+from ..core.machine.events import AnyEvent
 from ..core.machine.evolve import replayed
 from ..core.machine.execution.lost_results import lost
 from ..core.machine.explain.causal_order import OrderedEvent, chronicle
@@ -641,7 +641,7 @@ class Run:
 
     # -- history
 
-    def events(self, after: int = 0) -> tuple[Event, ...]:
+    def events(self, after: int = 0) -> tuple[AnyEvent, ...]:
         """Return the run's events in the order of the journal.
 
         Args:

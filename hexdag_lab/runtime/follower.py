@@ -16,7 +16,9 @@ from typing import Any
 
 from ..core.base.errors import HexdagError, NotFinished, Refused, StoreUnavailable
 from ..core.machine.decide import unasked
-from ..core.machine.messages import DECISIONS
+from ..core.machine.events import AnyEvent
+from ..core.machine.messages import DECISIONS, Message
+from ..core.machine.proposals.signatures import Signable
 from ..core.machine.questions.questions import unanswered
 from ..core.machine.state import RunState
 from ..core.runs.region import Region
@@ -30,6 +32,7 @@ from .journal import store_schema
 from .journal.agent_keys import Keys
 from .journal.event_list import Past
 from .journal.hmac_key import Seal
+from .journal.store_schema import Request
 from .leader.health import health
 from .leader.leader_lease import LEASE_SECONDS, holding, led
 from .leader.regions import regions_seen
@@ -48,7 +51,7 @@ class Unanswered(StoreUnavailable):
     """There was no answer to a command in time. The command is in the inbox, and counts when its run continues."""
 
 
-async def sent(store: Store, run: str, message: Any, seal: Seal) -> str:
+async def sent(store: Store, run: str, message: Message | Request, seal: Seal) -> str:
     """The id of a command, once it is in the store's inbox."""
     id_, data = store_schema.pack_command(run, message, seal)
     outcome = await store.commit(append={store_schema.INBOX: [data]})
@@ -78,7 +81,7 @@ class Remote:
         self._runs = FollowedRuns(store, shipping, loop, self._ask, lambda state: bool(self._seats(state)))
         self.broken: Exception | None = None
 
-    def command(self, run: str, message: Any) -> Future[Any]:
+    def command(self, run: str, message: Message | Request) -> Future[Any]:
         """Ask the leader for something; the future gets its answer."""
         if self.broken is not None:
             refused: Future[Any] = Future()
@@ -86,12 +89,12 @@ class Remote:
             return refused
         return submitted(self._command(run, message), self._loop)
 
-    def put(self, run: str, message: Any) -> None:
+    def put(self, run: str, message: Message) -> None:
         """Send the leader an agent's answer. Call it from any thread; it returns immediately."""
         with suppress(HexdagError):  # the lab is closed, so nobody needs the answer
             submitted(self._put(run, message), self._loop)
 
-    async def _put(self, run: str, message: Any) -> None:
+    async def _put(self, run: str, message: Message) -> None:
         _, data = store_schema.pack_command(run, self._signed(run, message), self._shipping.key)
         while self.broken is None:
             with suppress(StoreAway):  # the same answer twice counts once
@@ -99,12 +102,12 @@ class Remote:
                 return
             await asyncio.sleep(LONGEST_PAUSE)
 
-    def _signed(self, run: str, message: Any) -> Any:
-        if getattr(message, "proof", message) is None:  # an agent of this process has sent it
+    def _signed(self, run: str, message: Message | Request) -> Message | Request:
+        if isinstance(message, Signable) and message.proof is None:  # an agent of this process has sent it
             return self._keys.signed(self.feed(run).state, message)
         return message
 
-    async def _command(self, run: str, message: Any) -> Any:
+    async def _command(self, run: str, message: Message | Request) -> Any:
         try:
             return await self._asked_leader(run, message)
         except (HexdagError, asyncio.CancelledError):
@@ -112,7 +115,7 @@ class Remote:
                 raise self.broken from None
             raise
 
-    async def _asked_leader(self, run: str, message: Any) -> Any:
+    async def _asked_leader(self, run: str, message: Message | Request) -> Any:
         id_ = await self._sent(run, message)
         began, pause = time.monotonic(), SOONEST
         while (waited := time.monotonic() - began) < TIMEOUT:
@@ -130,7 +133,7 @@ class Remote:
             f"the command is saved, and counts when the run is continued (hexdag-lab attach {run})"
         )
 
-    async def _sent(self, run: str, message: Any) -> str:
+    async def _sent(self, run: str, message: Message | Request) -> str:
         return await sent(self._store, run, self._signed(run, message), self._shipping.key)
 
     async def _answer(self, command: str) -> Any:
@@ -173,7 +176,7 @@ class Remote:
         """The agents of this process that can still be asked something in a run."""
         return set() if state.finished else {seat.id for seat in state.seats.values() if seat.desk == self.desk_id}
 
-    async def _ask(self, run: str, state: RunState, events: Sequence[Any]) -> None:
+    async def _ask(self, run: str, state: RunState, events: Sequence[AnyEvent]) -> None:
         """Call the agents of this process that the journal asks."""
         if not (names := self._seats(state)):
             self._asked.pop(run, None)

@@ -37,7 +37,7 @@ def differences(a: RunState, b: RunState) -> list[str]:
     return found
 
 
-def audit(events: Iterable[Any], notes: ResultNotes, sent: Mapping[tuple[str, int], int]) -> list[str]:
+def audit(events: Iterable[ev.AnyEvent], notes: ResultNotes, sent: Mapping[tuple[str, int], int]) -> list[str]:
     """The errors in a journal as sentences; empty if there are none."""
     return list(_WorldAudit(notes, sent).walk(events))
 
@@ -57,7 +57,7 @@ class _WorldAudit:
         self.began: dict[str, float] = {}
         self.shown: dict[str | None, float] = {}
 
-    def walk(self, events: Iterable[Any]) -> Iterator[str]:
+    def walk(self, events: Iterable[ev.AnyEvent]) -> Iterator[str]:
         seq = 0
         for event in events:
             if event.seq != seq + 1:
@@ -105,7 +105,7 @@ class _WorldAudit:
         self.steps[name] = note["steps"]
         yield from self._made_of(name, note, "what it saved")
 
-    def _timed(self, event: Any) -> None:
+    def _timed(self, event: ev.AnyEvent) -> None:
         """Track the start times of running nodes, and the losses that voters were shown."""
         match event:
             case ev.NodeStarted():

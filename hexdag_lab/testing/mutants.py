@@ -18,7 +18,7 @@ from ..core.runs.run import NodeState
 Decided = tuple[RunState, list[Any], list[ef.Effect]]
 
 
-def no_fence(state: RunState, message: Any) -> Decided:
+def no_fence(state: RunState, message: ms.Message) -> Decided:
     """Accepts the report of an earlier attempt for the current one."""
     if isinstance(message, ms.Succeeded):
         rec = state.nodes.get(message.node)
@@ -27,7 +27,7 @@ def no_fence(state: RunState, message: Any) -> Decided:
     return decide.apply(state, message)
 
 
-def no_result_guard(state: RunState, message: Any) -> Decided:
+def no_result_guard(state: RunState, message: ms.Message) -> Decided:
     """Accepts a second result for a node."""
     if isinstance(message, ms.Succeeded):
         rec = state.nodes.get(message.node)

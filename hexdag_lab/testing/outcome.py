@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections import Counter
 from hashlib import sha256
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ..core.base.serial import loads
+from ..core.machine.events import AnyEvent
 from ..core.machine.evolve import evolve
 from ..core.machine.explain.story import sentence
 from ..core.machine.state import RunState
@@ -57,7 +58,7 @@ class SeenTransitions:
         self.counts: Counter[str] = Counter()
         self.nodes, self.proposals, self.runs = set[Transition](), set[Transition](), set[Transition]()
 
-    def note(self, state: RunState, events: list[Any]) -> None:
+    def note(self, state: RunState, events: list[AnyEvent]) -> None:
         """Add events; `state` is the state before them."""
         for event in events:
             self.counts[event.kind] += 1
@@ -75,7 +76,7 @@ class SeenTransitions:
             state = after
 
 
-def in_words(events: list[Any]) -> list[str]:
+def in_words(events: list[AnyEvent]) -> list[str]:
     """One line for each event that has a description."""
     told = [(event, sentence(event)) for event in events]
     return [f"{event.seq:>4} {event.at - START:>8.2f}  {text}" for event, text in told if text]

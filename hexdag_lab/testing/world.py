@@ -26,6 +26,7 @@ from ..core.dag.dag import Dag
 from ..core.machine import decide
 from ..core.machine import effects as ef
 from ..core.machine import messages as ms
+from ..core.machine.events import AnyEvent, NodeKept, NodeSucceeded
 from ..core.machine.evolve import replayed
 from ..core.machine.invariants import violations
 from ..core.machine.state import RunState
@@ -99,8 +100,8 @@ class World:
         )
         self.names = sorted(self.dag)
         self.seats = crowd.seats(rng)
-        self.state, self.journal, self.events = RunState(), list[bytes](), list[Any]()
-        self.inbox: list[tuple[Any, _Command | None]] = []
+        self.state, self.journal, self.events = RunState(), list[bytes](), list[AnyEvent]()
+        self.inbox: list[tuple[ms.Message, _Command | None]] = []
         self.agenda: list[tuple[float, int, Callable[[], None]]] = []
         self.planned = 0
         self.notes: dict[Any, dict[str, Any]] = {}
@@ -135,7 +136,7 @@ class World:
         self.planned += 1
         heappush(self.agenda, (ceil((self.now + seconds) * 1000) / 1000, self.planned, action))
 
-    def post(self, message: Any, command: _Command | None = None) -> None:
+    def post(self, message: ms.Message, command: _Command | None = None) -> None:
         """Send the controller a message: usually soon, sometimes late, sometimes twice."""
         copies = 2 if self.rng.random() < 0.08 else 1
         for _ in range(copies):
@@ -143,7 +144,7 @@ class World:
             delay = self.rng.uniform(3, 90) if late else self.rng.expovariate(5)
             self.later(delay, lambda: self._deliver(message, command))
 
-    def tell(self, message: Any) -> None:
+    def tell(self, message: ms.Message) -> None:
         """Send the controller a message that is never late, lost or out of order."""
         self._deliver(message, None)
 
@@ -156,7 +157,7 @@ class World:
             self.post(command.make(), command)
             self.later(30, lambda: self._send(command))
 
-    def _deliver(self, message: Any, command: _Command | None) -> None:
+    def _deliver(self, message: ms.Message, command: _Command | None) -> None:
         self.inbox.append((message, command))
         self._wake(self.rng.choice((0, 0, 0.05, 0.3)))
 
@@ -185,7 +186,7 @@ class World:
         due = self.state.next_due()
         if due is not None and due <= self.now:
             batch.append((ms.Tick(self.now), None))
-        before, events, effects, replies = self.state, list[Any](), list[ef.Effect](), list[tuple[Any, Any]]()
+        before, events, effects, replies = self.state, list[AnyEvent](), list[ef.Effect](), list[tuple[Any, Any]]()
         state = before
         for message, command in (*batch, (ms.Dispatch(self.now), None)):
             state = self._decide(state, message, command, events, effects, replies)
@@ -210,9 +211,9 @@ class World:
     def _decide(
         self,
         state: RunState,
-        message: Any,
+        message: ms.Message,
         command: _Command | None,
-        events: list[Any],
+        events: list[AnyEvent],
         effects: list[ef.Effect],
         replies: list[tuple[Any, Any]],
     ) -> RunState:
@@ -267,8 +268,9 @@ class World:
         """Add the results that were just committed to the cache."""
         for effect in effects:
             if isinstance(effect, ef.Index):
-                result = self.events[effect.seq - 1].result
-                made = Made("sim", effect.node, effect.version, effect.seconds, result, effect.preview)
+                event = self.events[effect.seq - 1]
+                assert isinstance(event, NodeSucceeded | NodeKept)
+                made = Made("sim", effect.node, effect.version, effect.seconds, event.result, effect.preview)
                 self.index[effect.key] = made
 
     def _after(self, replies: list[tuple[Any, Any]]) -> None:

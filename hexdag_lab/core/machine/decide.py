@@ -29,19 +29,21 @@ from .step import Step
 from .trials import trials
 
 
-def decide(state: RunState, message: Any) -> tuple[list[Any], list[ef.Effect]]:
+def decide(state: RunState, message: ms.Message) -> tuple[list[ev.AnyEvent], list[ef.Effect]]:
     """The events that record a message, and the effects that it asks of the world."""
     step = _decided(state, message)
     return step.events, step.effects
 
 
-def apply(state: RunState, message: Any, least: float = 0.0) -> tuple[RunState, list[Any], list[ef.Effect]]:
+def apply(
+    state: RunState, message: ms.Message, least: float = 0.0
+) -> tuple[RunState, list[ev.AnyEvent], list[ef.Effect]]:
     """`decide`, and the state after its events. `least`: their earliest time."""
     step = _decided(state, message, least)
     return step.state, step.events, step.effects
 
 
-def _decided(state: RunState, message: Any, least: float = 0.0) -> Step:
+def _decided(state: RunState, message: ms.Message, least: float = 0.0) -> Step:
     step = Step(state, message.at, least)
     if not state.started and not isinstance(message, ms.StartRun):
         if isinstance(message, ms.COMMANDS):

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import field
-from typing import Any
+from typing import TYPE_CHECKING
 
 from ..base.codec import record
+from ..votes.proposal import Proposal
 
 
 class Base:
@@ -13,11 +14,21 @@ class Base:
 
     __slots__ = ()
 
-    def __getattr__(self, name: str) -> Any:
-        # An event that has no node, version or proposal has None there, so that a hook can read these of any event.
-        if name in ("node", "version", "proposal"):
-            return None
-        raise AttributeError(f"{type(self).__name__} has no {name}")
+    # An event that has no node, version or proposal has None there, so that a hook can read these of any event.
+    if TYPE_CHECKING:  # with `__getattr__`, a type checker would accept every name
+
+        @property
+        def node(self) -> str | None: ...
+        @property
+        def version(self) -> int | None: ...
+        @property
+        def proposal(self) -> str | Proposal | None: ...
+
+    else:
+
+        def __getattr__(self, name: str) -> None:
+            if name not in ("node", "version", "proposal"):
+                raise AttributeError(f"{type(self).__name__} has no {name}")
 
     @property
     def kind(self) -> str:

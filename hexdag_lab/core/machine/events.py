@@ -271,6 +271,19 @@ class AgentSuspended(Event):
     why: str
 
 
+#: every kind of event; `isinstance` and `match` narrow it to one
+AnyEvent = (
+    RunStarted | RunAttached | RunPaused | RunResumed | BudgetRaised | RunFinished | RunEnding | RunWoken | RunClosed
+    | SeatTaken | SeatLeft | PoolOffered | WorkerChanged | ResultsSought | ResultsMissed | NodeReused | HooksSeen
+    | AgentCalled | AgentSuspended | AttemptsSubmitted | AttemptsWithdrawn | LeaseAwaited | LeaseHeld | LeasesClaimed
+    | NodeCheckpointed | NodeFailed | NodeKept | NodeMoved | NodeMoving | NodeRepeated | NodeResumed | NodeRetrying
+    | NodesBlocked | NodeSkipped | NodesSkipped | NodeStarted | NodeSucceeded | NodeSuspended | ResultHeld | ResultsLost
+    | RetryDue | WaveCompleted | BallotCast | ProposalApplied | ProposalApproved | ProposalConflicted | ProposalExpired
+    | ProposalJudged | ProposalMade | ProposalOpened | ProposalRejected | ProposalRevised | ProposalSuperseded
+    | ProposalWithdrawn | VersionCommitted | AnswerMissing | QuestionAnswered | QuestionAsked | NodeTried | TrialStarted
+    | FilesMarked
+)  # fmt: skip
+
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,

@@ -32,7 +32,7 @@ from .trials.evolve_trials import TRIALS, without_trials
 REMEMBERED = 4  #: earlier submissions of a node whose executions may still be reported
 
 
-def evolve(state: RunState, event: Any) -> RunState:
+def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
     """The state after an event."""
     changed = _EVOLVERS[type(event)](state, event)
     if changed.moves:
@@ -49,7 +49,7 @@ def evolve(state: RunState, event: Any) -> RunState:
     return changed._replace(seq=event.seq, at=event.at, hookable=hookable, measured=measured)
 
 
-def replayed(events: Iterable[Any], state: RunState | None = None) -> RunState:
+def replayed(events: Iterable[ev.AnyEvent], state: RunState | None = None) -> RunState:
     """The state after some more events; without a `state`, after a run's first ones."""
     state = state or RunState()
     for event in events:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from ..runs.run import NodeRecord
@@ -20,11 +20,11 @@ class Step:
     def __init__(self, state: RunState, at: float, least: float = 0.0) -> None:
         self.state, self.at = state, max(at, state.at, least)
         self.happened = at if self.at - at >= LATE else None
-        self.events: list[Any] = []
+        self.events: list[ev.AnyEvent] = []
         self.effects: list[ef.Effect] = []
         self.short = False  #: the next submissions exceed the budget
 
-    def emit(self, kind: type, **fields: Any) -> None:
+    def emit(self, kind: Callable[..., ev.AnyEvent], **fields: Any) -> None:
         event = kind(seq=self.state.seq + 1, at=self.at, happened=self.happened, **fields)
         self.state = evolve(self.state, event)
         self.events.append(event)

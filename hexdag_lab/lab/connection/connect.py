@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from ...core.base.errors import HexdagError, LabInUse, Refused, StoreUnavailable
 from ...core.machine.decide import decide
 from ...core.machine.effects import Reply
-from ...core.machine.messages import DECISIONS
+from ...core.machine.messages import DECISIONS, Message
 from ...core.machine.state import RunState
 from ...core.runs.files import Site
 from ...ports import Blobs, Store
@@ -201,7 +201,7 @@ class Entrance(NamedTuple):
                 return fail(error)
 
 
-def refuse_unled(state: RunState, run: str, message: Any) -> None:
+def refuse_unled(state: RunState, run: str, message: Message) -> None:
     """Nobody leads a run: raise the error that any leader would raise for the message, or else that there is no leader.
     Votes and answers can wait for one."""
     for effect in decide(state, message)[1]:

@@ -25,14 +25,15 @@ from ...core.base.limits import long_reason
 from ...core.dag.catalog import Catalog
 from ...core.dag.changeset import Changeset
 from ...core.machine import messages as ms
-from ...core.machine.events import UNHOOKED, RunFinished, SeatTaken
+from ...core.machine.events import UNHOOKED, AnyEvent, RunFinished, SeatTaken
 from ...core.machine.explain.story import seen_by
+from ...core.machine.messages import Message
 from ...core.machine.proposals.proposals import REST
 from ...core.machine.state import RunState
 from ...core.votes.agent import Seat
 from ...core.votes.ballot import Ballot, Choice, ceiling, choice_of, plain_word
 from ...core.votes.calls import Call
-from ...core.votes.proposal import ProposalState, Request
+from ...core.votes.proposal import Proposal, ProposalState, Request
 from ...ports import StoreAway
 from ...worker.context import check_printable
 from ...worker.failures import message_of
@@ -93,11 +94,11 @@ class Context(NamedTuple):
 class Door(NamedTuple):
     """The parts of the controller that the desk uses. `lives`: whether another desk is alive."""
 
-    put: Callable[[str, Any], None]
-    command: Callable[[str, Any], Future[Any]]
+    put: Callable[[str, Message], None]
+    command: Callable[[str, Message], Future[Any]]
     view: Callable[[str], RunView]
     lives: Callable[[str], Awaitable[bool]]
-    events: Callable[[str], Sequence[Any]] = lambda run: ()
+    events: Callable[[str], Sequence[AnyEvent]] = lambda run: ()
 
 
 class _Earlier(NamedTuple):
@@ -230,7 +231,7 @@ class Desk:
 
     # -- hooks
 
-    def saw(self, run: str, agents: Mapping[str, int], events: Iterable[Any]) -> None:
+    def saw(self, run: str, agents: Mapping[str, int], events: Iterable[AnyEvent]) -> None:
         """Show events of a run to the agents that watch it; `agents`: the seq up to which each has seen them."""
         if not agents:
             return
@@ -238,7 +239,7 @@ class Desk:
         shown = [event for event in events if not isinstance(event, UNHOOKED)]
         late = {e.seat.id: _Earlier(e.seq) for e in events if isinstance(e, SeatTaken) and e.past}
         for agent, seen in agents.items():
-            news: list[Any] = [event for event in shown if event.seq > seen]
+            news: list[AnyEvent | _Earlier] = [event for event in shown if event.seq > seen]
             if agent in late:
                 news = [late[agent], *(event for event in news if event.seq > late[agent].seq)]
             seat = self._seat(run, agent)
@@ -276,7 +277,7 @@ class Desk:
     async def _show_past(self, run: str, agent: str, own: Functions, upto: int) -> _Seen:
         """Show an agent the events before it joined: one by one, or as one list if its function takes that."""
 
-        def read() -> list[Any]:
+        def read() -> list[AnyEvent]:
             return [event for event in self._door.events(run)[:upto] if not isinstance(event, UNHOOKED)]
 
         past = await _once_there(lambda: asyncio.to_thread(read))
@@ -287,7 +288,9 @@ class Desk:
             seen = seen.then(await self._show_one(run, agent, own, event, past))
         return seen
 
-    async def _show_one(self, run: str, agent: str, own: Functions, event: Any, past: Sequence[Any] = ()) -> _Seen:
+    async def _show_one(
+        self, run: str, agent: str, own: Functions, event: AnyEvent, past: Sequence[AnyEvent] = ()
+    ) -> _Seen:
         """Show an event to an agent, and propose its answer. `past`: the event is from before the agent joined."""
         view = self._door.view(run).seen_by(agent)
         if agent in view.state.suspended:
@@ -311,10 +314,11 @@ class Desk:
         except Exception as error:  # an agent's own code: its error is recorded
             return _Seen(_text(error), True)
 
-    async def _propose(self, run: str, agent: str, event: Any, answer: Changeset) -> str:
+    async def _propose(self, run: str, agent: str, event: AnyEvent, answer: Changeset) -> str:
         await asyncio.to_thread(check_printable, answer)
         changeset = await asyncio.to_thread(self._shipping.changeset, answer)
-        cause = event.node or getattr(event.proposal, "id", event.proposal) or ""
+        about = event.proposal
+        cause = event.node or (about.id if isinstance(about, Proposal) else about) or ""
         cause = REST if isinstance(event, RunFinished) else cause
         id_, reason = f"{run}/{agent}-{event.seq}", encodable(checked_as(str, answer.reason or "", "the reason"))
         message = checked(

@@ -13,6 +13,7 @@ from typing import Any
 
 from ...core.base.serial import dumps, loads
 from ...core.machine.effects import Index
+from ...core.machine.events import NodeKept, NodeSucceeded
 from ...core.runs.files import Site
 from ...core.runs.reuse import Found, Made, Recipe
 from ...ports import Store
@@ -65,7 +66,7 @@ class Cache:
         row = json.loads(value.data)
         run, node = str(row["run"]), str(row["node"])
         found = await self._journal.row(run, int(row["seq"]))
-        event: Any = None if found is None else loads(found.data)
+        event: NodeSucceeded | NodeKept | None = None if found is None else loads(found.data)
         if event is None or event.node != node:
             return None
         files = loads(row["files"]) if "files" in row else None

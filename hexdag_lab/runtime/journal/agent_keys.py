@@ -120,7 +120,7 @@ class Keys:
         secret = self._secrets.get(agent)
         return None if secret is None else public_half(secret)
 
-    def signed(self, state: RunState, message: Any) -> Any:
+    def signed(self, state: RunState, message: ms.Message) -> ms.Message:
         """Sign a ballot, an answer or a proposal, if this process has the key of its agent.
 
         Other messages, and those that are already signed, are returned unchanged. The core refuses messages without a

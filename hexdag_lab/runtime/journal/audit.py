@@ -257,7 +257,7 @@ class _Audit:
             return Finding(row.seq, f"it contradicts the rows before it ({error!r})")
         return None
 
-    def _look(self, event: Any) -> None:
+    def _look(self, event: ev.AnyEvent) -> None:
         match event:
             case ev.RunStarted():
                 self._seats(event.seq, event.seats)

@@ -5,20 +5,22 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, overload
+from typing import overload
 
-ReadEvents = Callable[[], Sequence[Any]]
+from ...core.machine.events import AnyEvent
+
+ReadEvents = Callable[[], Sequence[AnyEvent]]
 
 
-class Past(Sequence[Any]):
+class Past(Sequence[AnyEvent]):
     """Events in order, starting with seq 1. `read` returns the first `unread` ones. It is called once, on the thread
     that needs them, and does not block threads that add events."""
 
-    def __init__(self, events: Iterable[Any] = (), unread: int = 0, read: ReadEvents | None = None) -> None:
+    def __init__(self, events: Iterable[AnyEvent] = (), unread: int = 0, read: ReadEvents | None = None) -> None:
         self._events, self.unread, self._read = list(events), unread, read
         self._reading, self._swapping = threading.Lock(), threading.Lock()
 
-    def extend(self, events: Iterable[Any]) -> None:
+    def extend(self, events: Iterable[AnyEvent]) -> None:
         """Add new events."""
         with self._swapping:
             self._events.extend(events)
@@ -28,12 +30,12 @@ class Past(Sequence[Any]):
             return self.unread + len(self._events)
 
     @overload
-    def __getitem__(self, index: int) -> Any: ...
+    def __getitem__(self, index: int) -> AnyEvent: ...
 
     @overload
-    def __getitem__(self, index: slice) -> list[Any]: ...
+    def __getitem__(self, index: slice) -> list[AnyEvent]: ...
 
-    def __getitem__(self, index: int | slice) -> Any:
+    def __getitem__(self, index: int | slice) -> AnyEvent | list[AnyEvent]:
         with self._swapping:
             unread, count = self.unread, self.unread + len(self._events)
             if isinstance(index, slice):
@@ -44,10 +46,10 @@ class Past(Sequence[Any]):
                 return self._events[place - unread]
         return self._all()[index]
 
-    def __iter__(self) -> Iterator[Any]:
+    def __iter__(self) -> Iterator[AnyEvent]:
         return iter(self._all())
 
-    def _all(self) -> list[Any]:
+    def _all(self) -> list[AnyEvent]:
         with self._reading:
             if self.unread and self._read is not None:
                 older = self._read()

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import SchemaError, StoreUnavailable
 from ...core.base.serial import loads
-from ...core.machine.events import Base
+from ...core.machine.events import AnyEvent
 from ...core.machine.evolve import evolve
 from ...core.machine.state import RunState
 from ...ports import BatchStore, Blobs, Row, Store, Value
@@ -47,7 +47,7 @@ class Whole(NamedTuple):
 class Damaged(SchemaError):
     """A row of a journal is damaged. `state` and `events` have everything before it."""
 
-    def __init__(self, run: str, seq: int, why: object, state: RunState, events: Sequence[Base]) -> None:
+    def __init__(self, run: str, seq: int, why: object, state: RunState, events: Sequence[AnyEvent]) -> None:
         readable = f"lab.open_run({run!r}) shows the run up to row {seq - 1}, and " if seq > 1 else ""
         super().__init__(
             f"the journal of run {run} is damaged at row {seq}: {why}; {readable}`hexdag-lab audit {run}` shows details"
@@ -149,7 +149,7 @@ class Journal:
         rows = await self.rows(run, state.seq)
         state, events = await asyncio.to_thread(folded, run, state, rows)
 
-        def read() -> list[Base]:
+        def read() -> list[AnyEvent]:
             return submitted(self.events(run, unread), loop).result()
 
         return state, Past(events, unread, read)
@@ -163,7 +163,7 @@ class Journal:
         row = await self.row(run, last.seq)
         return row is not None and bool(loads(row.data) == last)
 
-    async def events(self, run: str, upto: int) -> list[Base]:
+    async def events(self, run: str, upto: int) -> list[AnyEvent]:
         """The first `upto` events of a run."""
         rows = (await self.rows(run))[:upto]
         return await asyncio.to_thread(lambda: folded(run, None, rows)[1])
@@ -188,14 +188,14 @@ def signed(run: str, saved: Saved) -> str:
     return f"{run}\0{saved.seq}\0{saved.code}\0{saved.blob}"
 
 
-def folded(run: str, state: RunState | None, rows: Sequence[Row]) -> tuple[RunState, list[Base]]:
+def folded(run: str, state: RunState | None, rows: Sequence[Row]) -> tuple[RunState, list[AnyEvent]]:
     """Fold rows into a state, and return it with their events. With `state=None`, only read the events, starting at row
     1. Raises `Damaged` at the first damaged row."""
-    after, seq, events = state or RunState(), state.seq if state else 0, list[Base]()
+    after, seq, events = state or RunState(), state.seq if state else 0, list[AnyEvent]()
     for row in rows:
         seq += 1
         try:
-            event: Any = loads(row.data)
+            event: AnyEvent = loads(row.data)
             if not row.seq == event.seq == seq:
                 raise SchemaError("it is missing, or another row")
             if state is not None:

@@ -5,12 +5,12 @@ from __future__ import annotations
 import json
 import re
 import secrets
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from ...core.base.codec import record
 from ...core.base.errors import REFUSALS, NotAllowed, Refused, SchemaError
 from ...core.base.serial import dumps, loads
-from ...core.machine.messages import ANSWERS, COMMANDS, AnswerQuestion, CastBallot, Propose
+from ...core.machine.messages import ANSWERS, COMMANDS, AnswerQuestion, CastBallot, Message, Propose
 from ...ports import SHARED
 from .hmac_key import Seal
 
@@ -129,6 +129,7 @@ class Drain:
     worker: str
 
 
+Request = Fetch | Drain
 REQUESTS = (Fetch, Drain)  #: commands that the leader executes itself, without a run or a journal
 
 
@@ -138,10 +139,10 @@ class Command(NamedTuple):
 
     id: str
     run: str
-    message: Any
+    message: Message | Request | Refused
 
 
-def pack_command(run: str, message: Any, seal: Seal) -> tuple[str, bytes]:
+def pack_command(run: str, message: Message | Request, seal: Seal) -> tuple[str, bytes]:
     """A command's id, and its signed text for the inbox."""
     id_ = secrets.token_hex(ID_BYTES)
     body = json.dumps({"id": id_, "run": run, "message": dumps(message).decode()})
@@ -165,7 +166,7 @@ def unpack_command(data: bytes, seal: Seal) -> Command:
             )
         if not isinstance(message, (*COMMANDS, *ANSWERS, *REQUESTS)):
             raise SchemaError(f"{type(message).__name__} is not a command")
-        return Command(id_, str(inner["run"]), message)
+        return Command(id_, str(inner["run"]), cast("Message | Request", message))
     except (ValueError, LookupError, TypeError, AttributeError, SchemaError, RecursionError) as error:
         return Command(id_, "", Refused(f"this command cannot be read: {error}", rule="unreadable-command"))
 
@@ -180,10 +181,10 @@ def address_of(data: bytes) -> tuple[str, str]:
         return "", ""
 
 
-def _by_agent(message: Any) -> bool:
+def _by_agent(message: object) -> bool:
     """Whether a message has a signature of its agent, which the controller checks later."""
     said = isinstance(message, CastBallot | AnswerQuestion) and message.via == "key"
-    return (said or isinstance(message, Propose)) and message.proof is not None
+    return (said or isinstance(message, Propose)) and getattr(message, "proof", None) is not None
 
 
 def pack_reply(value: Any) -> bytes:

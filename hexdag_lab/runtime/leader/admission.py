@@ -31,11 +31,11 @@ LATEST = 1e11  #: unix seconds. The time of a run never goes back, and it must s
 _log = logging.getLogger(__name__)
 
 
-def admit(item: Item, state: RunState, shipping: Shipping, keys: Keys) -> Any:
+def admit(message: ms.Message, item: Item, state: RunState, shipping: Shipping, keys: Keys) -> ms.Message | Refused:
     """A message for a run as the core is to see it, or the `Refused` that its sender gets.
 
     Raises `SchemaError` if a field has a value of the wrong type."""
-    message = checked(item.message)
+    message = checked(message)
     if not 0 <= message.at < LATEST:
         raise SchemaError(f"{type(message).__name__}.at must be a time in unix seconds, not {message.at}")
     if isinstance(message, ms.Propose) and isinstance(move := message.steers, Move):
@@ -57,7 +57,7 @@ def admit(item: Item, state: RunState, shipping: Shipping, keys: Keys) -> Any:
     return message
 
 
-def _signed(message: Signable, state: RunState, item: Item, keys: Keys) -> Any:
+def _signed(message: Signable, state: RunState, item: Item, keys: Keys) -> ms.Message | Refused:
     """The message as its agent has signed it: here, if it comes from here, or where it comes from."""
     try:
         ours = message if item.command else keys.signed(state, message)

@@ -14,6 +14,8 @@ from ...core.base.serial import dumps
 from ...core.machine import effects as ef
 from ...core.machine import events as ev
 from ...core.machine.decide import apply
+from ...core.machine.events import AnyEvent
+from ...core.machine.messages import Message
 from ...core.machine.proposals.voter_outcomes import lessons
 from ...core.machine.state import RunState
 from ...worker.failures import message_of
@@ -39,7 +41,7 @@ class Batch:
         self.states: dict[str, RunState] = {}
         self.touched: dict[str, None] = {}
         self.started: list[str] = []
-        self.events: dict[str, list[Any]] = {}
+        self.events: dict[str, list[AnyEvent]] = {}
         self.rows: dict[str, list[bytes]] = {}
         self.links: dict[str, hash_chain.Link] = {}
         self._effects: dict[str, list[ef.Effect]] = {}
@@ -52,7 +54,7 @@ class Batch:
         """A run as it would be after the decisions so far."""
         return self.states.get(run) or self._before.get(run) or RunState()
 
-    def apply(self, run: str, message: Any, item: Item | None) -> None:
+    def apply(self, run: str, message: Message, item: Item | None) -> None:
         """Decide a message; `item` gets the answer."""
         before = self.state(run)
         state, events, effects = apply(before, message, self._least(run, before))

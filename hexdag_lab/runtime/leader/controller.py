@@ -199,11 +199,11 @@ class Controller:
 
     # -- for this process
 
-    def put(self, run: str, message: Any) -> None:
+    def put(self, run: str, message: ms.Message | Note | Notes) -> None:
         """Send the controller a message about a run ("": all runs). Call it from any thread; it returns immediately."""
         self._inbox.put(Item(run, message))
 
-    def command(self, run: str, message: Any) -> Future[Any]:
+    def command(self, run: str, message: ms.Message) -> Future[Any]:
         """Send a command. The future gets the answer: a value or a `Refused`."""
         reply: Future[Any] = Future()
         self._unanswered.add(reply)
@@ -389,7 +389,7 @@ class Controller:
             case Refused() | bool():
                 batch.replies.append((item, message))
                 return
-        message = admit(item, batch.state(item.run), self._shipping, self._keys)
+        message = admit(message, item, batch.state(item.run), self._shipping, self._keys)
         if isinstance(message, Refused):
             batch.replies.append((item, message))
             return

@@ -18,7 +18,7 @@ from typing import Any
 from ...core.base.errors import HexdagError
 from ...core.machine import effects as ef
 from ...core.machine import messages as ms
-from ...core.machine.events import NodeKept
+from ...core.machine.events import AnyEvent, NodeKept
 from ...core.machine.state import RunState
 from ...core.runs.attempt import Task
 from ...core.runs.files import Site
@@ -47,7 +47,7 @@ class EffectHandlers:
         self._site = site
         self.queues = RunQueues()  #: a slow pool, cache or blob store delays only the run that needs it
 
-    def begin(self, run: str, effects: Sequence[ef.Effect], state: RunState, events: Iterable[Any]) -> None:
+    def begin(self, run: str, effects: Sequence[ef.Effect], state: RunState, events: Iterable[AnyEvent]) -> None:
         """Start the effects of a step for a run. `state` and `events` show which results the pool can delete."""
         for effect in effects:
             if isinstance(effect, ef.AskVote):  # agents can vote while the pool is still busy

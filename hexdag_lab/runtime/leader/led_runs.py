@@ -12,6 +12,7 @@ from typing import Any
 
 from ...core.base.errors import HexdagError, Refused
 from ...core.machine import messages as ms
+from ...core.machine.messages import Message
 from ...core.machine.state import RunState
 from ...core.runs.run import RESTING
 from ...ports import Store, StoreAway
@@ -96,7 +97,7 @@ class RunLoader:
 
     def __init__(
         self, store: Store, journal: Journal, shipping: Shipping, runs: LedRuns, consumer: Consumer, desk: Desk,
-        inbox: Inbox, command: Callable[[str, Any], Future[Any]],
+        inbox: Inbox, command: Callable[[str, Message], Future[Any]],
     ) -> None:  # fmt: skip
         self._store, self._journal, self._shipping, self._runs = store, journal, shipping, runs
         self._consumer, self._desk, self._inbox, self._command = consumer, desk, inbox, command

@@ -12,10 +12,11 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ...core.base.errors import StoreUnavailable
 from ...core.machine import messages as ms
+from ...core.machine.events import AnyEvent, NodeSucceeded
 from ...core.machine.state import RunState
 from ...core.runs.claim import Claim
 from ...ports import CommitRefused, Lease, Store
@@ -41,7 +42,7 @@ class HeldSection(NamedTuple):
 class Sections:
     """The critical sections of one controller. `put` sends it the outcomes of claims."""
 
-    def __init__(self, store: Store, owner: str, put: Callable[[str, Any], None], ttl: float = TTL) -> None:
+    def __init__(self, store: Store, owner: str, put: Callable[[str, ms.Message], None], ttl: float = TTL) -> None:
         self._store, self._owner, self._put, self._ttl = store, owner, put, ttl
         self._tasks: dict[ClaimKey, asyncio.Task[None]] = {}
         self._held: dict[ClaimKey, HeldSection] = {}
@@ -175,6 +176,6 @@ async def _within(event: asyncio.Event, seconds: float) -> None:
         return
 
 
-def results_of(events: Mapping[str, list[Any]]) -> dict[str, list[str]]:
+def results_of(events: Mapping[str, list[AnyEvent]]) -> dict[str, list[str]]:
     """The nodes that have succeeded, by run."""
-    return {run: [e.node for e in found if e.kind == "NodeSucceeded"] for run, found in events.items()}
+    return {run: [e.node for e in found if isinstance(e, NodeSucceeded)] for run, found in events.items()}

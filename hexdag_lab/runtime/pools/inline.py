@@ -190,7 +190,7 @@ class InlinePool:
             return
         last: list[Any] = []
 
-        def say(message: Any) -> None:
+        def say(message: object) -> None:
             if isinstance(message, ENDS):
                 last.append(message)  # reported below, once the value is available
             else:

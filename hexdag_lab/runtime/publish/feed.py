@@ -13,6 +13,7 @@ from contextlib import suppress
 from typing import Any
 from weakref import ref
 
+from ...core.machine.events import AnyEvent
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
 from ...worker.context import Note, Notes
@@ -67,7 +68,7 @@ class Feed:
         self.publish(state, ())
         self._tell_readers()
 
-    def publish(self, state: RunState, events: Sequence[Any]) -> None:
+    def publish(self, state: RunState, events: Sequence[AnyEvent]) -> None:
         """A step was committed: this is the state now, these are its events."""
         with self._lock:
             self.state = state

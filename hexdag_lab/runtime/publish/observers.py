@@ -13,6 +13,8 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
+from ...core.machine.events import AnyEvent
+
 Observe = Callable[[Any], None]
 MOST_NOTES = 50_000  #: that wait for one observer
 _log = logging.getLogger(__name__)
@@ -30,7 +32,7 @@ class Observer:
         self._ended = False
         threading.Thread(target=self._main, name="hexdag-observer", daemon=True).start()
 
-    def tell(self, events: Sequence[Any]) -> None:
+    def tell(self, events: Sequence[AnyEvent]) -> None:
         """These have happened."""
         with self._there:
             self._pending += events

@@ -17,10 +17,11 @@ from typing import Any
 
 from ...core.base.errors import HexdagError
 from ...core.machine import events as ev
+from ...core.machine.events import AnyEvent
 from ...core.runs.run import RunStatus
 from ...core.votes.proposal import TERMINAL, ProposalState
 
-Events = Callable[[int], Iterable[Any]]
+Events = Callable[[int], Iterable[AnyEvent]]
 NAME = "hexdag_lab"
 FLUSH_AFTER = 500  #: spans
 SLOW_FLUSH = 5.0  #: seconds; a collector that takes longer is not waited for again
@@ -57,7 +58,7 @@ class TracedSpans:
         self._proposals: dict[str, Any] = {}
         self._opened: dict[str, float] = {}
 
-    def __call__(self, event: Any) -> None:
+    def __call__(self, event: ev.AnyEvent) -> None:
         """An event has happened; so have those since the last one."""
         with self._lock:
             if event.seq > self._seq + 1:
@@ -73,7 +74,7 @@ class TracedSpans:
         for event in self._events(self._seq):
             self._take(event)
 
-    def _take(self, event: Any) -> None:
+    def _take(self, event: ev.AnyEvent) -> None:
         if event.seq != self._seq + 1:
             return
         self._seq = event.seq
@@ -91,7 +92,7 @@ class TracedSpans:
                 self._proposal_made(event)
             case ev.BallotCast():
                 self._voted(event)
-            case _ if type(event) in _DECIDED:
+            case ev._Moved() if type(event) in _DECIDED:
                 span = self._proposals.pop(event.proposal, None)
                 self._end(span, event.at, state=_DECIDED[type(event)].value, why=event.why, decided_by=event.by)
             case _:
@@ -105,7 +106,7 @@ class TracedSpans:
         about = {"node": event.node, "attempt": attempt, "worker": event.worker, "version": event.version}
         self._nodes[event.node] = self._begun(f"node {event.node}", event.at, self._run_span, about)
 
-    def _about_nodes(self, event: Any) -> None:
+    def _about_nodes(self, event: ev.AnyEvent) -> None:
         match event:
             case ev.NodeSucceeded():
                 kept = {"state": "SUCCEEDED", "bytes": event.result.size, "kept": event.result.where}

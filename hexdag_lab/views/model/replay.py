@@ -9,8 +9,9 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+from ...core.machine.events import AnyEvent
 from ...core.machine.evolve import replayed
 from ...core.machine.state import RunState
 from ...runtime.publish.feed import Feed
@@ -26,7 +27,7 @@ class Moment(NamedTuple):
     """
 
     state: RunState
-    events: Sequence[Any]
+    events: Sequence[AnyEvent]
     lines: Sequence[Line]
     live: bool
     now: float
@@ -57,7 +58,7 @@ class Replay:
         lines = [line for line in self._run.log.lines() if line.at <= state.at]
         return Moment(state, events, lines, False, state.at)
 
-    def _state(self, events: Sequence[Any]) -> RunState:
+    def _state(self, events: Sequence[AnyEvent]) -> RunState:
         with self._lock:
             while len(self._kept) * KEEP_EVERY <= len(events):
                 first = (len(self._kept) - 1) * KEEP_EVERY

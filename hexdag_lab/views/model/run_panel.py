@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from ...core.machine.events import AnyEvent
 from ...core.machine.explain.story import seen_by, sentence
 from ...core.machine.proposals.other_results import stale
 from ...core.machine.state import RunState
@@ -110,7 +111,7 @@ def short(value: Any) -> str:
     return wording.clean(text, 40)
 
 
-def history(state: RunState, events: Sequence[Any], search: str, viewer: str = "") -> dict[str, Any]:
+def history(state: RunState, events: Sequence[AnyEvent], search: str, viewer: str = "") -> dict[str, Any]:
     """The versions with their reasons and votes, the proposals that were not applied, and the latest events."""
     at = {version.number: version.at for version in state.versions}
     made = {version.number: state.proposals.get(version.proposal or "") for version in state.versions}

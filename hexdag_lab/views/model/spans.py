@@ -6,7 +6,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from ...core.machine import events as ev
 
@@ -35,13 +34,13 @@ class Spans:
     _open: dict[str, Span] = field(default_factory=dict)
     _attempts: dict[str, int] = field(default_factory=dict)
 
-    def take(self, events: Sequence[Any]) -> None:
+    def take(self, events: Sequence[ev.AnyEvent]) -> None:
         """Read new events. `events` are all events so far; those read before are skipped."""
         for event in events[self.taken :]:
             self._one(event)
         self.taken = len(events)
 
-    def _one(self, event: Any) -> None:
+    def _one(self, event: ev.AnyEvent) -> None:
         match event:
             case ev.NodeStarted():
                 self._close(event.node, event.at, "again")
@@ -78,7 +77,7 @@ class Spans:
             self._close(node, at, "dropped")
 
 
-def spans_of(events: Sequence[Any]) -> list[Span]:
+def spans_of(events: Sequence[ev.AnyEvent]) -> list[Span]:
     """All attempts of a run, in the order of their start."""
     found = Spans()
     found.take(events)

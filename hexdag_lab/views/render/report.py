@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from html import escape
 from typing import Any
 
+from ...core.machine.events import AnyEvent
 from ...core.machine.evolve import evolve
 from ...core.machine.explain.story import seen_by, sentence
 from ...core.machine.state import RunState
@@ -28,7 +29,7 @@ _POLICY = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inl
 _STYLE = (STATIC / "report.css").read_text("utf-8")
 
 
-def report(events: Sequence[Any], lines: Sequence[Any], standings: Mapping[str, Any], viewer: str = "") -> str:
+def report(events: Sequence[AnyEvent], lines: Sequence[Any], standings: Mapping[str, Any], viewer: str = "") -> str:
     """Render the report of a run as one HTML page.
 
     Args:
@@ -63,7 +64,7 @@ def report(events: Sequence[Any], lines: Sequence[Any], standings: Mapping[str, 
     return _page(title, data, parts)
 
 
-def _frames(events: Sequence[Any], viewer: str) -> tuple[list[dict[str, Any]], RunState]:
+def _frames(events: Sequence[AnyEvent], viewer: str) -> tuple[list[dict[str, Any]], RunState]:
     """A frame for each step of the slider: the graph's messages, the header, and the cards if they have changed."""
     stream, state, frames = Stream(), RunState(), list[dict[str, Any]]()
     step = max(1, -(-len(events) // MOST_FRAMES))

@@ -186,7 +186,7 @@ def test_every_message_has_a_handler_and_every_event_an_evolver() -> None:
         for kind in vars(ev).values()
         if isinstance(kind, type) and issubclass(kind, ev.Event) and kind not in (ev.Event, ev._Moved)
     }
-    assert set(_EVOLVERS) == kinds
+    assert set(_EVOLVERS) == kinds == set(ev.AnyEvent.__args__)
     assert set(ev.UNHOOKED) < kinds
 
 

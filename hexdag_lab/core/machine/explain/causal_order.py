@@ -9,7 +9,7 @@ clock of each event follows from the journal, and with it the event's place in t
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ...replica.clock import Clock
 from ...replica.order import Happened, Place, merged
@@ -28,7 +28,7 @@ class OrderedEvent(NamedTuple):
     late     seconds by which what happened after it was heard of before it; 0.0: it came in order
     """
 
-    event: Any
+    event: ev.AnyEvent
     region: str
     at: float
     seen: Clock
@@ -39,14 +39,14 @@ class OrderedEvent(NamedTuple):
         return f"{clock(self.at)}  {self.region}: {sentence(self.event) or self.event.kind}{late}"
 
 
-def chronicle(events: Iterable[Any]) -> tuple[OrderedEvent, ...]:
+def chronicle(events: Iterable[ev.AnyEvent]) -> tuple[OrderedEvent, ...]:
     """A journal, from its first event, in the order in which things happened."""
     return tuple(
         OrderedEvent(one.what, one.dot.replica, one.at, one.seen, late) for one, late in merged(_happened(events))
     )
 
 
-def _happened(events: Iterable[Any]) -> Iterable[Happened]:
+def _happened(events: Iterable[ev.AnyEvent]) -> Iterable[Happened]:
     """Each event with its clock, in the order of the journal."""
     home, places = Place(CONTROLLER), dict[str, Place]()
     submitted: dict[str, Happened] = {}

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 from dataclasses import replace
-from typing import Any
 
 from ...base.safe_text import safe_line
 from .. import events as ev
@@ -15,7 +14,7 @@ LONGEST_TEXT = 200  #: characters of a question or an answer in a sentence
 MOST_NAMES = 3  #: a sentence names so many nodes and counts more
 
 
-def story(events: Iterable[Any], node: str) -> list[str]:
+def story(events: Iterable[ev.AnyEvent], node: str) -> list[str]:
     """One line for each event that concerns a node, in order. If its code has changed, attempts name the version of
     it."""
     events = tuple(events)
@@ -23,7 +22,7 @@ def story(events: Iterable[Any], node: str) -> list[str]:
     return [f"{event.seq:>4}  {text}{codes.get(event.seq, '')}" for event, text in told if text]
 
 
-def _codes(events: Iterable[Any], node: str) -> dict[int, str]:
+def _codes(events: Iterable[ev.AnyEvent], node: str) -> dict[int, str]:
     """By seq, a remark on the code of a node at its attempts and changes; empty if its code never changed."""
     code, found, seen = "", dict[int, str](), set[str]()
     for event in events:
@@ -39,7 +38,7 @@ def _codes(events: Iterable[Any], node: str) -> dict[int, str]:
     return found if len(seen - {""}) > 1 else {}
 
 
-def sentence(event: Any, node: str | None = None) -> str:
+def sentence(event: ev.AnyEvent, node: str | None = None) -> str:
     """An event in one line; with `node`, empty unless it concerns that node. Empty where nothing happened to see."""
     if node is not None and not _concerns(event, node):
         return ""
@@ -48,15 +47,17 @@ def sentence(event: Any, node: str | None = None) -> str:
     return safe_line(_about_proposal(event) if event.proposal is not None else _about_run(event, node))
 
 
-def seen_by(event: Any, viewer: str, state: RunState) -> Any:
+def seen_by(event: ev.AnyEvent, viewer: str, state: RunState) -> ev.AnyEvent:
     """An event as a viewer may see it now: of a ballot that is sealed to them, only that it was cast."""
-    proposal = state.proposals.get(event.proposal) if isinstance(event, ev.BallotCast) else None
+    if not isinstance(event, ev.BallotCast):
+        return event
+    proposal = state.proposals.get(event.proposal)
     if proposal is None or not proposal.sealed_to(viewer, state.policy):
         return event
     return replace(event, ballot=event.ballot.sealed)
 
 
-def _concerns(event: Any, node: str) -> bool:
+def _concerns(event: ev.AnyEvent, node: str) -> bool:
     match event:
         case ev.RunStarted():
             return node in event.dag
@@ -80,7 +81,7 @@ def _concerns(event: Any, node: str) -> bool:
     return bool(event.node == node)
 
 
-def _about_run(event: Any, node: str | None) -> str:
+def _about_run(event: ev.AnyEvent, node: str | None) -> str:
     match event:
         case ev.RunStarted():
             return f"run {event.run} started by {event.by}"
@@ -138,7 +139,7 @@ def _about_run(event: Any, node: str | None) -> str:
     return str(event.kind)
 
 
-def _about_node(event: Any) -> str:
+def _about_node(event: ev.AnyEvent) -> str:
     name = event.node
     match event:
         case ev.NodeStarted():
@@ -204,7 +205,7 @@ def _about_node(event: Any) -> str:
     return f"{name}: {event.kind}"
 
 
-def _about_proposal(event: Any) -> str:
+def _about_proposal(event: ev.AnyEvent) -> str:
     match event:
         case ev.ProposalMade():
             proposal = event.proposal
@@ -230,7 +231,7 @@ def _about_proposal(event: Any) -> str:
             what += [f"re-runs {_names(rerun)}"] if rerun else []
             return ", ".join(what)
     verb = event.kind.removeprefix("Proposal").lower()
-    return f"{event.proposal} {verb}" + (f": {event.why}" if event.why else "")
+    return f"{event.proposal} {verb}" + (f": {event.why}" if isinstance(event, ev._Moved) and event.why else "")
 
 
 def _named(node: str | None, names: Collection[str], text: str) -> str:

@@ -24,7 +24,7 @@ def proposal_made(state: RunState, e: ev.ProposalMade) -> RunState:
 
 
 def moved(to: ProposalState) -> Callable[[RunState, Any], RunState]:
-    def move(state: RunState, e: Any) -> RunState:
+    def move(state: RunState, e: ev._Moved) -> RunState:
         changes: dict[str, Any] = {"state": to, "why": e.why}
         if to in TERMINAL:
             changes |= {"decided_at": e.at, "decided_by": e.by}

@@ -24,6 +24,7 @@ from ....core.machine.effects import Answer
 from ....core.machine.messages import (
     Failed,
     Lost,
+    Message,
     PoolChanged,
     Skipped,
     Started,
@@ -258,7 +259,7 @@ class DaskPool:
             except Exception:  # the other reports of this message still count
                 _log.exception("run %s: a worker's report cannot be used and is ignored", run)
 
-    def _hear(self, run: str, message: Any) -> None:
+    def _hear(self, run: str, message: object) -> None:
         """Handle a worker's message, and send it to the controller if it is for that."""
         if isinstance(message, Rerun):
             self._rerun(message.key)
@@ -270,7 +271,9 @@ class DaskPool:
             self._connection.echo()  # the node may have printed something
             self._put(run, message)
 
-    def _recorded(self, run: str, message: Any) -> Any:
+    def _recorded(
+        self, run: str, message: Started | Succeeded | Failed | Skipped | Suspended | Lost | Unbegun
+    ) -> Message:
         """Update the record of an attempt from its report. Returns the report as the controller gets it."""
         attempt = (run, message.node, message.fence)
         self._attempts.hear(attempt, time.monotonic())
