@@ -4,7 +4,7 @@
 
 Equal work: a map of N records that two copies have; each changes k other records without knowing of the other; one
 sends what the other lacks, which takes it in and reads the k records. Each library has its own message: ours is that of
-`Sync`, with clocks and who wanted what, and when; theirs are an update from a state vector. Medians of rounds that were
+`sent`, with clocks and who wanted what, and when; theirs are an update from a state vector. Medians of rounds that were
 interleaved, in processor time of the thread, with the collector of garbage off meanwhile, as `timeit` does.
 
 A rival that is not installed is left out (`make bench` installs both, in an environment of its own).
@@ -25,9 +25,18 @@ from typing import Any, NamedTuple, Protocol
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
+from hexdag_lab.core.replica.clock import Clock
 from hexdag_lab.core.replica.draft import edit
+from hexdag_lab.core.replica.packing import (
+    CheckWrite,
+    check_draft,
+    clock_from_data,
+    pack,
+    unpack,
+    writes_from_data,
+    writes_to_data,
+)
 from hexdag_lab.core.replica.replica import Replica, Write
-from hexdag_lab.core.replica.sync import Sync
 from hexdag_lab.core.replica.view import View, moved, view
 from tests.benchmarks.dag import row, said
 from tests.benchmarks.page import machine, publish
@@ -65,6 +74,18 @@ def anything(_: Write) -> None:
     """Records are no nodes: nothing is asked of their values."""
 
 
+def sent(replica: Replica, theirs: Clock) -> bytes:
+    """A copy's clock, and the writes that another copy lacks."""
+    writes = writes_to_data(replica.missing(theirs) or (), replica.seen)
+    return pack({"id": replica.id, "seen": dict(replica.seen), **writes})
+
+
+def received(replica: Replica, message: bytes, check: CheckWrite = check_draft) -> Replica:
+    data = unpack(message)
+    seen = clock_from_data(data["seen"])
+    return replica.deliver(writes_from_data(data, check, seen), {data["id"]: seen})
+
+
 class Ours:
     def __init__(self, records: int) -> None:
         self.left = Replica("left").write({key(i): record(i, 0) for i in range(records)})
@@ -80,17 +101,14 @@ class Ours:
         known_left, known_right = self.left.seen, self.right.seen
         self.left = self.left.write({key(i): record(i, depth) for i in left}, "dana", 1_700_000_000_000 + depth)
         self.right = self.right.write({key(i): record(i, depth) for i in right}, "arun", 1_700_000_000_000 + depth)
-        _, there = Sync(known_right).generate_message(self.left)
-        _, back = Sync(known_left).generate_message(self.right)
-        assert there is not None
-        assert back is not None
+        there, back = sent(self.left, known_right), sent(self.right, known_left)
         new = [self.right]
 
         def take() -> None:
-            new.append(Sync(known_left).receive_message(self.right, there, anything)[1])
+            new.append(received(self.right, there, anything))
 
         seconds = timed(take, lambda: [new[-1].slots[key(i)].shown.value for i in left])
-        _, self.left = Sync(known_right).receive_message(self.left, back, anything)
+        self.left = received(self.left, back, anything)
         self.right = new[-1]
         assert self.left.seen == self.right.seen
         self._settle()
@@ -222,10 +240,9 @@ def drawn() -> list[str]:
 def _shown(left: Replica, right: Replica, graph: View, nodes: list[NodeSpec], turn: int) -> tuple[float, float]:
     """Seconds to take in a change of some nodes, and to show it."""
     after = left.write({node.name: node.but(params={"depth": turn + 1}) for node in nodes}, "dana", turn)
-    _, message = Sync(right.seen).generate_message(after)
-    assert message is not None
+    message = sent(after, right.seen)
     new: list[Any] = []
-    taken = timed(lambda: new.append(Sync(right.seen).receive_message(right, message)[1]), lambda: new)
+    taken = timed(lambda: new.append(received(right, message)), lambda: new)
     shown = timed(lambda: new.append(moved(graph, right, new[0])), lambda: new[1].dag)
     return taken, shown
 

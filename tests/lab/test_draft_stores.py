@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import re
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -11,12 +10,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.core.replica.replica import Replica
-from hexdag_lab.core.replica.sync import Sync
-from hexdag_lab.core.replica.view import view
 from hexdag_lab.lab.connection import registry
-from hexdag_lab.ports import Store
-from hexdag_lab.runtime.stores import store_of
 from tests.runtime.kit import until
 
 pytestmark = pytest.mark.slow  # real servers
@@ -73,40 +67,3 @@ def test_two_notebooks_write_a_draft_and_settle_a_conflict(labs: tuple[hx.Lab, h
     assert dana.conflicts == arun.conflicts == ()
     assert dana.dag == arun.dag
     until(lambda: arun.dag and {copy.by: copy.behind for copy in dana.copies()} == {"dana": 0, "arun": 0})
-
-
-def step(**inputs: int) -> int:
-    return len(inputs)
-
-
-async def _talk(store: Store) -> tuple[Replica, Replica, list[int]]:
-    """Two copies that leave messages for each other in streams of a store, until neither has anything to say."""
-    await store.open()
-    copies = {
-        name: Replica(name).write({name: hx.NodeSpec(name, step), "both": hx.NodeSpec("both", step)}) for name in "ab"
-    }
-    syncs = {name: Sync() for name in copies}
-    read = dict.fromkeys(copies, 0)
-    try:
-        for _ in range(10):
-            said = []
-            for name, other in (("a", "b"), ("b", "a")):
-                syncs[name], data = syncs[name].generate_message(copies[name])
-                if data is not None:
-                    said.append(await store.commit(append={f"talk/{other}": [data, data]}))  # twice: it does no harm
-            for name in copies:
-                for row in await store.read(f"talk/{name}", read[name]):
-                    syncs[name], copies[name] = syncs[name].receive_message(copies[name], row.data)
-                    read[name] = row.seq
-            if not said:
-                break
-    finally:
-        await store.close()
-    return copies["a"], copies["b"], [*read.values()]
-
-
-def test_two_copies_converge_over_any_store(url: str) -> None:
-    a, b, read = asyncio.run(_talk(store_of(url)))
-    assert view(a) == view(b)
-    assert set(view(a).dag) == {"a", "b", "both"}
-    assert all(count and count % 2 == 0 for count in read)

@@ -23,7 +23,6 @@ from hexdag_lab.core.replica.clock import Clock, Dot
 from hexdag_lab.core.replica.draft import edit, settle
 from hexdag_lab.core.replica.packing import from_bytes, to_bytes
 from hexdag_lab.core.replica.replica import Replica, Write
-from hexdag_lab.core.replica.sync import Frames, Sync, framed
 from hexdag_lab.core.replica.view import EMPTY, View, edge_key, moved, pinned, view
 from tests.depth import examples
 
@@ -192,33 +191,6 @@ def test_a_view_that_moves_on_is_the_view_made_anew(steps: Any, count: int) -> N
         assert shown == view(after)
 
 
-@examples(150)
-@given(STEPS, COUNTS, st.lists(st.tuples(st.integers(0, 4), st.integers(0, 4), st.booleans()), max_size=20))
-def test_conversations_bring_all_copies_together_whatever_is_lost(steps: Any, count: int, talks: Any) -> None:
-    replicas = lived(steps, count)
-    syncs: dict[tuple[int, int], Sync] = {}
-
-    def say(a: int, b: int, lost: bool) -> bool:
-        sync, data = syncs.get((a, b), Sync()).generate_message(replicas[a])
-        syncs[a, b] = sync
-        if data is None or lost:
-            return data is not None
-        (message,) = Frames().feed(framed(data))
-        syncs[b, a], replicas[b] = syncs.get((b, a), Sync()).receive_message(replicas[b], message)
-        return True
-
-    for a, b, lost in talks:
-        if a % count != b % count:
-            say(a % count, b % count, lost)
-    syncs.clear()  # the links are up again
-    for _ in range(4 * count):
-        if not [1 for a in range(count) for b in range(count) if a != b and say(a, b, False)]:
-            break
-    assert all(r.seen == replicas[0].seen for r in replicas)
-    assert all(view(r) == view(replicas[0]) for r in replicas)
-    assert not any(say(a, b, False) for a in range(count) for b in range(count) if a != b)
-
-
 @examples(100)
 @given(STEPS, COUNTS)
 def test_no_edge_leads_into_a_node_that_has_started_but_those_it_was_started_with(steps: Any, count: int) -> None:
@@ -276,13 +248,11 @@ def test_once_all_have_heard_of_each_other_nothing_is_kept_of_what_is_gone(steps
 @given(STEPS, COUNTS, st.integers(0, 10_000), st.binary(min_size=1, max_size=4))
 def test_hostile_bytes_are_refused_or_harmless(steps: Any, count: int, at: int, noise: bytes) -> None:
     a, b = lived(steps, count)[:2]
-    sync = Sync(Clock())
-    _, data = sync.generate_message(a.deliver(told={"r2": Clock()}))
-    assert data is not None
+    data = to_bytes(a)
     at %= len(data)
     forged = data[:at] + noise + data[at + len(noise) :]
     try:
-        _, after = Sync().receive_message(b, forged)
+        after = b.merge(from_bytes(forged))
     except HexdagError:
         return
     assert after.seen.covers(b.seen)

@@ -34,8 +34,7 @@ def test_markup_in_reasons_votes_and_errors_stays_text() -> None:
         p.vote("critic", "approve", NASTY)
         state = run.feed.state
         pages = [
-            html.card(state, state.proposals[p.id]), html.header(state), html.versions(state),
-            html.events(list(run.events())), html.node(state, "a"), html.note(NASTY), svg.run_svg(state),
+            html.card(state, state.proposals[p.id]), html.header(state), html.note(NASTY), svg.run_svg(state),
         ]  # fmt: skip
         for page in pages:
             assert "<script" not in page

@@ -75,7 +75,7 @@ def test_a_cell_shows_prints_tracebacks_and_the_count_of_what_is_not_there() -> 
         assert "execute.py" not in failed["trace"], "no lines of ours"
         cell.bench.stop()
         state = run.feed.state
-        page = words(html.node(state, "fails", run.log("fails")))
+        page = words(html.output(state, run.log("fails")))
         assert "close</i> to the edge" in page
         assert "return 1 / x  # the user's own line" in page
         flood = words(html.output(state, [line("talks", "end", left_out=1_234_567)]))

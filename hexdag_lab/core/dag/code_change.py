@@ -12,7 +12,6 @@ from ..base.errors import UnboundParameter, UnknownNode
 from ..base.frozen import FrozenDict
 from .changeset import Changeset
 from .code.function_code import Code
-from .code.reached_names import MOST_NAMES
 from .code_text import is_text, own_params
 from .dag import Dag
 from .keys import under_first_scheme
@@ -27,19 +26,6 @@ def same_node(stored: NodeSpec, live: NodeSpec) -> bool:
 def same_code(stored: Code, live: Code) -> bool:
     """Whether stored code is the live code, compared under the scheme that made `stored`."""
     return stored.digest == live.digest or (not stored.own and stored.digest == live.first)
-
-
-def changed_names(stored: Code, live: Code) -> tuple[str, ...]:
-    """The helpers, constants and packages that have changed, sorted: ("RATE", "helpers.clean"). Empty if unknown.
-
-    A helper is only named if it has changed itself, not if something that it uses has."""
-    if not stored.own or stored.digest == live.digest:
-        return ()
-    before, now = dict(stored.reached), dict(live.reached)
-    changed = [name for name in before.keys() & now.keys() if before[name] != now[name]]
-    if not changed and stored.own == live.own and max(len(before), len(now)) < MOST_NAMES:
-        return tuple(sorted(before.keys() ^ now.keys()))  # defined or deleted since
-    return tuple(sorted(changed))
 
 
 def with_current_code(dag: Dag) -> Dag:

@@ -176,12 +176,6 @@ def _finish(step: Step, m: ms.Finish) -> None:
     step.reply(refused or True)
 
 
-def _hooks_returned(step: Step, m: ms.HooksReturned) -> None:
-    upto = step.state.hooks.get(m.agent)
-    if upto is not None and m.upto > upto and not step.state.resting:
-        step.emit(ev.HooksSeen, agent=m.agent, upto=m.upto, failure=m.failure)
-
-
 def _tick(step: Step, m: ms.Tick) -> None:
     if not step.state.resting:
         attempts.retries_due(step)

@@ -4,7 +4,6 @@ leads."""
 from __future__ import annotations
 
 import asyncio
-import logging
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -16,7 +15,6 @@ from .leader_lease import Repetition, said_by_leader, say_as_leader
 
 POLL_INTERVAL = 1.0  #: seconds between two writes of changes
 WRITE_EVERY = 5.0  #: seconds between two records, if nothing but memory and heartbeats has changed
-_log = logging.getLogger(__name__)
 
 
 async def keep_health(store: Store, workers: Callable[[], Sequence[Worker]], lease: Callable[[], Lease | None]) -> None:

@@ -78,17 +78,6 @@ def bar(found: tally.Share | None) -> str:
     )
 
 
-def rules(proposal: Proposal) -> str:
-    """What happens to an approval if the graph changes before the proposal is applied."""
-    if proposal.terminal:
-        return ""
-    version = proposal.checked or proposal.base
-    return (
-        f'<p class="dim">If the graph changes after v{version}, an approval stays valid as long as the effect on the '
-        "work is the same. Otherwise the card says what changed, and a new vote starts.</p>"
-    )
-
-
 def card(state: RunState, proposal: Proposal, now: float | None = None, viewer: str = "") -> str:
     """The whole card, for places that do not update its parts separately."""
     at = time.time() if now is None else now

@@ -6,19 +6,14 @@ from collections.abc import Sequence
 from html import escape
 from pathlib import Path
 from textwrap import dedent
-from typing import Any
 
-from ...core.machine.explain.story import sentence
-from ...core.machine.explain.why import why
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
 from ...core.votes.proposal import Proposal
 from ...runtime.publish.node_output import Line
 from ..model import card_model, models, outcomes, wording
-from ..model.questions import QuestionCard
 from . import cards
 
-MOST_EVENTS = 200
 MOST_FAILURES = 5
 MOST_VERSIONS = 6  #: in the line below the header
 WIDEST = 24  #: characters of a node's name before its output
@@ -88,51 +83,6 @@ def whole(state: RunState, proposal: Proposal, viewer: str = "") -> str:
     )
 
 
-def versions(state: RunState) -> str:
-    rows = "".join(
-        f"<tr><td>v{row.number}</td><td>{escape(row.by)}</td><td>{escape(row.change)}</td>"
-        f"<td>{escape(row.reason)}</td><td>{escape(row.votes)}</td></tr>"
-        for row in outcomes.versions(state)
-    )
-    return wrap(
-        f"<table><tr><th>version</th><th>by</th><th>change</th><th>reason</th><th>votes</th></tr>{rows}</table>"
-    )
-
-
-def diff(text: str) -> str:
-    """A diff, each line coloured by its sign."""
-    return wrap(f"<pre>{''.join(map(cards.changed, text.splitlines()))}</pre>")
-
-
-def events(found: Sequence[Any]) -> str:
-    """The latest events, newest first."""
-    lines = [(event.seq, sentence(event)) for event in found[-MOST_EVENTS:]]
-    body = "".join(f"<div>{seq:>5} {escape(wording.clean(text, 300))}</div>" for seq, text in reversed(lines) if text)
-    return wrap(f'<pre class="log" tabindex="0">{body}</pre>')
-
-
-def node(state: RunState, name: str | None, lines: Sequence[Line] = ()) -> str:
-    """Details and output of the selected node."""
-    if name is None or name not in state.nodes:
-        return wrap('<span class="dim">Select a node.</span>')
-    rec, spec = state.nodes[name], state.dag.nodes[name]
-    took = f", {rec.seconds:.2f} s" if rec.seconds else ""
-    rows = {
-        "state": f"{models.MARKS[rec.state]} {rec.state.value}",
-        "why": why(state, name) or rec.reuse.why,
-        "attempt": "none" if rec.reuse.origin else f"{max(1, rec.started)} in v{rec.version}" + took,
-        "worker": rec.worker,
-        "code": f"{spec.code.name} {spec.code.digest.hex()[:12]}",
-        "params": ", ".join(f"{key}={value!r}" for key, value in spec.params.items()),
-        "after": ", ".join(sorted(state.dag.dependencies(name))),
-    }
-    body = "".join(
-        f"<tr><th>{key}</th><td>{escape(wording.clean(text, 400))}</td></tr>" for key, text in rows.items() if text
-    )
-    printed = f'<div class="tail" tabindex="0"><pre>{_lines(lines, names=False)}</pre></div>' if lines else ""
-    return wrap(f"<b>{escape(name)}</b><table>{body}</table>{failure(state, name)}{printed}")
-
-
 def output(state: RunState, lines: Sequence[Line]) -> str:
     """The failures of a run, and the last output of its nodes."""
     failed = [name for name, rec in sorted(state.nodes.items()) if rec.state is NodeState.FAILED]
@@ -157,26 +107,19 @@ def failure(state: RunState, name: str) -> str:
     return f"<div>{title} {escape(error)}</div>" + (f'<pre class="trace">{escape(trace)}</pre>' if trace else "")
 
 
-def _lines(lines: Sequence[Line], names: bool = True) -> str:
+def _lines(lines: Sequence[Line]) -> str:
     """Printed lines as markup, each after the name of its node, with the number of dropped lines where there are
     any."""
     width = min(WIDEST, max((len(line.node) for line in lines), default=0))
     rows = []
     for line in lines:
-        before = f"{escape(wording.clean(line.node, WIDEST).rjust(width))} | " if names else ""
+        before = f"{escape(wording.clean(line.node, WIDEST).rjust(width))} | "
         if line.left_out:
             rows.append(f'<span class="dim">{before}… {line.left_out:,} lines omitted</span>')
         text = wording.printed(line.text, LONGEST_LINE)
         kind = ' class="err"' if line.stream == "stderr" else ""
         rows.append(f'<span class="dim">{before}</span><span{kind}>{escape(text)}</span>')
     return "\n".join(rows)
-
-
-def question(card: QuestionCard, now: float) -> str:
-    """An open question, without what answers it."""
-    about = [f"{card.id} asks {', '.join(card.to) or 'nobody in this run'}", card.countdown(now), *card.notes]
-    lines = "".join(f'<div class="dim">{escape(line)}</div>' for line in about if line)
-    return wrap(f"<p><b>{escape(card.text)}</b></p>{lines}")
 
 
 def note(text: str) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from html import escape
 from typing import Any
 
@@ -11,14 +11,11 @@ from ...core.machine.state import RunState
 from ...core.runs.worker import Worker
 from ...core.votes.agent import Seat
 from ...core.votes.calls import CallOutcome, Usage
-from ...core.votes.proposal import Proposal, ProposalState
-from ...lab.run_index import RunRow
-from ..model import models, tally, wording
-from . import cards
+from ...core.votes.proposal import ProposalState
+from ..model import models, wording
 from .html import wrap
 
 MOST_EVIDENCE = 20  #: past votes that are listed for an agent, the latest ones
-ACTIVE = ("RUNNING", "PAUSED")
 
 
 def table(heads: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
@@ -46,32 +43,6 @@ def cell(value: object, most: int = 80) -> str:
         return f"{value:.3g}"
     text = ", ".join(map(str, value)) if isinstance(value, list | tuple | set | frozenset) else str(value)
     return escape(wording.clean(text, most))
-
-
-def runs(rows: Sequence[RunRow], address: Callable[[str], str] | None = None) -> str:
-    """The runs of a store, latest first; `address(run)` returns the link to a run."""
-
-    def name(run: str) -> str:
-        return f'<a href="{escape(address(run))}">{escape(run)}</a>' if address else escape(run)
-
-    found = [
-        (
-            name(row.id), escape(row.status) + ("" if row.led or row.status not in ACTIVE else " (orphaned)"),
-            f"v{row.version}", f"{row.done}/{row.nodes}", f"<b>{row.open}</b>" if row.open else "0", cell(row.by),
-        )
-        for row in reversed(rows)
-    ]  # fmt: skip
-    heads = ("run", "status", "version", "nodes", "open", "by")
-    return wrap(table(heads, found) if found else '<p class="dim">No runs yet. Start one with lab.start(dag).</p>')
-
-
-def waiting(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> str:
-    """A proposal in the inbox, with the voters it waits for."""
-    needs = tally.needed(state, proposal, viewer)
-    wanted = f'<span class="chg">needs {escape(" or ".join(needs))}</span>' if needs else ""
-    reason = wording.clean(proposal.reason, 160)
-    words = f"<p><q>{escape(reason)}</q></p>" if reason else ""
-    return wrap(cards.head(state, proposal, now, viewer) + words + wanted)
 
 
 # -- agents

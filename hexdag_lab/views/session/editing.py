@@ -16,11 +16,6 @@ from ...core.base.frozen import FrozenDict
 from ...core.dag.changeset import Changeset
 from ...core.dag.dag import Dag
 
-HELP = "Untick the changes to leave out. Values are Python literals: 3, 0.5, 'text', True."
-REASON = "reason for the edit"
-SUBMIT = "Propose this edit"
-NOT_EDITABLE = "A budget increase cannot be edited. Vote on it, or propose another one."
-
 
 class NodeEdit(NamedTuple):
     """The change of one node. `params`: its new parameters, with their values as Python literals."""

@@ -77,7 +77,7 @@ def test_a_ring_is_nested_too_deeply() -> None:
 
 
 def test_these_bytes_are_for_good() -> None:
-    assert hash_of([1, "a", None]).hex()[:16] == hash_of([1, "a", None]).hex()[:16]
+    assert hash_of([1, "a", None]).hex() == "4b973470aa53b081bf77cf90e81e98ba78f91099a67e954c66e5ea58ae693a64"
     assert canonical(("a", 255)) == b"U\0\0\0\0\0\0\0\x02T\0\0\0\0\0\0\0\x01aI\0\0\0\0\0\0\0\x02ff"
 
 

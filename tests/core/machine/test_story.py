@@ -46,6 +46,7 @@ SENTENCES = [
     (ev.FilesMarked(1, 0.0, FrozenDict({"load": ""})), "load: its files are as they were"),
     (ev.RunClosed(1, 0.0, "ada"), "ada finished the run: nothing changes any more"),
     (ev.SeatTaken(1, 0.0, Seat("dot", Role.OBSERVER)), "dot takes part as observer"),
+    (ev.SeatLeft(1, 0.0, "dot", "dana"), "dana withdrew the invitation of dot"),
     (ev.PoolOffered(1, 0.0, 1, 4), "the pool offers 1 slot"),
     (ev.PoolOffered(1, 0.0, 0, 0), "the pool offers 0 slots"),
     (ev.AttemptsSubmitted(1, 0.0, (), 3), ""),

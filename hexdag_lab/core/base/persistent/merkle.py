@@ -43,7 +43,6 @@ _STALE = 2  #: bit i is set if `_BELOW` has an outdated digest for the child of 
 _DIGEST = 3  #: the digest of the branch; None if it has to be computed from `_BELOW`
 _FIRST = 4  #: index of the first child
 
-_DIGITS = 32  #: of a key, each of 4 bits: its path
 _HEAD = 6  #: bytes: a tag and the bitmap
 _EMPTY_DIGEST = sha256(b"hexdag/map/0").digest()
 _UNKNOWN = bytes(DIGEST_SIZE)  #: placeholder for a digest that is not computed yet

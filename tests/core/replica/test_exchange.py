@@ -1,4 +1,4 @@
-"""Copies of a draft that talk: what is said, what is not, and what is refused."""
+"""Copies of a draft exchange writes: what is sent, what waits, and what is refused."""
 
 from __future__ import annotations
 
@@ -12,9 +12,18 @@ from hexdag_lab.core.base.errors import DagError, SchemaError
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.wiring import Wire
 from hexdag_lab.core.replica.clock import Clock, Dot
-from hexdag_lab.core.replica.packing import LARGEST, from_bytes, pack, to_bytes, unpack
+from hexdag_lab.core.replica.packing import (
+    LARGEST,
+    clock_from_data,
+    from_bytes,
+    pack,
+    reading,
+    to_bytes,
+    unpack,
+    writes_from_data,
+    writes_to_data,
+)
 from hexdag_lab.core.replica.replica import MAX_WAITING, Replica, Write
-from hexdag_lab.core.replica.sync import Frames, Sync, framed
 from hexdag_lab.core.replica.view import view
 
 
@@ -26,55 +35,30 @@ def spec(name: str, **params: int) -> NodeSpec:
     return NodeSpec(name, step, params=params)
 
 
-def talk(a: Replica, b: Replica, at_a: Sync, at_b: Sync) -> tuple[Replica, Replica, Sync, Sync, int]:
-    """Both speak until neither has anything to say; the number of messages."""
-    for said in range(20):
-        at_a, to_b = at_a.generate_message(a)
-        at_b, to_a = at_b.generate_message(b)
-        if to_b is not None:
-            at_b, b = at_b.receive_message(b, to_b)
-        if to_a is not None:
-            at_a, a = at_a.receive_message(a, to_a)
-        if to_a is to_b is None:
-            return a, b, at_a, at_b, said
-    raise AssertionError("they never stop talking")
+def sent(a: Replica, b: Replica) -> bytes:
+    """The writes of `a` that `b` lacks, as a row of a store."""
+    return pack(writes_to_data(a.missing(b.seen) or ()))
 
 
-def test_two_copies_that_meet_say_what_they_have_and_fall_silent() -> None:
-    a, b = Replica("a").write({"x": spec("x")}), Replica("b").write({"y": spec("y")})
-    a, b, at_a, at_b, _ = talk(a, b, Sync(), Sync())
-    assert a.seen == b.seen == {"a": 1, "b": 1}
-    assert at_a.generate_message(a)[1] is at_b.generate_message(b)[1] is None
+def read(data: bytes) -> tuple[Write, ...]:
+    return reading("a row", writes_from_data, unpack(data))
 
 
 def test_a_later_edit_travels_alone() -> None:
     a = Replica("a").write({f"n{i}": spec(f"n{i}") for i in range(100)})
-    a, b, at_a, at_b, _ = talk(a, Replica("b"), Sync(), Sync())
+    b = Replica("b").merge(a)
     a = a.write({"n5": spec("n5", k=1)})
-    _, data = at_a.generate_message(a)
-    assert data is not None
+    data = sent(a, b)
     assert len(unpack(data)["writes"]) == 1
-    _, b = at_b.receive_message(b, data)
+    b = b.deliver(read(data))
     assert b.slots["n5"].shown.value.params == {"k": 1}
 
 
 def test_a_copy_that_was_away_too_long_gets_the_whole_state() -> None:
     a = Replica("a").write({"x": spec("x"), "y": spec("y")}).write({"x": None}).trim()
     assert a.missing({}) is None
-    _, data = Sync(Clock()).generate_message(a)
-    assert data is not None
-    assert "whole" in unpack(data)
-    _, b = Sync().receive_message(Replica("b"), data)
+    b = Replica("b").merge(from_bytes(to_bytes(a)))
     assert b.slots == a.slots
-
-
-def test_what_the_other_end_says_it_has_is_believed_not_what_was_sent() -> None:
-    a, b, at_a, at_b, _ = talk(Replica("a").write({"x": spec("x")}), Replica("b"), Sync(), Sync())
-    a = a.write({"x": spec("x", k=1)})
-    at_a, _lost = at_a.generate_message(a)
-    b = b.write({"y": spec("y")})
-    a, b, *_ = talk(a, b, at_a, at_b)
-    assert a.seen == b.seen == {"a": 2, "b": 1}
 
 
 def test_a_write_waits_for_its_causes() -> None:
@@ -128,31 +112,12 @@ def test_a_log_that_two_cut_logs_make_has_no_hole_that_it_does_not_know_of() -> 
     assert view(old.merge(b)) == view(cut)
 
 
-def test_both_ends_with_one_id_are_told() -> None:
-    _, data = Sync().generate_message(Replica("a").write({"x": spec("x")}))
-    assert data is not None
-    with pytest.raises(SchemaError, match="both ends have the replica id 'a'"):
-        Sync().receive_message(Replica("a"), data)
-
-
 def test_an_id_that_was_used_twice_is_found() -> None:
     first, second = Replica("a").write({"x": spec("x")}), Replica("a").write({"x": spec("x", k=1)})
     with pytest.raises(SchemaError, match="two different writes have the id a#1"):
         first.deliver(second.log.values())
     with pytest.raises(SchemaError, match="two different writes have the id a#1"):
         Replica("b").merge(first).merge(second)
-
-
-def test_a_stream_comes_in_any_pieces() -> None:
-    frames, found = Frames(), []
-    for byte in framed(b"one") + framed(b"") + framed(b"three"):
-        found += frames.feed(bytes([byte]))
-    assert found == [b"one", b"", b"three"]
-
-
-def test_a_message_that_is_announced_too_large_is_refused_at_once() -> None:
-    with pytest.raises(SchemaError, match="more than the limit"):
-        Frames().feed((LARGEST + 1).to_bytes(4, "big"))
 
 
 @pytest.mark.slow
@@ -163,8 +128,7 @@ def test_a_bomb_is_refused() -> None:
 
 def written(**changes: Any) -> bytes:
     """A message with one write, in which something is wrong."""
-    _, data = Sync(Clock()).generate_message(Replica("a").write({"x": spec("x")}))
-    assert data is not None
+    data = sent(Replica("a").write({"x": spec("x")}), Replica("b"))
     return pack({**{k: v for k, v in unpack(data).items() if k != "format"}, **changes})
 
 
@@ -184,12 +148,16 @@ def written(**changes: Any) -> bytes:
         ({"writes": [[0, 1, [], "x", None, 0, 10**400]]}, "a time must be in whole unix milliseconds"),
         ({"writes": [[0, 1, [], "x", None, 0, 0.5]]}, "a time must be in whole unix milliseconds"),
         ({"names": [5]}, "a name must be text"),
-        ({"seen": {"a": -1}}, "counts above 0"),
     ],
 )
 def test_a_message_that_makes_no_sense_is_one_clear_error(changes: dict[str, Any], said: str) -> None:
     with pytest.raises(DagError, match=said):
-        Sync().receive_message(Replica("b"), written(**changes))
+        read(written(**changes))
+
+
+def test_a_clock_with_a_count_below_one_is_refused() -> None:
+    with pytest.raises(SchemaError, match="counts above 0"):
+        clock_from_data({"a": -1})
 
 
 @pytest.mark.parametrize("data", [b"", b"x", zlib.compress(b"[]"), zlib.compress(b"{}"), zlib.compress(b"[" * 10**5)])
@@ -215,9 +183,7 @@ def test_a_whole_copy_with_superseded_writes_or_holes_is_refused() -> None:
 
 def test_edges_travel_with_the_parameter_they_fill() -> None:
     a = Replica("a").write({"x": spec("x"), "y": spec("y"), "x y": Wire("x", "*")})
-    _, data = Sync(Clock()).generate_message(a)
-    assert data is not None
-    _, b = Sync().receive_message(Replica("b"), data)
+    b = Replica("b").deliver(read(sent(a, Replica("b"))))
     assert b.slots["x y"].shown.value == Wire("x", "*")
 
 
