@@ -2,8 +2,8 @@
 
 Its Markdown and notebooks are read where they are, so that every link works on a forge and in the built pages alike.
 The map in docs/index.md is what the navigation is made of; notebooks are shown as they were committed, and not run.
-How docstrings are read: `docs/docstrings.py`. If anything that is built would load something from another host, the
-build fails: `docs/offline.py`.
+Docstrings are in Google style, which napoleon reads. If anything that is built would load something from another host,
+the build fails: `docs/offline.py`.
 """
 
 from __future__ import annotations
@@ -11,14 +11,21 @@ from __future__ import annotations
 import re
 import sys
 from pathlib import Path
+from typing import Any
 
+from docutils import nodes
+from sphinx import addnodes
 from sphinx.application import Sphinx
+from sphinx.util.docutils import SphinxRole
+from sphinx.util.inspect import signature, stringify_signature
+
+import hexdag_lab
 
 sys.path.insert(0, str(Path(__file__).parent))
 
 project = "hexdag-lab"
 copyright = "the hexdag-lab authors, Apache-2.0"
-extensions = ["myst_nb", "sphinx.ext.autodoc", "sphinxarg.ext", "docstrings", "code_tables", "offline"]
+extensions = ["myst_nb", "sphinx.ext.autodoc", "sphinx.ext.napoleon", "sphinxarg.ext", "code_tables", "offline"]
 root_doc = "docs/index"
 include_patterns = ["*.md", "docs/**.md", "notebooks/*.ipynb", "extensions/*/README.md"]
 exclude_patterns = [".*", "build", "dist", "**/.ipynb_checkpoints"]
@@ -33,6 +40,9 @@ templates_path: list[str] = []
 autodoc_default_options = {"members": True, "member-order": "bysource"}
 autodoc_typehints_format = "short"
 autodoc_preserve_defaults = True
+napoleon_numpy_docstring = False
+napoleon_use_ivar = True
+default_role = "code-or-link"
 python_use_unqualified_type_names = True
 maximum_signature_line_length = 140
 smartquotes = False  # "reject" in a docstring is code
@@ -74,5 +84,56 @@ def prepare(app: Sphinx, page: str, source: list[str]) -> None:
     source[0] = re.sub(r"(?ms)^```mermaid\n.*?^```\n", "", source[0])
 
 
+class CodeOrLink(SphinxRole):
+    """Text in single backticks: code, and a link if it begins with a public name. An unknown member fails the build."""
+
+    def run(self) -> tuple[list[nodes.Node], list[nodes.system_message]]:
+        literal = nodes.literal(self.rawtext, self.text, classes=["code"])
+        target = public(self.text)
+        if target is None:
+            return [literal], []
+        link = addnodes.pending_xref(
+            "", literal, refdomain="py", reftype="obj", reftarget=target, refwarn=True, refdoc=self.env.docname
+        )
+        return [link], []
+
+
+def public(text: str) -> str | None:
+    """Return the public name that a text begins with. A field links to its class."""
+    found = re.match(r"(?:hx\.)?([A-Z]\w*)(?:\.(\w+))?", text)
+    if found is None or found[1] not in hexdag_lab.__all__:
+        return None
+    owner = getattr(hexdag_lab, found[1])
+    inside = found[2] if found[2] not in {None, *getattr(owner, "__dataclass_fields__", ())} else None
+    return ".".join(["hexdag_lab", found[1], *([inside] if inside else [])])
+
+
+def keep_prose(app: Sphinx, what: str, name: str, value: Any, options: Any, lines: list[str]) -> None:
+    """Keep napoleon from taking the words before a colon for a type, and Sphinx from linking example addresses."""
+    for number, line in enumerate(lines):
+        summary = number == 0 and what in ("property", "attribute")
+        if line and (summary or (number > 0 and lines[number - 1] in ("Returns:", "Yields:"))):
+            line = re.sub(r"^ *", r"\g<0>: ", line)  # an empty type
+        is_code = line.lstrip().startswith((">>>", "..."))
+        lines[number] = line if is_code else re.sub(r"(?<=\w)://", r"\\://", line)
+
+
+def skip_tuple_fields(app: Sphinx, what: str, name: str, value: Any, skip: bool, options: Any) -> bool | None:
+    """Leave out the placeholder that Python gives to each field of a named tuple as its docstring."""
+    return True if str(getattr(value, "__doc__", "")).startswith("Alias for field number") else None
+
+
+def init_signature(app: Sphinx, what: str, name: str, value: Any, options: Any, given: str, returns: str) -> Any:
+    """Show the signature of `__init__` for a class that also has a `__new__`, which autodoc would prefer."""
+    if what != "class" or not {"__new__", "__init__"} <= vars(value).keys():
+        return None
+    how = signature(value.__init__, bound_method=True)
+    return stringify_signature(how, show_return_annotation=False, unqualified_typehints=True), ""
+
+
 def setup(app: Sphinx) -> None:
+    app.add_role("code-or-link", CodeOrLink())
+    app.connect("autodoc-process-docstring", keep_prose, priority=400)  # before napoleon
+    app.connect("autodoc-process-signature", init_signature)
+    app.connect("autodoc-skip-member", skip_tuple_fields)
     app.connect("source-read", prepare)

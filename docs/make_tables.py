@@ -79,7 +79,7 @@ def errors() -> str:
     """The public errors, each with its fix, as their docstrings have it."""
     lines = [_row(("error", "kind of", "means", "what to do")), _row(["---"] * 4)]
     for kind in _below(HexdagError):
-        means, fix = (" ".join(part.split()) for part in inspect.cleandoc(kind.__doc__ or "").split("\n\n", 1))
+        means, fix = (" ".join(part.split()) for part in inspect.cleandoc(kind.__doc__ or "").split("\n\n")[:2])
         bases = ", ".join(f"`{base.__name__}`" for base in kind.__bases__)
         lines.append(_row((f"`{kind.__name__}`", bases, means, fix)))
     return "\n".join(lines)

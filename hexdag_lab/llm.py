@@ -99,7 +99,7 @@ class LLMAgent(Agent):
     tokens: int | None = None
     cost: Any = None
     price: tuple[Any, Any] | None = None
-    output: str | None = None
+    output: Literal["native", "tool"] | None = None
     answer_tokens: int = ANSWER
     context_tokens: int = 1500
     temperature: float | None = 0.0

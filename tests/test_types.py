@@ -48,6 +48,12 @@ for event in run.events():
     print(event.proposal)
     if isinstance(event, events.NodeSucceeded):
         assert_type(event.seconds, float)
+assert_type(hx.Ballot("approve", "cheap").present, bool)
+hx.HumanAgent("marie", otherwise="abstain")
+hx.Supermajority(0.66, "cast", voters={"executor"}) & hx.Quorum(share=0.6) & hx.Deadline(60, "approve")
+hx.Delegate(hx.LogOdds(prior=0.3, cap=3), {"marie": "li"}, most=0.5) | hx.HumanApproval(above=10)
+lab.start(hx.Dag.of(a), budget=hx.Budget(cost=2.5))
+hx.Operation(a, risk="high")
 
 a("three")  # wrong
 hx.node(retrys=3)  # wrong
@@ -69,6 +75,13 @@ p.talley  # wrong
 lab.vote("x", "dana", "approve", most_lots=3)  # wrong
 lab.question("x").txet  # wrong
 hx.Agent("x", role="exectuor")  # wrong
+hx.HumanAgent("marie", otherwise="approve")  # wrong
+hx.Deadline(60, otherwise="aprove")  # wrong
+hx.Ballot("aprove")  # wrong
+hx.Majority(base="votes")  # wrong
+hx.Supermajority(0.66, "votes")  # wrong
+hx.Operation(a, risk="hihg")  # wrong
+hx.LLMAgent("x", output="json")  # wrong
 """
 
 

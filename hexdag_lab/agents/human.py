@@ -5,10 +5,14 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from math import inf
+from typing import Literal, cast
 
 from ..core.votes.agent import REMIND, SILENCES
-from ..core.votes.ballot import plain_word
+from ..core.votes.ballot import Choice, plain_word
 from .agent import Agent
+
+Silence = Literal["abstain", "reject", Choice.ABSTAIN, Choice.REJECT]
+"""The ballots that can be cast for a person who has not voted."""
 
 
 @dataclass(slots=True, eq=False)
@@ -32,7 +36,7 @@ class HumanAgent(Agent):
 
     trust: float = 1.0
     remind: float = REMIND
-    otherwise: str | None = None
+    otherwise: Silence | None = None
 
     human = True
 
@@ -49,4 +53,4 @@ class HumanAgent(Agent):
         if word is not None and word not in SILENCES:
             choices = ", ".join(SILENCES)
             raise ValueError(f"{self.id}: otherwise must be one of {choices} or None, not {self.otherwise!r}")
-        self.otherwise = None if word is None else str(word)
+        self.otherwise = None if word is None else cast("Silence", str(word))

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from fractions import Fraction
 from importlib.util import find_spec
-from typing import Any
+from typing import Any, Literal
 from urllib.parse import urlsplit
 
 from ..core.base.errors import HexdagError, SchemaError
@@ -67,7 +67,7 @@ class Endpoint:
     model: str
     url: str | None = None
     key: str | None = None
-    output: str | None = None
+    output: Literal["native", "tool"] | None = None
     price: tuple[Any, Any] | None = None
 
     def __post_init__(self) -> None:

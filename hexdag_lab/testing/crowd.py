@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from fractions import Fraction
 from random import Random
-from typing import Any
+from typing import Any, Literal
 
 from ..core.base.canon import digest
 from ..core.base.errors import DagError, Refused
@@ -52,7 +52,7 @@ def policy(rng: Random) -> Policy:
         Supermajority(third, "cast") & Quorum(share=Fraction(1, 2)), Majority() & Veto("dan"),
         OwnerDecides() | Supermajority(third), Supermajority(third, voters=frozenset({"orchestrator", "executor"})),
     )  # fmt: skip
-    otherwise = "accept" if rng.random() < 0.3 else "reject"
+    otherwise: Literal["accept", "reject"] = "accept" if rng.random() < 0.3 else "reject"
     return rng.choice(decides) & Deadline(rng.choice((10, 30, 90)), otherwise)
 
 

@@ -13,9 +13,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from sphinx.ext.napoleon import GoogleDocstring
 
 import hexdag_lab as hx
 from hexdag_lab.cli.main import parser
+from hexdag_lab.core.base.moved_modules import MOVED
 from hexdag_lab.core.machine import events
 
 ROOT = Path(__file__).parents[2]
@@ -28,7 +30,7 @@ def part(monkeypatch: pytest.MonkeyPatch) -> Any:
     """A part of how the pages are built, by its name in docs/."""
     monkeypatch.syspath_prepend(str(DOCS))
     yield importlib.import_module
-    for name in ("conf", "docstrings", "code_tables", "offline"):
+    for name in ("conf", "code_tables", "offline"):
         sys.modules.pop(name, None)
 
 
@@ -81,6 +83,73 @@ def test_a_docstring_that_lacks_is_noticed() -> None:
     assert not said(type("Bare", (), {"__doc__": "Bare(seq: int)"}))
 
 
+def in_columns(text: str) -> list[str]:
+    """The lines of a docstring that align a name with its meaning, outside of examples."""
+    return re.findall(r"(?m)^\w[\w, ()]*  +\S.*|^.*;  +\w+  +\S.*", text)
+
+
+def documented(text: str, section: str) -> list[str]:
+    """The names that a section of a Google docstring describes."""
+    body = re.search(rf"(?m)^{section}:\n((?:    .*\n?)*)", text)
+    return re.findall(r"(?m)^    \**(\w[^:\n]*):", body[1]) if body else []
+
+
+def faults(value: Any) -> list[str]:
+    """The lines in columns of a docstring, and the arguments and attributes in it that do not exist."""
+    text = inspect.getdoc(value) or ""
+    wrong = in_columns(text)
+    wrong += [name for name in documented(text, "Args") if name not in parameters(value)]
+    return wrong + [name for name in documented(text, "Attributes") if name not in attributes(value)]
+
+
+def parameters(value: Any) -> set[str]:
+    function = vars(value).get("__init__", value) if inspect.isclass(value) else value
+    return set(inspect.signature(function).parameters)
+
+
+def attributes(kind: type) -> set[str]:
+    declared = {name for base in kind.__mro__ for name in inspect.get_annotations(base)}
+    assigned = getattr(getattr(kind.__init__, "__code__", None), "co_names", ())
+    return {*dir(kind), *declared, *assigned}
+
+
+def test_public_docstrings_are_in_google_style_and_describe_what_exists(part: Any) -> None:
+    values = {key: value for name in PUBLIC for key, value in found(name).items()}
+    del values["hexdag_lab.python_source"]  # an `Operation`, with the docstring of its class
+    values |= {kind.__name__: kind for kind in part("code_tables").kinds()}
+    for owner, kind in list(values.items()):
+        values |= {f"{owner}.{name}": method for name, method in methods(kind)} if inspect.isclass(kind) else {}
+    assert {name: wrong for name, value in values.items() if (wrong := faults(value))} == {}
+
+
+def test_columns_and_unknown_arguments_are_noticed() -> None:
+    def fit(depth: int) -> None:
+        """Fit a tree.
+
+        depth   the number of levels
+
+        Args:
+            depth: The number of levels.
+            width: The number of leaves.
+        """
+
+    assert faults(fit) == ["depth   the number of levels", "width"]
+
+
+def test_the_manual_uses_no_plumbing() -> None:
+    kinds = {"lab": hx.Lab, "run": hx.Run}
+    private = [
+        rf"\b{word}\.{name}\b"
+        for word, kind in kinds.items()
+        for name, member in methods(kind)
+        if ":meta private:" in (member.__doc__ or "")
+    ]
+    assert r"\blab\.feed\b" in private
+    old = "|".join([*private, *(re.escape(f"hexdag_lab.{name}") + r"\b" for name in MOVED)])
+    pages = [ROOT / "README.md", *DOCS.glob("*.md"), *ROOT.glob("notebooks/*.ipynb")]
+    assert [(page.name, use) for page in pages for use in re.findall(old, page.read_text("utf-8"))] == []
+
+
 def test_every_event_says_what_happened(part: Any) -> None:
     assert [kind.__name__ for kind in part("code_tables").kinds() if not said(kind)] == []
 
@@ -105,16 +174,17 @@ def test_the_reference_has_every_public_name() -> None:
     assert [name for name in hx.__all__ if f"hexdag_lab.{name}" not in PUBLIC] == []
 
 
-def test_columns_in_a_docstring_become_definitions(part: Any) -> None:
-    lines = ["Limits.", "", "retries   tries again;  backoff  seconds,", "          doubled", "cost      money", ""]
-    assert part("docstrings").structured(lines) == [
-        "Limits.", "", "", "``retries``", "   tries again", "", "``backoff``", "   seconds,", "   doubled", "",
-        "``cost``", "   money", "",
-    ]  # fmt: skip
+def test_words_before_a_colon_are_not_taken_for_a_type(part: Any) -> None:
+    lines = ["The limits: time and cost.", "", "Returns:", "    A remark: that it waits."]
+    part("conf").keep_prose(None, "property", "limits", None, None, lines)
+    read = GoogleDocstring(lines, what="property", name="limits").lines()
+    assert read[0] == "The limits: time and cost."
+    assert ":returns: A remark: that it waits." in read
+    assert not [line for line in read if line.startswith((":type:", ":rtype:"))]
 
 
 def test_a_name_in_backticks_is_a_link_where_it_is_public(part: Any) -> None:
-    public = part("docstrings").public
+    public = part("conf").public
     assert public("Dag.apply") == public("hx.Dag.apply(changeset)") == "hexdag_lab.Dag.apply"
     assert public("Dag.sublimate") == "hexdag_lab.Dag.sublimate"  # which the build then finds nowhere
     assert public("HumanAgent.remind") == "hexdag_lab.HumanAgent"
@@ -124,6 +194,7 @@ def test_a_name_in_backticks_is_a_link_where_it_is_public(part: Any) -> None:
 def test_the_table_of_events_has_all_of_them(part: Any) -> None:
     table = part("code_tables").event_table()
     assert "| `NodeSucceeded` | The result of the current attempt counts from now on. | `node: str`<br>" in table
+    assert "| A proposal was approved. <br>`waits`: The nodes that have to finish before it is applied. |" in table
     assert "`PoolOffered`" in next(line for line in table.splitlines() if line.endswith("|") and "*internal*" in line
                                    and "PoolOffered" in line)  # fmt: skip
     assert all(line.replace("\\|", "").count("|") == 4 for line in table.splitlines())

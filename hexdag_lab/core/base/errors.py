@@ -51,9 +51,13 @@ class DagError(HexdagError, ValueError):
 
 
 class CycleError(DagError):
-    """The edges close a cycle; `path` names its nodes, first and last the same.
+    """The edges close a cycle.
 
-    Remove one of the edges."""
+    Remove one of the edges.
+
+    Attributes:
+        path: The nodes of the cycle. The first and the last are the same.
+    """
 
     def __init__(self, path: Sequence[str]) -> None:
         self.path = tuple(path)
@@ -100,9 +104,15 @@ class SchemaError(DagError):
 
 
 class Refused(HexdagError):
-    """A rule says no. `rule` names it, `fix` says what to do instead. Also used as a plain value.
+    """A rule forbids the request. The core also returns it as a plain value.
 
-    Do what `fix` says."""
+    Do what its `fix` says.
+
+    Attributes:
+        message: What was refused, and why.
+        rule: The name of the rule.
+        fix: What to do instead.
+    """
 
     def __init__(self, message: str, *, rule: str = "refused", fix: str = "") -> None:
         self.message, self.rule, self.fix = message, rule, fix
@@ -159,9 +169,13 @@ class WouldBlock(Refused):
 
 
 class RunFailed(HexdagError):
-    """A node failed for good, or the run was cancelled. `results` maps each finished node to its value.
+    """A node failed after its last attempt, or the run was cancelled.
 
-    `run.why(node)` says why; `run.reload(fn)` with the corrected function, or `run.retry()`, continues the run."""
+    `run.why(node)` says why; `run.reload(fn)` with the corrected function, or `run.retry()`, continues the run.
+
+    Attributes:
+        results: The result of each finished node.
+    """
 
     def __init__(self, message: str, results: Mapping[str, Any]) -> None:
         self.results = dict(results)

@@ -15,7 +15,7 @@ from fractions import Fraction
 from functools import cached_property
 from math import log
 from types import FunctionType
-from typing import Any, Literal, get_origin, get_type_hints
+from typing import Any, Final, Literal, get_origin, get_type_hints
 
 from ..base.codec import record
 from ..base.encoding import composed
@@ -24,7 +24,8 @@ from ..base.frozen import FrozenDict
 from .node import NodeSpec, current, spec_of
 from .options import check_name
 
-LOW, HIGH = "low", "high"
+LOW: Final = "low"
+HIGH: Final = "high"
 MAX_SHOWN = 20  #: operations that an agent is shown at once
 _ANY_NAME = "operation"
 _WORD = re.compile(r"[a-z]+|[0-9]+")
@@ -84,7 +85,7 @@ class Operation:
     name: str = ""
     doc: str = ""
     params: Any = None
-    risk: str = LOW
+    risk: Literal["low", "high"] = LOW
     cost: Any = None
     needs: Iterable[str] = ()
     spec: NodeSpec = field(init=False, repr=False)

@@ -73,12 +73,20 @@ register(
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Changeset:
-    """An atomic change to a graph, or to results of its nodes: `Changeset.on(dag).add_node(spec).add_edge("a", "b")`.
+    """An atomic change to a graph, or to results of its nodes. Every edit returns a new changeset.
 
-    base      digest of the graph it was made on
-    nodes     name -> NodeChange;  edges  (up, down) -> EdgeChange: the net effect
-    handling  name -> Handling, where a replaced or removed node may be running or finished
-    results   name -> the `Outcome` that a node gets without running; None: it runs again
+    Attributes:
+        base: The digest of the graph that it was made on.
+        nodes: The net change of each node, by name.
+        edges: The net change of each edge, by (upstream, downstream).
+        handling: What happens to each replaced or removed node that is running or finished.
+        reason: The reason of a proposal that is made from it.
+        in_reply_to: The earlier proposal that such a proposal replaces.
+        target: The graph after the change; None if the changeset was read from text.
+        results: The `Outcome` that a node gets without running, by name. With None, the node runs again.
+
+    Example:
+        >>> run.propose(hx.Changeset.on(run.dag).add_node(report).add_edge("load", "report"))
     """
 
     base: bytes
@@ -94,12 +102,12 @@ class Changeset:
 
     @classmethod
     def on(cls, dag: Dag) -> Changeset:
-        """An empty changeset on a graph. Each edit is added and checked by a method call."""
+        """Start an empty changeset on a graph. Each edit is checked when it is added."""
         return cls(dag.digest, target=dag)
 
     @classmethod
     def between(cls, old: Dag, new: Dag) -> Changeset:
-        """The change from `old` to `new`."""
+        """Return the change from the graph `old` to the graph `new`."""
         nodes: dict[str, NodeChange] = {}
         edges: dict[Edge, EdgeChange] = {}
         for name, before, after in old.entries.diff(new.entries):
@@ -115,37 +123,55 @@ class Changeset:
     # -- edits, each a new changeset
 
     def add_node(self, node: Any) -> Changeset:
-        """With one more node: what `Dag.add_node` takes, and raises."""
+        """Add a node. Takes and raises the same as `Dag.add_node`."""
         return self._then(self._target.add_node(node))
 
     def add_subgraph(self, parent: Any, sub: Dag) -> Changeset:
-        """With all nodes of another graph, its roots downstream of `parent`: `Dag.merge_subgraph`."""
+        """Add all nodes of another graph, with its roots downstream of `parent`, as `Dag.merge_subgraph` does."""
         return self._then(self._target.merge_subgraph(parent, sub))
 
     def replace_node(
         self, name: Any, node: Any, *, running: Running = "refuse", finished: Finished = "refuse"
     ) -> Changeset:
-        """With other code or another spec under a name, as `Dag.replace_node`.
+        """Replace the code or spec of a node, as `Dag.replace_node` does.
 
-        running   if the node is running: "refuse"; "finish_old" lets it finish with the old code; "restart"
-        finished  if it has a result: "refuse"; "keep" the result; "stale": keep it, also where the node gets other
-                  inputs; "rerun" the node and everything that depends on it
+        Args:
+            name: The node to replace.
+            node: A node, spec or function.
+            running: If the node is running, "refuse" refuses the change, "finish_old" lets it finish with the old code,
+                and "restart" starts it again.
+            finished: If the node has a result, "refuse" refuses the change, "keep" keeps the result, "stale" keeps it
+                even if the node gets other inputs, and "rerun" runs the node and everything that depends on it again.
 
-        Raises `UnknownNode`, and `DagError` for other words.
+        Raises:
+            UnknownNode: If the graph has no such node.
+            DagError: If `running` or `finished` is another word.
+
+        Example:
+            >>> hx.Changeset.on(run.dag).replace_node("fit", fit_faster, running="restart", finished="rerun")
         """
         node = current(node) if isinstance(node, NodeSpec) else node  # a spec may hold the code from before an edit
         return self._then(self._target.replace_node(name, node), name_of(name), running, finished)
 
     def remove_node(self, name: Any, *, running: Running = "refuse", finished: Finished = "refuse") -> Changeset:
-        """Without a node and its edges; `running` and `finished` as for `replace_node`. Raises `UnknownNode`."""
+        """Remove a node and its edges.
+
+        Args:
+            name: The node.
+            running: What happens if it is running, as in `replace_node`.
+            finished: What happens if it has a result, as in `replace_node`.
+
+        Raises:
+            UnknownNode: If the graph has no such node.
+        """
         return self._then(self._target.remove_node(name), name_of(name), running, finished)
 
     def add_edge(self, up: Any, down: Any) -> Changeset:
-        """With one more edge, as `Dag.add_edge`. Raises `CycleError` and what that does."""
+        """Add an edge. Takes and raises the same as `Dag.add_edge`."""
         return self._then(self._target.add_edge(up, down))
 
     def remove_edge(self, up: Any, down: Any) -> Changeset:
-        """Without an edge, as `Dag.remove_edge`. Raises `DagError` if there is none."""
+        """Remove an edge. Takes and raises the same as `Dag.remove_edge`."""
         return self._then(self._target.remove_edge(up, down))
 
     @property
@@ -178,13 +204,23 @@ class Changeset:
         return FrozenDict(nodes), dict(sorted(edges.items()))
 
     def with_results(self, results: Mapping[str, Any]) -> Changeset:
-        """With other results for some nodes: name -> `Outcome`, or None for one that is to run again."""
+        """Give nodes other results.
+
+        Args:
+            results: An `Outcome` for each node's name, or None to run the node again.
+        """
         return replace(self, results=FrozenDict({**self.results, **results}))
 
     def because(self, reason: str, in_reply_to: str = "") -> Changeset:
-        """The same change with a reason, for the proposal made from what an agent's `on_event` returns.
+        """Give the change a reason, for the proposal that is made when an agent's `on_event` returns it.
 
-        `in_reply_to`: the id of an earlier proposal of the same agent that this one replaces."""
+        Args:
+            reason: The reason that voters read.
+            in_reply_to: The id of an earlier proposal of the same agent that this one replaces.
+
+        Example:
+            >>> context.change().add_node(refine).because("the error is still high")
+        """
         return replace(self, reason=reason, in_reply_to=in_reply_to)
 
     # -- properties
@@ -292,16 +328,20 @@ class Changeset:
         return ", ".join(parts) or "no change"
 
     def source_diff(self, dag: Dag) -> list[str]:
-        """The code and other long texts in parameters that it changes in a graph, as a diff, line by line."""
+        """Return the lines of a diff of the code, and other long texts in parameters, that it changes in `dag`."""
         specs = [(self.nodes[name].new, dag.nodes.get(name)) for name in (*self.added, *self.changed)]
         return [line for new, old in specs if new is not None for line in source_diff(new, old)]
 
     # -- algebra
 
     def rebase(self, onto: Dag) -> Changeset | Conflict:
-        """The same change on another graph, or a `Conflict` if someone else changed the same node or edge.
+        """Move the change to another graph. Parts that the graph already has are dropped.
 
-        Parts that are already in that graph are dropped.
+        Args:
+            onto: The other graph.
+
+        Returns:
+            The same change on that graph, or a `Conflict` if someone else changed the same node or edge.
         """
         if self._onto is onto:
             return self
@@ -337,15 +377,24 @@ class Changeset:
         return made
 
     def result_on(self, dag: Dag) -> Dag | None:
-        """The graph after this change, if `rebase` has already computed it for this graph object."""
+        """Return the graph after this change, if `rebase` has already computed it for this graph object."""
         return self.target if self._onto is dag else None
 
     def invert(self, base: Dag) -> Changeset:
-        """The change that undoes this one; `base` is the graph that it was made on."""
+        """Return the change that undoes this one.
+
+        Args:
+            base: The graph that this change was made on.
+        """
         return Changeset.between(base.apply(self), base)
 
     def compose(self, then: Changeset, base: Dag) -> Changeset:
-        """This change and another one after it, as one; `base` is the graph that this one was made on."""
+        """Combine this change and a later one into one.
+
+        Args:
+            then: The later change.
+            base: The graph that this change was made on.
+        """
         made = Changeset.between(base, base.apply(self).apply(then))
         return replace(made, handling=FrozenDict({**self.handling, **then.handling}))
 

@@ -54,10 +54,17 @@ class Change(Protocol):
 
 
 class Dag:
-    """An immutable DAG. Make one with `Dag.of(...)`; every edit returns a new one.
+    """An immutable graph of nodes. Create one with `Dag.of`; every edit returns a new one.
 
-    version   1 for a new graph, one more with each edit; not part of the identity
-    digest    content hash: 32 bytes
+    Methods take an existing node by its name or as the node itself.
+
+    Attributes:
+        version: 1 for a new graph, and one more with each edit. It is not part of the graph's identity.
+
+    Example:
+        >>> dag = hx.Dag.of(load, fit)
+        >>> dag.add_node(report).waves
+        (('load',), ('fit',), ('report',))
     """
 
     __slots__ = ("_ancestry", "_edges", "_places", "_waves", "entries", "version")
@@ -72,9 +79,23 @@ class Dag:
     @classmethod
     @in_bulk
     def of(cls, *nodes: Any) -> Dag:
-        """The graph of some nodes (`@node`s, specs or functions), wired together; version 1.
+        """Create a graph, wired by the names of the nodes' parameters.
 
-        Raises `CycleError`, `UnknownNode`, `DuplicateNode`, `InvalidName`, `UnboundParameter`.
+        Args:
+            *nodes: Nodes, specs or functions.
+
+        Returns:
+            The graph, as version 1.
+
+        Raises:
+            CycleError: If the nodes depend on each other in a cycle.
+            UnknownNode: If a node is to run after one that is missing.
+            DuplicateNode: If two nodes have the same name.
+            InvalidName: If a name cannot be used.
+            UnboundParameter: If a parameter or input matches nothing.
+
+        Example:
+            >>> hx.Dag.of(load, fit, report)
         """
         specs = [spec_of(node) for node in nodes]
         names = {spec.name for spec in specs}
@@ -92,7 +113,7 @@ class Dag:
     @classmethod
     @in_bulk
     def from_entries(cls, pairs: Iterable[tuple[NodeSpec, tuple[Wire, ...]]], version: int = 1) -> Dag:
-        """A graph from specs with their wires: O(n + edges)."""
+        """Create a graph from specs with their wires, in O(n + edges)."""
         entries = {spec.name: Entry(spec.placed(), wires) for spec, wires in pairs}
         for entry in entries.values():
             check_wires(*entry)
@@ -129,19 +150,19 @@ class Dag:
         raise AttributeError(f"cannot set {name}: a Dag is immutable; its edit methods return a new Dag")
 
     def numbered(self, version: int) -> Dag:
-        """The same graph under another version number."""
+        """Return the same graph with another version number."""
         return self._make(self._maps, version, self._ancestry, self._waves)
 
     # -- content
 
     @property
     def digest(self) -> bytes:
-        """The hash of its content, 32 bytes: code, parameters and wires; no version, cost or layout."""
+        """The hash of its code, parameters and wires, 32 bytes. Version, cost and layout do not count."""
         return self.entries.digest
 
     @property
     def nodes(self) -> Mapping[str, NodeSpec]:
-        """Name -> spec, a read-only view."""
+        """The specs by name, as a read-only view."""
         return Specs(self.entries)
 
     @property
@@ -154,11 +175,19 @@ class Dag:
         return self._edges
 
     def dependencies(self, node: Any) -> frozenset[str]:
-        """The direct upstreams of a node. Raises `UnknownNode`."""
+        """Return the direct upstreams of a node.
+
+        Raises:
+            UnknownNode: If the graph has no such node.
+        """
         return frozenset(w.up for w in self.wires(node))
 
     def dependents(self, node: Any) -> frozenset[str]:
-        """The direct downstreams of a node. Raises `UnknownNode`."""
+        """Return the direct downstreams of a node.
+
+        Raises:
+            UnknownNode: If the graph has no such node.
+        """
         name = name_of(node)
         place = self._places.get(name)
         if place is None:
@@ -166,7 +195,7 @@ class Dag:
         return frozenset(place[1])
 
     def wires(self, node: Any) -> tuple[Wire, ...]:
-        """How the upstreams of a node fill its parameters, sorted by upstream."""
+        """Return how the upstreams of a node fill its parameters, sorted by upstream."""
         name = name_of(node)
         entry = self.entries.get(name)
         if entry is None:
@@ -174,19 +203,22 @@ class Dag:
         return entry.wires
 
     def level(self, node: str) -> int:
-        """The length of the longest path to a node: the number of its wave, from 0."""
+        """Return the length of the longest path to a node, which is the number of its wave, from 0."""
         return self._places[node][0]
 
     def below(self, *nodes: str, without: Collection[str] = frozenset()) -> frozenset[str]:
-        """All nodes downstream of some nodes, direct and indirect, without the nodes themselves.
+        """Return all direct and indirect downstreams of some nodes, without the nodes themselves.
 
-        `without`: neither these, nor what is reached only through them."""
+        Args:
+            *nodes: The names to start from.
+            without: Nodes to leave out, with everything that is reached only through them.
+        """
         if without:
             return reached(nodes, lambda name: self.dependents(name).difference(without))
         return reached(nodes, self.dependents)
 
     def above(self, *nodes: str) -> frozenset[str]:
-        """All nodes upstream of some nodes, direct and indirect, without the nodes themselves."""
+        """Return all direct and indirect upstreams of some nodes, without the nodes themselves."""
         return reached(nodes, self.dependencies)
 
     @property
@@ -203,7 +235,7 @@ class Dag:
         return found
 
     def waves_after(self, finished: Iterable[Any]) -> Waves:
-        """The waves of the remaining nodes when some nodes have finished."""
+        """Return the waves of the nodes that remain once the nodes in `finished` are done."""
         done = {name_of(node) for node in finished}
         for name in done:
             self.wires(name)
@@ -212,7 +244,7 @@ class Dag:
         return waves_of(levels.items())
 
     def unbound(self) -> tuple[Edge, ...]:
-        """The required parameters without an upstream or a value, as sorted (node, parameter)."""
+        """Return the required parameters without an upstream or a value, as sorted (node, parameter)."""
         found = []
         for name, entry in self.entries.items():
             found += [(name, param) for param in unbound_params(entry)]
@@ -226,19 +258,42 @@ class Dag:
     # -- edits
 
     def add_node(self, node: Any) -> Dag:
-        """With one more node, wired to the existing ones.
+        """Return the graph with one more node, wired to the existing ones.
 
-        Raises `DuplicateNode`, `InvalidName`, `UnknownNode`, `UnboundParameter`, `TypeMismatch`.
+        Args:
+            node: A node, spec or function.
+
+        Raises:
+            DuplicateNode: If its name is taken.
+            InvalidName: If its name cannot be used.
+            UnknownNode: If it is to run after a node that is missing.
+            UnboundParameter: If a parameter or input matches nothing.
+            TypeMismatch: If the types on a new edge do not fit.
+
+        Example:
+            >>> dag.add_node(fit.as_node("fit_6", depth=6))
         """
         spec, edit = spec_of(node), self._edit()
         edit.add(spec, wire(spec, spec.deps, edit.has))
         return self._edited(edit)
 
     def replace_node(self, name: Any, node: Any) -> Dag:
-        """With other code or another spec under a name; its upstreams stay, wired to what the new code takes.
+        """Return the graph with other code or another spec for a node.
 
-        A function keeps the node's options and parameter values, a `@node` brings its own options. If the new code
-        lacks the parameter of an edge, that edge only sets the order. Raises `UnknownNode`, `TypeMismatch`.
+        Its upstreams stay, wired to the parameters of the new code. If that lacks the parameter of an edge, the edge
+        only sets the order.
+
+        Args:
+            name: The node to replace.
+            node: A function, which keeps the node's options and parameter values; a node, which brings its own options;
+                or a spec.
+
+        Raises:
+            UnknownNode: If the graph has no such node.
+            TypeMismatch: If the types on an edge no longer fit.
+
+        Example:
+            >>> dag.replace_node("fit", fit_faster)
         """
         old, edit = self.nodes[name], self._edit()
         if isinstance(node, NodeSpec):
@@ -251,9 +306,10 @@ class Dag:
         return self._edited(edit)
 
     def remove_node(self, name: Any) -> Dag:
-        """Without a node and its edges. A required parameter that it filled becomes an input of the graph.
+        """Return the graph without a node and its edges. A required parameter that it filled becomes an input.
 
-        Raises `UnknownNode`.
+        Raises:
+            UnknownNode: If the graph has no such node.
         """
         gone, edit = name_of(name), self._edit()
         edit.unlink_all([(gone, down) for down in self.dependents(gone)])
@@ -262,22 +318,47 @@ class Dag:
         return self._edited(edit)
 
     def add_edge(self, up: Any, down: Any) -> Dag:
-        """With one more edge. It fills a parameter by the rules of wiring, or only sets the order.
+        """Return the graph with one more edge. It fills a parameter by the rules of wiring, or only sets the order.
 
-        Raises `CycleError`, `UnknownNode`, `TypeMismatch`, and `DagError` if the edge already exists.
+        Args:
+            up: The upstream node.
+            down: The downstream node.
+
+        Raises:
+            CycleError: If the edge closes a cycle.
+            UnknownNode: If a node is missing.
+            TypeMismatch: If the types do not fit.
+            DagError: If the edge already exists.
         """
         edit = self._edit()
         edit.connect_all([(name_of(up), name_of(down))])
         return self._edited(edit)
 
     def remove_edge(self, up: Any, down: Any) -> Dag:
-        """Without an edge; a required parameter that it filled becomes an input. Raises `DagError` if there is none."""
+        """Return the graph without an edge. A required parameter that it filled becomes an input.
+
+        Args:
+            up: The upstream node.
+            down: The downstream node.
+
+        Raises:
+            DagError: If there is no such edge.
+        """
         edit = self._edit()
         edit.unlink(name_of(up), name_of(down))
         return self._edited(edit)
 
     def merge_subgraph(self, parent: Any, sub: Dag) -> Dag:
-        """With all nodes of another graph, its roots downstream of `parent`. Raises `DuplicateNode`, `UnknownNode`."""
+        """Return the graph with all nodes of another one.
+
+        Args:
+            parent: The node that becomes the upstream of the other graph's roots.
+            sub: The other graph.
+
+        Raises:
+            DuplicateNode: If both graphs have a node of the same name.
+            UnknownNode: If `parent` is missing.
+        """
         self.wires(parent)
         edit = self._edit()
         for wave in sub.waves:
@@ -288,7 +369,14 @@ class Dag:
         return self._edited(edit)
 
     def apply(self, change: Change) -> Dag:
-        """With a changeset; it is rebased if it was made on another graph. Raises a `DagError` on a conflict."""
+        """Return the graph after a change.
+
+        Args:
+            change: A changeset. If it was made on another graph, it is rebased.
+
+        Raises:
+            DagError: If the change conflicts with this graph.
+        """
         if (known := change.result_on(self)) is not None:
             return known
         if change.base != self.digest:
@@ -321,7 +409,7 @@ class Dag:
     # -- forms
 
     def descends_from(self, ancestor: bytes) -> bool:
-        """Whether this graph was made by edits of the graph with that digest."""
+        """Return whether this graph was made by editing the graph with the digest `ancestor`."""
         if self.digest == ancestor:
             return True
         return ancestor in self._ancestors()
@@ -334,32 +422,50 @@ class Dag:
 
     @in_bulk
     def to_json(self) -> str:
-        """The graph as readable JSON, with a schema version."""
+        """Write the graph as readable JSON, with a schema version."""
         return dag_text.to_json(self)
 
     @classmethod
     @in_bulk
     def from_json(cls, source: str | bytes, catalog: Mapping[str, Any] | None = None) -> Dag:
-        """A graph from JSON text; `catalog` has the functions by name. Raises `SchemaError`."""
+        """Read a graph from JSON.
+
+        Args:
+            source: The text, as `to_json` writes it.
+            catalog: The functions by name.
+
+        Raises:
+            SchemaError: If the text is not a valid graph.
+        """
         return cls.from_entries(*dag_text.from_json(source, catalog))
 
     def to_yaml(self) -> str:
-        """The graph as YAML, for graphs in git."""
+        """Write the graph as YAML, to keep it in git."""
         return dag_text.to_yaml(self)
 
     @classmethod
     @in_bulk
     def from_yaml(cls, source: str | bytes, catalog: Mapping[str, Any] | None = None) -> Dag:
-        """A graph from YAML text; `catalog` has the functions by name. Raises `SchemaError`."""
+        """Read a graph from YAML.
+
+        Args:
+            source: The text, as `to_yaml` writes it.
+            catalog: The functions by name.
+
+        Raises:
+            SchemaError: If the text is not a valid graph.
+
+        Example:
+            >>> hx.Dag.from_yaml(dag.to_yaml(), hx.Catalog(load, fit))
+        """
         return cls.from_entries(*dag_text.from_yaml(source, catalog))
 
     def to_dot(self) -> str:
-        """The graph in Graphviz' DOT language."""
+        """Write the graph in the DOT language of Graphviz."""
         return str(dag_text.to_graphviz(self).source)
 
     def to_graphviz(self) -> graphviz.Digraph:
-        """The graph as a `graphviz.Digraph`, to be styled, saved as a picture, or shown in a cell. Drawing it needs the
-        program `dot`."""
+        """Return a `graphviz.Digraph` to style, save or show in a cell. Drawing it needs the program `dot`."""
         return dag_text.to_graphviz(self)
 
     def __contains__(self, name: object) -> bool:

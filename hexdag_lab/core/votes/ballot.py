@@ -6,7 +6,7 @@ import re
 from enum import StrEnum
 from fractions import Fraction
 from math import inf
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from ..base.codec import enum, record
 from ..base.safe_text import safe_line
@@ -60,6 +60,21 @@ class Ballot:
     proof: Proof | None = None
     most_lost: float | None = None
     most_cost: float | None = None
+
+    if TYPE_CHECKING:  # arguments may have wider types than the fields
+
+        def __init__(
+            self,
+            choice: Vote,
+            reason: str = ...,
+            voter: str = ...,
+            at: float = ...,
+            via: str = ...,
+            nodes: tuple[str, ...] = ...,
+            proof: Proof | None = ...,
+            most_lost: float | None = ...,
+            most_cost: float | None = ...,
+        ) -> None: ...
 
     @property
     def present(self) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import fields
 from fractions import Fraction
 from math import isfinite
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ..base.codec import record
 from ..base.errors import SchemaError
@@ -30,6 +30,12 @@ class Budget:
     seconds: float | None = None
     cost: Fraction | None = None
     nodes: int | None = None
+
+    if TYPE_CHECKING:  # arguments may have wider types than the fields
+
+        def __init__(
+            self, seconds: float | None = ..., cost: float | Fraction | None = ..., nodes: int | None = ...
+        ) -> None: ...
 
     def __post_init__(self) -> None:
         for field in fields(self):

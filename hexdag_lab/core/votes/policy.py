@@ -17,7 +17,7 @@ from collections.abc import Mapping
 from enum import StrEnum
 from fractions import Fraction
 from math import inf
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from ..base.codec import record
 from .agent import Seat
@@ -206,7 +206,7 @@ class Deadline(Policy):
     """
 
     seconds: float
-    otherwise: str = "reject"
+    otherwise: Literal["reject", "approve", "accept"] = "reject"
 
     def __post_init__(self) -> None:
         word = plain_word(self.otherwise)

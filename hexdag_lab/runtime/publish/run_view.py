@@ -52,14 +52,24 @@ def preview(read: Read, name: str, rec: NodeRecord | Tried) -> Preview:
 
 
 class NodeView(NamedTuple):
-    """A node in a run. `attempt` counts 1, 2, ...; `seconds` is how long the last attempt took.
+    """A node in a run.
 
-    code_hash      of the code that the head version has, with which its next attempt runs
-    ran_code_hash  of the code that its latest attempt has run with: after a reload, another one; empty before the first
-    reused   where its result was taken from, if it did not run;  missed  with `cache=True`: why it had to run
-    stale    why its result is older than its code, inputs or files;  set_by  who has set its result by hand
-    files    the files and folders that its result was made of, relative to its working directory if they are below it
-    files_watched  False for a result of an earlier release, or of a worker on another machine
+    Attributes:
+        why: Why it does not move, if it does not.
+        attempt: The number of its latest attempt, from 1.
+        seconds: How long the last attempt took.
+        code_hash: The hash of its code in the latest version, with which its next attempt runs.
+        failure: Its error, in words.
+        trace: The traceback of that error.
+        kept: False if its result is only in the memory of workers.
+        reused: Where its result was taken from, if it did not run.
+        missed: With `cache=True`, why it had to run.
+        ran_code_hash: The hash of the code of its latest attempt, which differs after a reload; empty before the first.
+        stale: Why its result is older than its code, inputs or files.
+        set_by: Who set its result by hand.
+        files: The files and folders that its result was made of, relative to its working directory if they are below
+            it.
+        files_watched: False for a result of an earlier release, or of a worker on another machine.
     """
 
     name: str
@@ -83,7 +93,13 @@ class NodeView(NamedTuple):
 
 
 class ProposalView:
-    """A proposal at one moment, as a `viewer` may see it; None sees all."""
+    """A read-only snapshot of a proposal.
+
+    Args:
+        proposal: The proposal.
+        state: The state of its run.
+        viewer: The agent who looks at it, and may not see sealed ballots. None sees everything.
+    """
 
     def __init__(self, proposal: Proposal, state: RunState, viewer: str | None = None) -> None:
         self._moment, self._viewer = (proposal, state), viewer
@@ -103,7 +119,7 @@ class ProposalView:
 
     @property
     def state(self) -> ProposalState:
-        """Where it is: OPEN, APPLIED, REJECTED, …"""
+        """Its state, such as OPEN, APPLIED or REJECTED."""
         return self._proposal.state
 
     @property
@@ -133,7 +149,7 @@ class ProposalView:
 
     @property
     def kind(self) -> str:
-        """add_node, add_subgraph, replace_node, remove, rewire, composite, results, or budget."""
+        """One of add_node, add_subgraph, replace_node, remove, rewire, composite, results and budget."""
         return self._proposal.kind
 
     @property
@@ -153,7 +169,7 @@ class ProposalView:
 
     @property
     def in_reply_to(self) -> str:
-        """The proposal that it takes the place of."""
+        """The id of the proposal that it replaces."""
         return self._proposal.in_reply_to
 
     @property
@@ -163,7 +179,7 @@ class ProposalView:
 
     @property
     def waits(self) -> tuple[str, ...]:
-        """Approved, but applied only when these nodes are done."""
+        """The nodes that have to finish before the approved proposal is applied."""
         return waiting(self._state, self._proposal)
 
     @property
@@ -173,7 +189,7 @@ class ProposalView:
 
     @property
     def other(self) -> str:
-        """The proposal that was quicker, or that takes its place."""
+        """The id of the proposal that was applied first, or that replaces it."""
         return self._proposal.other
 
     @property
@@ -243,7 +259,7 @@ class ProposalView:
 
     @property
     def feedback(self) -> tuple[tuple[str, str], ...]:
-        """(voter, reason) for each request for changes."""
+        """The voter and the reason of each request for changes."""
         seen = self._proposal.seen_by(self._viewer, self._state.policy)
         return tuple((b.voter, b.reason) for b in seen if b.choice == "request_changes")
 
@@ -254,7 +270,7 @@ class ProposalView:
 
     @property
     def terminal(self) -> bool:
-        """Whether it is decided for good."""
+        """Whether its state is final."""
         return self._proposal.terminal
 
     def __repr__(self) -> str:
@@ -262,18 +278,30 @@ class ProposalView:
 
 
 class RunView:
-    """A run at one moment, as a `viewer` may see it; None sees all. `read` gives the values of results, and `measured`
-    the metrics of a running node so far."""
+    """A read-only snapshot of a run.
+
+    Args:
+        state: The run's state.
+        read: Reads the value of a result.
+        viewer: The agent who looks at it, and may not see sealed ballots. None sees everything.
+        measured: Returns the metrics that a running node has reported so far.
+    """
 
     def __init__(self, state: RunState, read: Read, viewer: str | None = None, measured: Measured = nothing) -> None:
         self.state, self._read, self._viewer, self._measured = state, read, viewer, measured
 
     def in_state(self, state: RunState) -> RunView:
-        """The same run in another state, such as an earlier one."""
+        """Return the same run in another state, such as an earlier one.
+
+        :meta private:
+        """
         return RunView(state, self._read, self._viewer)
 
     def seen_by(self, viewer: str) -> RunView:
-        """The same moment as an agent may see it: where ballots are sealed, those of others only once it has voted."""
+        """Return the snapshot as an agent may see it: the sealed ballots of others only once it has voted.
+
+        :meta private:
+        """
         return RunView(self.state, self._read, viewer, self._measured)
 
     @property
@@ -283,7 +311,7 @@ class RunView:
 
     @property
     def status(self) -> RunStatus:
-        """How the run is: RUNNING, PAUSED, SUCCEEDED, FAILED, CANCELLED."""
+        """The run's status: RUNNING, PAUSED, SUCCEEDED, FAILED or CANCELLED."""
         return self.state.status
 
     @property
@@ -322,7 +350,11 @@ class RunView:
         return {name: self.node(name) for name in sorted(self.state.nodes)}
 
     def node(self, name: str) -> NodeView:
-        """One node of any version, as it is. Raises `UnknownNode`."""
+        """Return a node of any version.
+
+        Raises:
+            UnknownNode: If no version has a node of this name.
+        """
         rec = self._record(name)
         entry = self.state.dag.entries.get(name)
         made = rec.state is NodeState.SUCCEEDED and not rec.set_by
@@ -342,21 +374,29 @@ class RunView:
         return {p.id: ProposalView(p, self.state, self._viewer) for p in found}
 
     def diff(self, old: int, new: int) -> Diff:
-        """The differences between two versions."""
+        """Return the differences between the versions with the numbers `old` and `new`."""
         return diff(self.version(old).dag, self.version(new).dag)
 
     def version(self, number: int) -> Version:
-        """The version of that number, 1 for the first. Raises `UnknownNode`."""
+        """Return a version by its number, from 1.
+
+        Raises:
+            UnknownNode: If the run has no such version.
+        """
         if type(number) is not int or not 1 <= number <= len(self.state.versions):
             raise UnknownNode(f"run {self.id} has versions 1 to {len(self.state.versions)}, and no {number}")
         return self.state.versions[number - 1]
 
     def why(self, name: str) -> str | None:
-        """Why a node does not move, in one sentence; None while it moves or is done."""
+        """Explain in one sentence why a node does not move; None while it moves or when it is done."""
         return why(self.state, name)
 
     def result(self, name: str) -> Any:
-        """A node's result. Never waits: raises `NotFinished` while there is none."""
+        """Return a node's result, without waiting.
+
+        Raises:
+            NotFinished: If it has no result.
+        """
         rec = self._record(name)
         if rec.result is None or rec.state is not NodeState.SUCCEEDED:
             reason = why(self.state, name)
@@ -364,9 +404,10 @@ class RunView:
         return self._read(name, rec.fence, rec.result)
 
     def result_preview(self, name: str) -> Preview:
-        """What a node's result looks like: `.kind` ("number", "text", "table", "image", "chart", "none"), `.text` for a
-        terminal, `.data` for a screen, `.metrics` and `.curves`. Never waits, and reads no pickle. While the node runs,
-        it has the metrics that were reported so far."""
+        """Return the preview of a node's result, without waiting and without reading a pickle.
+
+        While the node runs, the preview has the metrics that were reported so far.
+        """
         if (running := self._measured(name)) is not None:
             return NONE._replace(metrics=dict(running.last), curves=dict(running.curves))
         return preview(self._read, name, self._record(name))
@@ -378,7 +419,11 @@ class RunView:
         return {name: numbers for name, numbers in found.items() if numbers}
 
     def table(self) -> Any:
-        """A pandas DataFrame with a row for each node: state, seconds, version, params.x and metrics.x."""
+        """Return a pandas DataFrame with a row for each node: state, seconds, version, params.x and metrics.x.
+
+        Raises:
+            HexdagError: If pandas is not installed.
+        """
         try:
             pd: Any = import_module("pandas")
         except ImportError as error:
@@ -391,7 +436,7 @@ class RunView:
         return pd.DataFrame(rows).set_index("node") if rows else pd.DataFrame()
 
     def results(self) -> dict[str, Any]:
-        """The results so far, by node."""
+        """Return the results so far, by node."""
         done = sorted(name for name, rec in self.state.nodes.items() if rec.state is NodeState.SUCCEEDED)
         return {name: self.result(name) for name in done}
 

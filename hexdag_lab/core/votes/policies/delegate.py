@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from fractions import Fraction
 from math import inf
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ...base.codec import record
 from ...base.frozen import FrozenDict
@@ -46,6 +46,12 @@ class Delegate(Policy):
     to: Mapping[str, str] = FrozenDict()
     most: Fraction = Fraction(2, 5)
     voters: frozenset[str] = ORCHESTRATORS
+
+    if TYPE_CHECKING:  # arguments may have wider types than the fields
+
+        def __init__(
+            self, policy: Policy, to: Mapping[str, str] = ..., most: float | Fraction = ..., voters: Iterable[str] = ...
+        ) -> None: ...
 
     def __post_init__(self) -> None:
         if not hasattr(self.policy, "evaluate") or not hasattr(self.to, "items"):

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from fractions import Fraction
 from math import inf
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ...base.codec import record
 from ..agent import weight_of
@@ -53,6 +54,20 @@ class LogOdds(Policy):
     voters: frozenset[str] = ORCHESTRATORS
     discount: bool = True
     sealed: bool = False
+
+    if TYPE_CHECKING:  # arguments may have wider types than the fields
+
+        def __init__(
+            self,
+            prior: float | Fraction = ...,
+            cost_false_accept: float | Fraction = ...,
+            cost_false_reject: float | Fraction = ...,
+            floor: float | Fraction = ...,
+            cap: float | Fraction = ...,
+            voters: Iterable[str] = ...,
+            discount: bool = ...,
+            sealed: bool = ...,
+        ) -> None: ...
 
     def __post_init__(self) -> None:
         for name in ("prior", "cost_false_accept", "cost_false_reject", "cap"):

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from fnmatch import fnmatchcase
 from fractions import Fraction
 from math import inf
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ...base.codec import record
 from ...base.frozen import FrozenDict
@@ -68,6 +68,10 @@ class HumanApproval(Policy):
 
     above: Fraction | None = None
     unless_additive: bool = False
+
+    if TYPE_CHECKING:  # arguments may have wider types than the fields
+
+        def __init__(self, above: float | Fraction | None = ..., unless_additive: bool = ...) -> None: ...
 
     def __post_init__(self) -> None:
         if self.above is not None:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from fractions import Fraction
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from ...base.codec import record
 from ..agent import Role, Seat, weight_of
@@ -74,6 +74,8 @@ def _share(value: Any, what: str) -> Fraction:
     return share
 
 
+Base = Literal["all", "cast"]
+"""Whose weight a share refers to: that of all voters, or of the yes and no votes."""
 ORCHESTRATORS: frozenset[str] = frozenset({"orchestrator"})
 
 
@@ -102,11 +104,23 @@ class Supermajority(Policy):
     """
 
     q: Fraction = Fraction(2, 3)
-    base: str = "all"
+    base: Base = "all"
     voters: frozenset[str] = ORCHESTRATORS
     name: str = "supermajority"
     strict: bool = False
     sealed: bool = False
+
+    if TYPE_CHECKING:  # arguments may have wider types than the fields
+
+        def __init__(
+            self,
+            q: float | Fraction = ...,
+            base: Base = ...,
+            voters: Iterable[str] = ...,
+            name: str = ...,
+            strict: bool = ...,
+            sealed: bool = ...,
+        ) -> None: ...
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "q", _share(self.q, "the threshold"))
@@ -139,7 +153,7 @@ class Supermajority(Policy):
         return yes > needed if self.strict else yes >= needed
 
 
-def Majority(voters: Iterable[str] = ORCHESTRATORS, base: str = "cast", sealed: bool = False) -> Policy:
+def Majority(voters: Iterable[str] = ORCHESTRATORS, base: Base = "cast", sealed: bool = False) -> Policy:
     """Return a policy that accepts if more than half of the weight votes yes.
 
     Args:
@@ -185,6 +199,10 @@ class Quorum(Policy):
     voters: int = 0
     share: Fraction = Fraction(0)
     roles: frozenset[str] = ORCHESTRATORS
+
+    if TYPE_CHECKING:  # arguments may have wider types than the fields
+
+        def __init__(self, voters: int = ..., share: float | Fraction = ..., roles: Iterable[str] = ...) -> None: ...
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "share", weight_of(self.share))
