@@ -55,8 +55,8 @@ from .connection.paths import address_of, key_of, login
 from .drafts.draft import SharedDraft
 from .inputs import check_start
 from .kernel import current_shell, in_kernel
-from .notebook.follower import notebook_name, run_name
 from .notebook.live_graph import shell_here, stop_following
+from .notebook.own_run import own_run
 from .notifiers import Notifiers
 from .plumbing import public_names
 from .proposal import BallotOptions, ProposalHandle, Voted
@@ -186,7 +186,7 @@ class Lab:
             )
             _labs[self._connection] = self
             registry.opened(self, self._store_key)
-            if isinstance(owner, Agent) and (self.leads or launch is not None):
+            if isinstance(owner, Agent) and (self.leads or self._connection.shares or launch is not None):
                 self.add_agent(owner)
             if leader is not False:
                 seat_guests(self._connection)
@@ -270,7 +270,7 @@ class Lab:
         Example:
             >>> run = lab.live("housing")
         """
-        id_ = checked_id(run_id or run_name(notebook_name(shell_here())))
+        id_ = checked_id(run_id or own_run(self._connection, shell_here()))
         known = {row.id for row in self.runs()}
         run = self.attach(id_) if id_ in known else self.start(Dag.of(), run_id=id_, **start)
         return run.follow()
@@ -307,7 +307,8 @@ class Lab:
         """Return the runs of this store, the latest last."""
         connection = self._connection
         connection.check_open()
-        return connection.run(run_rows(connection.store, connection.held.ids() if connection.leads else None))
+        here = {*connection.held.ids(), *connection.client.runs()} if connection.leads else None
+        return connection.run(run_rows(connection.store, here))
 
     def _watch_cells(self, run: Run) -> Run:
         if current_shell() is not None:

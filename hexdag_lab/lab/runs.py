@@ -118,6 +118,7 @@ def attach(connection: Connection, run_id: str) -> None:
     """Continue a run if it has no leader, and give this lab's agents their seats in it."""
     connection.check_open()
     _adopt(connection, run_id)
+    connection.resume(run_id)
     connection.held.add(run_id)
     seat_guests(connection, [run_id])
     check_files(connection, run_id)

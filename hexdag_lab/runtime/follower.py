@@ -11,7 +11,7 @@ import secrets
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
-from contextlib import AsyncExitStack, suppress
+from contextlib import AbstractContextManager, AsyncExitStack, suppress
 from typing import Any
 
 from ..core.base.errors import HexdagError, NotFinished, Refused, StoreUnavailable
@@ -158,6 +158,10 @@ class Remote:
     async def look(self, run: str) -> None:
         """Read a run again if its journal was damaged, because it may have been repaired."""
         await self._runs.look(run)
+
+    def handed_over(self) -> AbstractContextManager[dict[str, Feed]]:
+        """Give the feeds to a controller of this process. The agents of this process are still called here."""
+        return self._runs.handed_over()
 
     # -- agents of this process
 

@@ -30,6 +30,12 @@ def process_gone(owner: str) -> bool:
     return now is not None and now != started
 
 
+def process_alive(owner: str) -> bool:
+    """Whether an owner is a process of this host that still runs; False if that is unknown."""
+    host, pid, started, space, *_ = (*owner.split(":"), "", "", "", "")
+    return host == socket.gethostname() and space == _pid_space() and pid.isdecimal() and _started(int(pid)) == started
+
+
 def _started(pid: int) -> str | None:
     """The start time of a process in ticks since boot; "ended" for a zombie; None if it cannot be read."""
     try:

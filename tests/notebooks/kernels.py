@@ -31,11 +31,12 @@ class Cell:
 
 
 class Kernel:
-    """One kernel, in a folder."""
+    """One kernel, in a folder. With a `notebook`, it is told that file's name, as by JupyterLab."""
 
-    def __init__(self, folder: Path, six: bool = False) -> None:
+    def __init__(self, folder: Path, six: bool = False, notebook: str = "") -> None:
         path = [str(SIX)] if six else []
         self._environment = {**os.environ, "PYTHONPATH": os.pathsep.join([*path, str(Path(__file__).parents[2])])}
+        self._environment |= {"JPY_SESSION_NAME": str(folder / notebook)} if notebook else {}
         self._manager = KernelManager(kernel_name="python3")
         self._manager.kernel_spec.argv[0] = sys.executable
         self.folder = folder

@@ -1,12 +1,13 @@
 """`Connection`: a process's connection to a lab. It opens the store, leads or follows, and sends commands.
 
 `Lab` offers the same whether this process leads or not; the difference is handled here. A follower becomes the leader
-when it gets a task that needs one, and there is no other leader. Runs, proposals and drafts hold their lab's
-connection, not the `Lab`.
+when it gets a task that needs one, and there is no other leader; a notebook with runs of its own does so by itself.
+Runs, proposals and drafts hold their lab's connection, not the `Lab`.
 """
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any, NamedTuple, TypeVar
 
@@ -15,18 +16,19 @@ from ...core.base.errors import HexdagError, LabInUse, Refused
 from ...core.base.limits import long_reason
 from ...core.dag.catalog import Catalog
 from ...core.dag.dag import Dag
-from ...core.machine.messages import DECISIONS, Message
+from ...core.machine.messages import DECISIONS, Message, StartRun
 from ...core.machine.state import RunState
 from ...core.votes.signed import LIFETIME
 from ...ports import Store, StoreAway
 from ...runtime.agents.agent_runner import Functions
 from ...runtime.artifacts.results import Tell
-from ...runtime.follower import Unanswered, sent
+from ...runtime.follower import Remote, Unanswered, sent
 from ...runtime.journal.journal import Journal
 from ...runtime.leader.regions import Outlook
 from ...runtime.leader.store_retry import Asked, StoreRetry
 from ...runtime.publish.feed import Feed
 from ...runtime.thread import LoopThread
+from ..kernel import current_shell
 from ..run_index import summary_of
 from ..waiting import answer
 from .client import LabClient
@@ -35,6 +37,7 @@ from .discovery import Announcement
 from .held_runs import HeldRuns
 from .paths import remove
 from .proposal_ids import ProposalIds
+from .succession import Succession
 
 T = TypeVar("T")
 
@@ -90,6 +93,8 @@ class Connection:
         self.open = True
         self._functions: dict[str, Functions] = {}
         self._left: list[LabClient] = []
+        self._changing = asyncio.Lock()  # held while the client is replaced or closed
+        self._succession = Succession(self.store, owner.id, client=lambda: self.client, take_lead=self._take_lead)
         self.thread = LoopThread("hexdag-controller")
         self.thread.start()
         try:
@@ -155,15 +160,39 @@ class Connection:
         """Lead if there is no leader, or start the process that has to lead."""
         if self._entrance.launch is not None:
             self.run(self._entrance.summon())
-        if self.leads or not self._entrance.may_lead:
-            return
-        controller = self.run(self._entrance.lead())
-        if controller is not None and not self.leads:
-            self._left.append(self.client)  # callers that wait on its feeds continue to wait there
-            self.client = controller
+        if not self.leads and self._entrance.may_lead:
+            self.run(self._take_lead())
+
+    async def _take_lead(self) -> None:
+        """Lead if nobody does. Readers keep their feeds, and the runs that are held here continue."""
+        async with self._changing:
+            remote = self.client
+            if not self.open or not isinstance(remote, Remote) or (controller := await self._entrance.lead()) is None:
+                return
+            self._left.append(controller)  # so that it is closed, whatever happens next
+            controller.desk.catalog = self.catalog
+            for agent, functions in list(self._functions.items()):
+                await controller.register(agent, functions)
+            held = self.held.ids()
+            with remote.handed_over() as feeds:
+                await controller.inherit(feeds, lambda run: run in held or run in self._succession, self.owner.id)
+                self.client, self._left[-1] = controller, remote  # the remote still calls the agents that name its desk
             self._announced.made(self.leads)
-            for agent, functions in self._functions.items():
-                self.run(controller.register(agent, functions))
+
+    @property
+    def shares(self) -> bool:
+        """Whether this is a notebook that uses the workers of another leader, and can take its place."""
+        return not self.leads and self._entrance.may_lead and current_shell() is not None
+
+    def keep_going(self, run: str) -> None:
+        """Keep a run of this notebook going, whichever process leads."""
+        if self.shares:
+            self.run(self._succession.add(run))
+
+    def resume(self, run: str) -> None:
+        """In a notebook, ask the leader to continue a run that an earlier one has left."""
+        if self.shares:
+            self.run(self._succession.resume(run))
 
     def must_lead(self, what: str) -> None:
         """Lead, or raise `LabInUse`: this cannot be done from another process."""
@@ -173,10 +202,11 @@ class Connection:
             raise _in_use(what)
 
     def must_be_led(self, what: str) -> None:
-        """Lead, or be led by a process that does so for others, or raise `LabInUse`."""
+        """Raise `LabInUse` unless work that starts here has a leader until it ends: this process, a service, or
+        another process whose place this notebook can take."""
         self.check_open()
         self.lead_if_free()
-        if not self.leads and not self.run(self._entrance.served()):
+        if not (self.leads or self.shares or self.run(self._entrance.served())):
             raise _in_use(what)
 
     # -- communication
@@ -200,6 +230,8 @@ class Connection:
             raise refused
         if (away := self.cut_off) is not None:
             raise StoreAway(f"{away}: votes and changes are not possible until it is back; drafts can be edited")
+        if run in self._succession and not self.goes_on(run):  # the leader has left a moment ago
+            self.run(self._succession.check())
         if not self.goes_on(run):
             if self._entrance.launch is None:
                 state = self.client.feed(run).state
@@ -218,6 +250,8 @@ class Connection:
             return Waits(run)
         if not self.leads:  # the answer may be here before the journal is
             self._latest(run)
+        if isinstance(message, StartRun):
+            self.keep_going(run)
         return value
 
     def _asked(self, run: str, message: Message) -> Any:
@@ -274,8 +308,10 @@ class Connection:
             self._end()
 
     async def _shut(self) -> None:
-        for client in (self.client, *self._left):
-            await client.close()
+        async with self._changing:
+            self._announced.taken_back()  # again, if this process has just taken the lead
+            for client in (self.client, *self._left):
+                await client.close()
         await self._entrance.store.close()
 
     def _end(self) -> None:

@@ -1,51 +1,119 @@
-"""Which notebook this is, and which notebook follows a run: one at a time."""
+"""Which notebook this is, and which notebook follows a run: one at a time.
+
+The store has a record of the latest claim on a run. The claim holds while its kernel keeps a lease, so a kernel that
+has closed its lab or died holds nothing.
+"""
 
 from __future__ import annotations
 
+import json
 import os
+import secrets
+from contextlib import AsyncExitStack, suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
-from ...core.base.errors import Refused
-from ...ports import Store
+from ...core.base.errors import HexdagError, Refused
+from ...ports import CommitRefused, Store
 from ...runtime.journal import store_schema
+from ...runtime.leader.leader_lease import LEASE_SECONDS, holding
+from ...runtime.process_ids import owner_id, process_alive
 from ..connection.connection import Connection
+from .headless import executed_notebook, inherited
+
+SESSION = "JPY_SESSION_NAME"  #: the variable in which a Jupyter server names the notebook
+RELEASE_WITHIN = 2.0  #: seconds to wait for the store; after that the lease expires by itself
 
 
 def notebook_name(shell: Any) -> str:
-    """The notebook's file, or another name that stays the same when its kernel restarts."""
-    named = shell.user_ns.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME")
-    connection = getattr(getattr(getattr(shell, "kernel", None), "parent", None), "connection_file", "")
-    return str(named or Path(connection).stem or Path.cwd())
+    """Return the notebook's file. If that is unknown, return a name that no other notebook has."""
+    kernel = Path(getattr(getattr(getattr(shell, "kernel", None), "parent", None), "connection_file", "")).stem
+    headless = bool(kernel) and not kernel.startswith("kernel-")  # servers name the file after the kernel's id
+    session = "" if headless and inherited(SESSION) else os.environ.get(SESSION)
+    named = shell.user_ns.get("__vsc_ipynb_file__") or session or (headless and executed_notebook(shell))
+    return str(named or kernel or Path.cwd())
 
 
-def run_name(notebook: str) -> str:
-    """The id of a notebook's own run."""
-    stem = "".join(c if c.isalnum() or c in "-_." else "-" for c in Path(notebook).stem)
-    return stem[:80] or "notebook"
+class Follower(NamedTuple):
+    """The record of a claim. `saved`: the notebook was a file when the claim was made."""
+
+    claim: str
+    notebook: str
+    process: str
+    saved: bool
+
+    @classmethod
+    def loads(cls, data: bytes) -> Follower | None:
+        """Read a record. Earlier releases wrote only a name, which gives None."""
+        try:
+            return cls(**json.loads(data))
+        except (ValueError, TypeError):
+            return None
+
+    @property
+    def renamed(self) -> bool:
+        """Whether the notebook's file is gone since."""
+        return self.saved and not Path(self.notebook).exists()
+
+    def dumps(self) -> bytes:
+        """Return the record as the store keeps it."""
+        return json.dumps(self._asdict()).encode()
 
 
 class Claim:
-    """A notebook's sole right to follow a run. Raises `Refused` if another notebook has it."""
+    """A notebook's sole right to follow a run. The run keeps going for it, whichever process leads the lab.
+
+    Raises:
+        Refused: If another kernel follows the run, unless `take_over` is set.
+    """
 
     def __init__(self, connection: Connection, run_id: str, notebook: str, *, take_over: bool) -> None:
-        self._connection, self._key, self._notebook = connection, store_schema.follower(run_id), notebook
-        if (other := self.lost_to()) and not take_over:
-            text = f"the notebook {other} follows run {run_id} already"
-            raise Refused(text, rule="followed", fix="run.follow(take_over=True) follows it from here instead")
-        connection.in_store(self._write)
+        self._connection, self._key = connection, store_schema.follower(run_id)
+        saved = Path(notebook).is_absolute() and Path(notebook).is_file()
+        self._me = Follower(claim=secrets.token_hex(8), notebook=notebook, process=owner_id(), saved=saved)
+        self._lease = AsyncExitStack()
+        try:
+            connection.in_store(self._hold)
+            if other := connection.in_store(lambda store: self._take(store, take_over=take_over)):
+                text = f"the notebook {other} follows run {run_id} already"
+                fix = f"run.follow(take_over=True) follows it from here instead, after run = lab.attach({run_id!r})"
+                raise Refused(text, rule="followed", fix=fix)
+            connection.keep_going(run_id)
+        except BaseException:
+            self.release()
+            raise
 
     def lost_to(self) -> str:
-        """Return the other notebook that follows the run now, or an empty string."""
-        name = self._connection.in_store(self._read)
-        return "" if name == self._notebook else name
+        """Return the notebook that has taken over, or an empty string. If that one has left again, the claim is
+        renewed."""
+        return self._connection.in_store(self._take)
 
     def release(self) -> None:
-        """Give up the claim. The record stays, so that only this notebook can claim the run again."""
+        """Give up the claim. This never fails, and may be called twice."""
+        with suppress(HexdagError, TimeoutError):
+            self._connection.run(self._lease.aclose(), RELEASE_WITHIN)
 
-    async def _read(self, store: Store) -> str:
-        found = await store.get(self._key)
-        return found.data.decode() if found is not None else ""
+    async def _hold(self, store: Store) -> None:
+        lease = holding(store, store_schema.following(self._me.claim), self._me.process, LEASE_SECONDS)
+        await self._lease.enter_async_context(lease)
 
-    async def _write(self, store: Store) -> None:
-        await store.commit(puts={self._key: self._notebook.encode()})
+    async def _take(self, store: Store, *, take_over: bool = False) -> str:
+        """Make this the recorded claim, or return the notebook whose claim holds."""
+        while True:
+            found = await store.get(self._key)
+            other = None if found is None else Follower.loads(found.data)
+            if other == self._me:
+                return ""
+            if other is not None and not take_over and await self._holds(store, other):
+                return other.notebook
+            guard = {self._key: 0 if found is None else found.rev}
+            if not isinstance(await store.commit(guard, {self._key: self._me.dumps()}), CommitRefused):
+                return ""
+
+    async def _holds(self, store: Store, other: Follower) -> bool:
+        if await store.holder(store_schema.following(other.claim)) is None:
+            return False
+        if process_alive(other.process):
+            return not other.renamed
+        # Its process cannot be seen from here. With this notebook's name, it is the kernel from before a restart.
+        return other.notebook != self._me.notebook

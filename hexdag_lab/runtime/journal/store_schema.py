@@ -19,7 +19,7 @@ _ID = re.compile("[0-9a-f]{%d}" % (2 * ID_BYTES))  # noqa: UP031
 
 LEADER = "leader"  #: the lease
 STANDBY = "standby"  #: the lease of the process that will become the next leader
-SERVICE = ":service"  #: suffix of a leader's name if other processes may start runs on it
+SERVICE = ":service"  #: suffix of a leader's name if it leads only for other processes
 LAB = "lab"  #: key: a fingerprint of the lab's key
 BLOBS = "blobs"  #: key: the URL of the lab's blobs, if not beside its SQLite file, with an HMAC
 BLOBS_PATH = "blobs-path"  #: key: their path from the lab's folder, with an HMAC
@@ -31,6 +31,7 @@ RUNS = "runs"  #: stream of run ids
 DRAFTS = "drafts"  #: stream of the names of drafts, each at least once
 INVITED = "invited"  #: key: the agents that were invited from elsewhere, with an HMAC
 OFFSET = "inbox/offset"  #: key: the last row of the inbox that is decided, or for a run without a leader
+NOTEBOOKS = "notebooks"  #: key: the notebook of each run that `lab.live()` has named
 LED = "led"  #: key: the latest leader
 
 
@@ -52,6 +53,11 @@ def chain(run: str) -> str:
 def follower(run: str) -> str:
     """The key of the notebook whose cells a run's graph follows."""
     return f"follower/{run}"
+
+
+def following(claim: str) -> str:
+    """The lease of a kernel that follows a run."""
+    return f"following/{claim}"
 
 
 def draft(name: str) -> str:
@@ -129,8 +135,16 @@ class Drain:
     worker: str
 
 
-Request = Fetch | Drain
-REQUESTS = (Fetch, Drain)  #: commands that the leader executes itself, without a run or a journal
+@record
+class ContinueRun:
+    """Asks `leader` to continue a run that an earlier leader has left. Later leaders ignore the request."""
+
+    leader: str
+    by: str
+
+
+Request = Fetch | Drain | ContinueRun
+REQUESTS = (Fetch, Drain, ContinueRun)  #: commands that the leader executes itself, without a run or a journal
 
 
 class Command(NamedTuple):

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 from functools import partial
 from typing import Any
@@ -272,6 +272,10 @@ class Controller:
         """Show a run as its journal has it, without continuing it."""
         await self._loader.look(run)
 
+    async def inherit(self, feeds: Mapping[str, Feed], wanted: Callable[[str], bool], by: str) -> None:
+        """Publish to the feeds that this process had as a follower, and continue the `wanted` runs among them."""
+        await self._loader.inherit(feeds, wanted, by)
+
     def _wanted(self, run: str) -> None:
         """Another process has sent a command for a run that is not led here."""
         self._task(self._loader.adopt_resting(run, self._lead.owner))
@@ -385,6 +389,9 @@ class Controller:
                 return
             case store_schema.Fetch() | store_schema.Drain():
                 self._task(serve(item, self._pool, self._results, self._inbox.put, self._tell_health))
+                return
+            case store_schema.ContinueRun():
+                self._task(self._loader.adopt_as_asked(item, message, self._lead.owner))
                 return
             case Refused() | bool():
                 batch.replies.append((item, message))

@@ -15,7 +15,7 @@ import time
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from math import inf
-from typing import Any
+from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError, LabInUse, StoreUnavailable
 from ...core.base.serial import dumps, loads
@@ -26,6 +26,7 @@ from ..thread import cancelled
 LEASE_SECONDS = 15.0  #: while a lab is led in a notebook, which may be busy
 SERVICE_SECONDS = 5.0  #: in a process that does nothing else
 AGAIN = 0.5  #: seconds between looks for a store that is away
+RELEASED = " released"  #: ends the last mark of a leader that has given the lead back
 _log = logging.getLogger(__name__)
 
 
@@ -36,6 +37,24 @@ async def led(store: Store, run: str = "") -> bool:
         return await store.holder(store_schema.STANDBY) is not None
     found = await store.get(store_schema.summary(run)) if run else None
     return found is None or json.loads(found.data).get("leader", leader) == leader
+
+
+class Term(NamedTuple):
+    """The time for which one process led under one lease. `released`: it has given the lead back."""
+
+    owner: str
+    token: str
+    released: bool
+
+
+async def last_term(store: Store) -> Term | None:
+    """Return the current or latest term, or None if nobody has led yet."""
+    found = await store.get(store_schema.LED)
+    if found is None:
+        return None
+    mark = found.data.decode()
+    owner, token, _ = mark.removesuffix(RELEASED).rsplit(" ", 2)
+    return Term(owner, token, released=mark.endswith(RELEASED))
 
 
 class GuardFailed(Exception):
@@ -139,13 +158,20 @@ class Lead:
             )
 
     async def give_back(self) -> None:
-        """Release the lease, if the store can be reached."""
-        lease, self.lease = self.lease, None
-        if lease is not None:
+        """Release the lease, if the store can be reached. The mark tells others that it did not just expire."""
+        if self.lease is None:
+            return
+        mark, lease, self.lease = self._next_mark() + RELEASED.encode(), self.lease, None
+        try:
             try:
-                await self._store.release(lease)
-            except StoreUnavailable as error:
-                _log.warning("the lease could not be released, and will expire: %s", error)
+                await self._store.commit(puts={store_schema.LED: mark}, fence=lease)
+            except StoreAway:
+                raise
+            except Exception as error:  # no other fault, such as a full disk, may keep the lease
+                _log.debug("the last mark could not be written: %s", error)
+            await self._store.release(lease)
+        except StoreUnavailable as error:
+            _log.warning("the lease could not be released, and will expire: %s", error)
 
     def _next_mark(self) -> bytes:
         assert self.lease is not None

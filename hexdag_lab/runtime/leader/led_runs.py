@@ -49,6 +49,13 @@ class LedRuns:
             feed.end(self._why)
         return feed
 
+    def take_feed(self, run: str, feed: Feed) -> None:
+        """Publish a run to a feed that has readers already."""
+        feed.catch_up(self.feed(run))
+        self._feeds[run] = feed
+        if self._why is not None:
+            feed.end(self._why)
+
     def end(self, why: Exception) -> None:
         """Nothing more is published: end all feeds, also later ones."""
         self._why = why
@@ -147,6 +154,35 @@ class RunLoader:
             except (HexdagError, OSError) as error:
                 _log.warning("run %s cannot be loaded: %s", run, error)
             return
+
+    async def adopt_as_asked(self, item: Item, request: store_schema.ContinueRun, leader: str) -> None:
+        """Continue a run for another process if it has asked this `leader`, and answer the request."""
+        answer: bool | Refused = True
+        while request.leader == leader:
+            try:
+                await self.adopt(item.run, request.by)
+            except StoreAway:
+                await asyncio.sleep(AGAIN)
+                continue
+            except (HexdagError, OSError) as error:
+                answer = error if isinstance(error, Refused) else Refused(str(error), rule="not-continued")
+            break
+        self._inbox.put(item._replace(message=answer))
+
+    async def inherit(self, feeds: Mapping[str, Feed], wanted: Callable[[str], bool], by: str) -> None:
+        """Take over the feeds by which this process has watched another leader, with their waits and observers.
+
+        The runs that are `wanted` or rest are continued. If a run cannot be loaded, its readers get the error."""
+        for run, feed in feeds.items():
+            seen = feed.state
+            try:
+                await (self.adopt(run, by) if seen.started and (seen.resting or wanted(run)) else self.look(run))
+                if seen.started:  # the missed events may be older than a snapshot, and are read on another thread
+                    await asyncio.to_thread(self._runs.feed(run).events.__getitem__, slice(seen.seq, None))
+            except (HexdagError, OSError) as error:
+                feed.end(error)
+            else:
+                self._runs.take_feed(run, feed)
 
     async def look(self, run: str) -> None:
         """Show a run as its journal has it, without continuing it."""

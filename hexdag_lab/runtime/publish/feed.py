@@ -80,6 +80,13 @@ class Feed:
             if future.set_running_or_notify_cancel():
                 future.set_result(state)
 
+    def catch_up(self, other: Feed) -> None:
+        """Publish what another feed of the same run has in addition, so that this one can take its place."""
+        if other.state.seq > self.state.seq > 0:
+            self.publish(other.state, other.events[self.state.seq :])
+        self.show_log(other.log)
+        self.begin(other.state, other.events)
+
     def note(self, said: Note | Notes) -> None:
         """Progress of a running node, or its log and output."""
         rec = self.state.nodes.get(said.node)

@@ -10,9 +10,9 @@ import gc
 import logging
 import threading
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import Future
-from contextlib import aclosing, suppress
+from contextlib import aclosing, contextmanager, suppress
 from typing import Any
 
 from ...core.base.errors import HexdagError, StoreUnavailable
@@ -60,8 +60,8 @@ class FollowedRuns:
             self._asked[run] = time.monotonic()
             return self._feeds.get(run) or self._opened(run)
 
-    def _opened(self, run: str) -> Feed:
-        feed = self._feeds[run] = Feed(former=self._feeds.get(run))
+    def _opened(self, run: str, state: RunState | None = None) -> Feed:
+        feed = self._feeds[run] = Feed(state, former=self._feeds.get(run))
         if self._why is None:
             self._following[run] = submitted(self._follow(run, feed), self._loop)
             self._forgetting = self._forgetting or submitted(self._forget_often(), self._loop)
@@ -101,6 +101,24 @@ class FollowedRuns:
         with self._lock:
             if self._why is None and run in self._feeds and self._feeds[run].ended:
                 self._opened(run)
+
+    @contextmanager
+    def handed_over(self) -> Iterator[dict[str, Feed]]:
+        """Stop publishing to the feeds, and give them to a controller of this process.
+
+        Afterwards, the runs in which this process has work to do are read into new feeds."""
+        with self._lock:
+            feeds = {run: feed for run, feed in self._feeds.items() if not feed.ended}
+            for run in feeds:
+                self._following[run].cancel()
+        try:
+            yield feeds
+        finally:
+            with self._lock:
+                for run, feed in feeds.items():
+                    self._feeds.pop(run, None)
+                    if self._busy(feed.state):
+                        self._opened(run, feed.state)
 
     def seqs(self) -> dict[str, int]:
         """The number of events seen here, for each active run that somebody looks at."""
