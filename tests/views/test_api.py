@@ -85,6 +85,12 @@ def door(run: hx.Run, tmp_path: Path) -> Iterator[Door]:
     door.close()  # it ends when its input does
 
 
+@pytest.mark.slow
+def test_a_sigterm_right_after_the_addresses_ends_it_cleanly(run: hx.Run, door: Door) -> None:
+    door.process.terminate()
+    assert door.process.wait(20) == 0
+
+
 def proposed(run: hx.Run) -> hx.ProposalHandle:
     change = hx.Changeset.on(run.dag).add_node(extra)
     return run.propose(change, by="critic", reason="<b>look</b>")

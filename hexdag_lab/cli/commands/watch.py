@@ -79,20 +79,25 @@ def _serve(options: argparse.Namespace) -> int:
     with watched(options.store) as lab:
         tokens = dashboard.tokens_for(*(options.agent or access.owners(lab.owner.id, (r.by for r in lab.runs()))))
         server = dashboard.serve(lab, tokens, options.port, logins=logins, websocket_origin=_origins(options), **given)
-        addresses = {agent: f"http://127.0.0.1:{server.port}/?token={token}" for token, agent in tokens.items()}
-        if options.json:
-            print(json.dumps(addresses), flush=True)
-            threading.Thread(target=_until_input_ends, daemon=True).start()
-        else:
-            print(f"the dashboard of {where(options.store)}; each address votes as the agent before it:")
-            print(*(f"  {agent}: {address}" for agent, address in addresses.items()), sep="\n", flush=True)
-            if prefix := access.hub_prefix():
-                print("over JupyterHub, at the address of your hub:")
-                paths = (f"  {agent}: {prefix}{server.port}/?token={token}" for token, agent in tokens.items())
-                print(*paths, sep="\n", flush=True)
         with contextlib.suppress(KeyboardInterrupt):
-            dashboard.run(server)
+            dashboard.run(server, ready=lambda: _print_addresses(options, server.port, tokens))
     return 0
+
+
+def _print_addresses(options: argparse.Namespace, port: int, tokens: dict[str, str]) -> None:
+    from ...views.web import access
+
+    addresses = {agent: f"http://127.0.0.1:{port}/?token={token}" for token, agent in tokens.items()}
+    if options.json:
+        print(json.dumps(addresses), flush=True)
+        threading.Thread(target=_until_input_ends, daemon=True).start()
+    else:
+        print(f"the dashboard of {where(options.store)}; each address votes as the agent before it:")
+        print(*(f"  {agent}: {address}" for agent, address in addresses.items()), sep="\n", flush=True)
+        if prefix := access.hub_prefix():
+            print("over JupyterHub, at the address of your hub:")
+            paths = (f"  {agent}: {prefix}{port}/?token={token}" for token, agent in tokens.items())
+            print(*paths, sep="\n", flush=True)
 
 
 def _origins(options: argparse.Namespace) -> list[str] | None:
@@ -106,7 +111,7 @@ def _origins(options: argparse.Namespace) -> list[str] | None:
 
 def _until_input_ends() -> None:
     """Stop this process when standard input closes, as it does when the parent process ends in any way."""
-    while sys.stdin.buffer.read(4096):
+    while os.read(sys.stdin.fileno(), 4096):  # a buffered read would hold a lock that Python needs to exit
         pass
     os.kill(os.getpid(), signal.SIGINT)
 

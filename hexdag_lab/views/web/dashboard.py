@@ -6,7 +6,7 @@ import gc
 import json
 import logging
 import signal
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextvars import Context
 from functools import cache, partial
 from typing import Any
@@ -178,14 +178,17 @@ def serve(
     return server
 
 
-def run(server: Any) -> None:
-    """Run a server until Ctrl-C or SIGTERM. Objects that exist now live as long, so the garbage collector skips them;
-    otherwise each collection blocks all pages for about 100 ms."""
+def run(server: Any, *, ready: Callable[[], None] = lambda: None) -> None:
+    """Run a server until Ctrl-C or SIGTERM. `ready` is called once these signals would stop it.
+
+    Objects that exist now live as long as the server, so the garbage collector skips them; otherwise each collection
+    blocks all pages for about 100 ms."""
     gc.collect()
     gc.freeze()
     server.start()
     for number in (signal.SIGINT, signal.SIGTERM):  # an exception would be lost if a request is being answered
         server.io_loop.asyncio_loop.add_signal_handler(number, server.io_loop.stop)
+    ready()
     server.io_loop.start()
 
 
