@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from hexdag_lab.core.base.urls import hide_passwords, without_password
+from hexdag_lab.core.base.urls import hide_passwords, without_password, without_secrets
 from hexdag_lab.runtime.stores import store_of, where
 
 FORMS = [
@@ -52,3 +52,8 @@ def test_no_half_of_a_password_is_in_an_error_or_a_name(form, middle):
 def test_only_the_passwords_of_a_text_are_hidden():
     text = 'see https://example.org/a/b?c=d, "redis://:p w@db/0" and etcd://u:pw@db.'
     assert hide_passwords(text) == 'see https://example.org/a/b?c=d, "redis://***@db/0" and etcd://***@db.'
+
+
+def test_the_place_of_blobs_keeps_its_path_and_loses_its_password_and_query() -> None:
+    url = "sftp://dana:p@ss/1@files/blobs?sig=abc"
+    assert without_secrets(f"cannot write {url}/x", url) == "cannot write sftp://dana:***@files/blobs?***/x"

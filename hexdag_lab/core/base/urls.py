@@ -12,6 +12,7 @@ _VALID = re.compile(rf"(?:[^/?#]*@)?({HOSTS.pattern}(?:/[\d/]*)?(?:\?lab=[^&#]*)
 _CLEAR_HOST = re.compile(rf"(?:[^?#=]*@)?({_HOST})(?:[/,;?#][^@]*)?")
 _IN_TEXT = re.compile(r"""(?<=")[\w+.-]+://(?:[^"\\\n]|\\.)*(?=")|(?<![\w+.-])[\w+.-]+://\S*[^\s"',.;:)]""")
 _SECRET = re.compile(r"@|(?:password|pwd|token|secret|key)=", re.IGNORECASE)
+_PASSWORD_OR_QUERY = re.compile(r"://[^/:@]*:(.*)@|\?(.+)")  # the query of a signed link is a secret, too
 
 
 def without_password(url: str) -> str:
@@ -29,6 +30,16 @@ def without_password(url: str) -> str:
         return scheme + valid[1]
     host = _CLEAR_HOST.fullmatch(rest)
     return f"{scheme}{host[1] if host else ''}…"
+
+
+def without_secrets(text: str, url: str) -> str:
+    """Return a text in which "***" stands for the password and the query of `url`.
+
+    The URL's path stays, so this suits the place of blobs, where the path is what a reader needs to know."""
+    for match in _PASSWORD_OR_QUERY.finditer(url):
+        if secret := match[1] or match[2]:
+            text = text.replace(f":{secret}@", ":***@").replace(f"?{secret}", "?***")
+    return text
 
 
 def has_password(url: str) -> bool:

@@ -14,7 +14,7 @@ from contextlib import AbstractContextManager
 from inspect import signature
 from typing import Any
 
-from ...worker.results.blobs import without_secrets
+from ...core.base.urls import without_secrets
 
 LOCK = threading.RLock()  #: held while a lab is looked up, opened and added, so that it is not opened twice
 _LIVE: dict[str, AbstractContextManager[object]] = {}

@@ -19,19 +19,11 @@ from pathlib import Path
 from typing import Any
 
 from ...core.base.errors import StoreUnavailable
+from ...core.base.urls import without_secrets
 from ...ports import Blobs, ListedBlob
 
 _NAME = re.compile("[0-9a-f]{64}")
-_SECRET = re.compile(r"://[^/:@]*:(.*)@|\?(.+)")  # a password, or a query such as a signed link has
 _STORES, _LABS = "used-by", "labs"  # folders with one file for each user of the blobs
-
-
-def without_secrets(text: str, url: str) -> str:
-    """Return a text with the password and the query of a URL masked."""
-    for match in _SECRET.finditer(url):
-        if secret := match[1] or match[2]:
-            text = text.replace(f":{secret}@", ":***@").replace(f"?{secret}", "?***")
-    return text
 
 
 def blobs_of(url: str | os.PathLike[str] | Blobs) -> Blobs:
