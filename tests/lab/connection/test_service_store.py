@@ -15,8 +15,7 @@ from hexdag_lab.lab.connection.discovery import Announcement
 from hexdag_lab.ports import Row, StoreAway, Value
 from hexdag_lab.runtime.leader import led_runs
 from hexdag_lab.runtime.stores.sqlite import SqliteStore
-
-from .conftest import until
+from tests.lab.conftest import until
 
 PATIENCE = 30  #: seconds
 

@@ -130,7 +130,7 @@ def test_an_agent_is_asked_in_the_process_that_added_it(store: str, tmp_path: Pa
 VANISHES = """
 import os, sys
 import hexdag_lab as hx
-from tests.lab import test_process as t
+from tests.lab.connection import test_process as t
 
 lab = t.process(sys.argv[1])
 lab.add_agent(hx.Agent("critic", vote=lambda context: True))
@@ -148,7 +148,7 @@ def test_agents_of_a_process_that_is_gone_are_asked_by_their_shipped_functions_o
 ) -> None:
     gate = tmp_path / "gate"
     command = [sys.executable, "-c", VANISHES, store, str(gate)]
-    environment = {**os.environ, "PYTHONPATH": str(Path(__file__).parents[2])}
+    environment = {**os.environ, "PYTHONPATH": str(Path(__file__).parents[3])}
     other = subprocess.run(command, input="\n", capture_output=True, text=True, check=False, env=environment)
     assert (other.returncode, other.stdout) == (9, "started\n"), other.stderr
     with hx.Lab(store=store, leader=False, owner="dana") as lab:
