@@ -19,7 +19,6 @@ from ...ports import ListedBlob, ListedBlobs, Store
 from . import store_schema
 from .journal import Journal, drafts_of, rows_of
 
-GRACE = 24 * 3600.0  #: seconds for which unused blobs are kept
 _NAME = re.compile(rb"(?<![0-9a-f])[0-9a-f]{64}(?![0-9a-f])")
 
 
