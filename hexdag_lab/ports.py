@@ -294,7 +294,13 @@ class Pool(Protocol):
         """Stop everything that it has started, but not a cluster that it was given."""
 
     async def publish(self, run: str, version: int, change: Dag | Changeset) -> None:
-        """Make a graph version available to workers. The first is a whole graph, later ones are changesets on it."""
+        """Make a graph version available to workers.
+
+        Args:
+            run: The run's id.
+            version: The number of the version.
+            change: A whole graph for the first version, and changesets on it for later ones.
+        """
 
     async def submit(self, tasks: Sequence[Task], code: ReadCode) -> None:
         """Run attempts. If a finished result that an attempt needs is gone, report both as `Lost`.
@@ -305,7 +311,12 @@ class Pool(Protocol):
         """
 
     async def withdraw(self, run: str, attempts: Sequence[tuple[str, int]]) -> None:
-        """Cancel attempts. Running ones may run to their end."""
+        """Cancel attempts. Running ones may run to their end.
+
+        Args:
+            run: The run's id.
+            attempts: The node and fence of each attempt.
+        """
 
     async def hold(self, run: str, attempts: Sequence[tuple[str, int]]) -> None:
         """Stop queued attempts from starting.
@@ -322,10 +333,20 @@ class Pool(Protocol):
         """Tell an attempt at a safe point whether to continue. If the answer is lost, the attempt asks again."""
 
     async def forget(self, run: str, attempts: Sequence[tuple[str, int]]) -> None:
-        """Delete results that are stored elsewhere or not needed any more."""
+        """Delete results that are stored elsewhere or no longer needed.
+
+        Args:
+            run: The run's id.
+            attempts: The node and fence of each attempt that made one.
+        """
 
     async def end(self, run: str, keep: Sequence[tuple[str, int]]) -> None:
-        """Release everything that is held for a run that has ended, except for the results of these attempts."""
+        """Release everything that is held for a run that has ended.
+
+        Args:
+            run: The run's id.
+            keep: The node and fence of each attempt whose result has to stay.
+        """
 
     async def value(self, run: str, node: str, fence: int) -> Any:
         """Return a result that is only in the pool.

@@ -115,7 +115,7 @@ def attributes(kind: type) -> set[str]:
 
 def test_public_docstrings_are_in_google_style_and_describe_what_exists(part: Any) -> None:
     values = {key: value for name in PUBLIC for key, value in found(name).items()}
-    del values["hexdag_lab.python_source"]  # an `Operation`, with the docstring of its class
+    del values["python_source"]  # an `Operation`, with the docstring of its class
     values |= {kind.__name__: kind for kind in part("code_tables").kinds()}
     for owner, kind in list(values.items()):
         values |= {f"{owner}.{name}": method for name, method in methods(kind)} if inspect.isclass(kind) else {}

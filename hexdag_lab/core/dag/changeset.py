@@ -127,7 +127,12 @@ class Changeset:
         return self._then(self._target.add_node(node))
 
     def add_subgraph(self, parent: Any, sub: Dag) -> Changeset:
-        """Add all nodes of another graph, with its roots downstream of `parent`, as `Dag.merge_subgraph` does."""
+        """Add all nodes of another graph, as `Dag.merge_subgraph` does.
+
+        Args:
+            parent: The node that becomes the upstream of the other graph's roots.
+            sub: The other graph.
+        """
         return self._then(self._target.merge_subgraph(parent, sub))
 
     def replace_node(
@@ -167,11 +172,24 @@ class Changeset:
         return self._then(self._target.remove_node(name), name_of(name), running, finished)
 
     def add_edge(self, up: Any, down: Any) -> Changeset:
-        """Add an edge. Takes and raises the same as `Dag.add_edge`."""
+        """Add an edge, with the checks and errors of `Dag.add_edge`.
+
+        Args:
+            up: The upstream node.
+            down: The downstream node.
+        """
         return self._then(self._target.add_edge(up, down))
 
     def remove_edge(self, up: Any, down: Any) -> Changeset:
-        """Remove an edge. Takes and raises the same as `Dag.remove_edge`."""
+        """Remove an edge.
+
+        Args:
+            up: The upstream node.
+            down: The downstream node.
+
+        Raises:
+            DagError: If there is no such edge.
+        """
         return self._then(self._target.remove_edge(up, down))
 
     @property

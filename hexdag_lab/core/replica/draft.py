@@ -40,12 +40,19 @@ def values(change: Changeset) -> dict[str, Any]:
 
 
 def write(replica: Replica, wanted: Mapping[str, Any], by: str = "", at: int = 0) -> Replica:
-    """Return the replica with new values for keys, `at` in unix milliseconds. Pinned keys stay pinned."""
+    """Return the replica with new values for keys. Pinned keys stay pinned.
+
+    Args:
+        replica: The copy to write to.
+        wanted: The new values by key.
+        by: The author.
+        at: The time in unix milliseconds.
+    """
     return replica.write(wanted, by, at, pinned(replica, wanted))
 
 
 def edit(replica: Replica, change: Changeset, by: str = "", at: int = 0) -> Replica:
-    """Return the replica with a change of the shown graph."""
+    """Return the replica with a change of the shown graph. `by` and `at` are as for `write`."""
     return write(replica, values(change), by, at)
 
 
@@ -135,9 +142,14 @@ def _wanted(value: Any) -> Any:
 
 
 def pins(replica: Replica, ran: Dag, nodes: Iterable[str], by: str = "", at: int = 0) -> tuple[Write, ...]:
-    """Return the writes that pin nodes and the edges into them to their state in a run.
+    """Return the writes that pin nodes and the edges into them. Deliver and send them like edits.
 
-    Deliver and send them like edits. Nodes that are not in the initial graph, or are pinned already, are left out.
+    Args:
+        replica: A copy of the draft.
+        ran: The run's graph, to which they are pinned.
+        nodes: The nodes to pin. Those that are not in the initial graph, or are pinned already, are left out.
+        by: The author.
+        at: The time in unix milliseconds.
     """
     base = began(replica)
     known = [name for name in sorted(nodes) if base is not None and name in base.slots]

@@ -258,23 +258,51 @@ class SharedDraft:
             return self._write(edits.values(self._connection.shipping.changeset(change)), by, wait)
 
     def add_node(self, node: Any, by: Agent | str | None = None) -> SharedDraft:
-        """Add a node, as `Dag.add_node` does."""
+        """Add a node, as `Dag.add_node` does.
+
+        Args:
+            node: A node, spec or function.
+            by: The author.
+        """
         return self._edited(lambda on: on.add_node(node), by)
 
     def replace_node(self, name: Any, node: Any, by: Agent | str | None = None) -> SharedDraft:
-        """Replace the code or spec of a node, as `Dag.replace_node` does."""
+        """Replace the code or spec of a node, as `Dag.replace_node` does.
+
+        Args:
+            name: The node to replace.
+            node: A node, spec or function.
+            by: The author.
+        """
         return self._edited(lambda on: on.replace_node(name, node), by)
 
     def remove_node(self, name: Any, by: Agent | str | None = None) -> SharedDraft:
-        """Remove a node and its edges, as `Dag.remove_node` does."""
+        """Remove a node and its edges, as `Dag.remove_node` does.
+
+        Args:
+            name: The node.
+            by: The author.
+        """
         return self._edited(lambda on: on.remove_node(name), by)
 
     def add_edge(self, up: Any, down: Any, by: Agent | str | None = None) -> SharedDraft:
-        """Add an edge, as `Dag.add_edge` does."""
+        """Add an edge, as `Dag.add_edge` does.
+
+        Args:
+            up: The upstream node.
+            down: The downstream node.
+            by: The author.
+        """
         return self._edited(lambda on: on.add_edge(up, down), by)
 
     def remove_edge(self, up: Any, down: Any, by: Agent | str | None = None) -> SharedDraft:
-        """Remove an edge, as `Dag.remove_edge` does."""
+        """Remove an edge, as `Dag.remove_edge` does.
+
+        Args:
+            up: The upstream node.
+            down: The downstream node.
+            by: The author.
+        """
         return self._edited(lambda on: on.remove_edge(up, down), by)
 
     def _edited(self, change: Callable[[Changeset], Changeset], by: Agent | str | None) -> SharedDraft:
