@@ -109,13 +109,15 @@ def public(text: str) -> str | None:
 
 
 def keep_prose(app: Sphinx, what: str, name: str, value: Any, options: Any, lines: list[str]) -> None:
-    """Keep napoleon from taking the words before a colon for a type, and Sphinx from linking example addresses."""
+    """Escape plain prose: words before a colon are not a type, "tcp://…" is not a link, and "`Dag`s" is valid."""
     for number, line in enumerate(lines):
         summary = number == 0 and what in ("property", "attribute")
         if line and (summary or (number > 0 and lines[number - 1] in ("Returns:", "Yields:"))):
             line = re.sub(r"^ *", r"\g<0>: ", line)  # an empty type
-        is_code = line.lstrip().startswith((">>>", "..."))
-        lines[number] = line if is_code else re.sub(r"(?<=\w)://", r"\\://", line)
+        if not line.lstrip().startswith((">>>", "...")):
+            line = re.sub(r"(?<=\w)://", r"\\://", line)
+            line = re.sub(r"`[^`]+`(\w)?", lambda code: f"{code[0][:-1]}\\ {code[1]}" if code[1] else code[0], line)
+        lines[number] = line
 
 
 def skip_tuple_fields(app: Sphinx, what: str, name: str, value: Any, skip: bool, options: Any) -> bool | None:
@@ -132,6 +134,7 @@ def init_signature(app: Sphinx, what: str, name: str, value: Any, options: Any, 
 
 
 def setup(app: Sphinx) -> None:
+    vars(hexdag_lab.node).pop("__signature__", None)  # made for `help`; autodoc fails on it, and shows the overloads
     app.add_role("code-or-link", CodeOrLink())
     app.connect("autodoc-process-docstring", keep_prose, priority=400)  # before napoleon
     app.connect("autodoc-process-signature", init_signature)

@@ -1,11 +1,11 @@
 """The conformance suite for stores: one coroutine function for each guarantee of `ports.Store`.
 
 Pass a function that returns a store which is not open yet. All of its stores must share the same data, like two
-processes that use one server. Run all checks with `await check_store(make)`, or each one as a test::
+processes that use one server. Run all checks with `await check_store(make)`, or each one as a test:
 
-    @pytest.mark.parametrize("check", STORE_CHECKS, ids=lambda check: check.__name__)
-    def test_store(check):
-        asyncio.run(check(lambda: MyStore("my://server")))
+    >>> @pytest.mark.parametrize("check", STORE_CHECKS, ids=lambda check: check.__name__)
+    ... def test_store(check):
+    ...     asyncio.run(check(lambda: MyStore("my://server")))
 
 Each check uses unique names, so you can run them on a server that is in use. They do not cover speed, or the effects of
 a killed process or a power cut.
