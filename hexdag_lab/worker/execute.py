@@ -18,6 +18,7 @@ from ..core.dag.dag import Dag
 from ..core.dag.wiring import MANY
 from ..core.machine import messages as ms
 from ..core.runs.attempt import Input, Task
+from ..core.runs.files import Files
 from ..core.runs.run import Bookmark
 from ..core.runs.value import Kept
 from .agent_node import Given
@@ -32,6 +33,7 @@ from .calls import (
 )
 from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend, enter
 from .failures import failure_of
+from .files.watch import Watch
 from .results import values
 from .results.original import Handle, Original, original
 from .results.pickling import made_of
@@ -118,8 +120,10 @@ def execute(
                     task, world.worker, arguments, restored, printed.before(say), world.dag, save, asked=asked,
                     returns=loaded.out_model,
                 )  # fmt: skip
-                value = _called(loaded, task, arguments, ctx, world.stray)
+                with Watch(task) as watch:
+                    value = _called(loaded, task, arguments, ctx, world.stray, watch)
                 took = seconds()
+                files = watch.files()
                 made = _original(value)
                 preview = _preview(loaded, value, made, ctx, world)
         except Skip as skip:
@@ -133,7 +137,7 @@ def execute(
             )
             return NOTHING
         del value, arguments, ctx  # a node may return one of its inputs, and `apart` counts references to it
-        return _finished(task, made.apart(), took, preview, say, world, sampled)
+        return _finished(task, made.apart(), took, preview, say, world, sampled, files)
     except Displaced:  # the node runs on another worker now, so reports of this attempt do not count
         return NOTHING
     except BaseException as error:  # the user's code may raise anything
@@ -191,7 +195,9 @@ def _restored(task: Task, world: Services) -> Any:
 # -- the call
 
 
-def _called(loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunContext, stray: Callable[[], str]) -> Any:
+def _called(
+    loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunContext, stray: Callable[[], str], watch: Watch
+) -> Any:
     written = loaded.fn if isinstance(loaded.fn, SourceText) else None
     text = {name: arguments.pop(name) for name in TEXT_PARAMS} if written else {}
     if task.failure is not None:
@@ -199,6 +205,7 @@ def _called(loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunConte
     if written is not None:
         fn = _in_time(task, lambda _: written.function(**text), stray)
         loaded = loaded._replace(fn=fn, parameters=parameters_of(fn))
+    watch.expect(loaded.fn, arguments)
     arguments = validated_input(loaded, task, arguments)
     positional, named = with_positional(loaded.fn, task.positional, arguments)
 
@@ -257,10 +264,17 @@ def _preview(loaded: Loaded, value: Any, made: Original | Handle, ctx: RunContex
 
 
 def _finished(
-    task: Task, made: Original | Handle, seconds: float, preview: Kept | None, say: Say, world: Services, sampled: bool
+    task: Task,
+    made: Original | Handle,
+    seconds: float,
+    preview: Kept | None,
+    say: Say,
+    world: Services,
+    sampled: bool,
+    files: Files | None,
 ) -> AttemptOutcome:
     def report(result: Kept) -> None:
-        say(ms.Succeeded(time.time(), task.node, task.fence, seconds, result, world.worker, preview, sampled))
+        say(ms.Succeeded(time.time(), task.node, task.fence, seconds, result, world.worker, preview, sampled, files))
 
     # A node with side effects must not run again if its worker dies, so save its result before reporting success.
     at_once = task.durable or (task.durable is None and task.effects and world.keep is not None)

@@ -68,6 +68,7 @@ class Task(NamedTuple):
     questions: tuple[Any, ...] = ()  # the `Question` of each answer, oldest first
     proposals: tuple[tuple[int, bytes], ...] = ()  # the node's earlier proposals without a key: number and content
     bookmark: Bookmark | None = None  # of `saved`
+    files: tuple[str, ...] = ()  # those that the node declares
     site: Site | None = None  # where the lab is; None: files are not watched
 
     @property

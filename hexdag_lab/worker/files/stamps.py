@@ -9,7 +9,7 @@ import errno
 import glob
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import lru_cache
 from hashlib import sha256
@@ -45,6 +45,12 @@ def signature(found: os.stat_result | None) -> str:
     return "" if found is None else f"{found.st_size}:{found.st_mtime_ns}:{found.st_ctime_ns}:{found.st_ino}"
 
 
+def signature_of(path: str, kind: Kind) -> str:
+    """The `signature` of a file now; of a database, with that of its log."""
+    log = status(f"{path}-wal") if kind == "database" else None
+    return signature(status(path)) + signature(log if log and log.st_size else None)
+
+
 def is_below(path: str, folder: str) -> bool:
     """Whether a path is a folder or inside it. Both are absolute and normalized."""
     return path == folder or path.startswith(folder.rstrip(os.sep) + os.sep)
@@ -71,14 +77,14 @@ class Disk:
             return ""
         if (folder := self._folder_of(files)) is None:
             return None
-        return _in_words([change for stamp in files.stamps if (change := self._change(stamp, files, folder))])
+        return self._changes(files.stamps, files, folder)
 
     def change_for_reuse(self, files: Files, folder: str) -> str | None:
         """The same for a node that would now run in `folder`, where its relative paths may name other files."""
         if (change := self.change(files)) != "" or folder == self._folder_of(files):
             return change
         others = [stamp for stamp in files.stamps if self.members(_located(stamp, folder), stamp.kind)]
-        return _in_words([change for stamp in others if (change := self._change(stamp, files, folder))])
+        return self._changes(others, files, folder)
 
     def members(self, path: str, kind: str) -> Members:
         """The files that a stamp of an absolute path covers now."""
@@ -92,9 +98,13 @@ class Disk:
             return [(entry.path, None) for entry in self._entries(path)]
         if kind == "matches":
             return [(match, None) for match in self.matches(path)]
-        tops = self.matches(path) if kind == "trees" else [path]
-        below = dict.fromkeys(islice((file for top in tops for file in self._walk(top)), MOST_IN_TREE))
+        below = dict.fromkeys(islice(self.files_of(path, kind), MOST_IN_TREE))
         return [(file, found) for file in below if (found := status(file)) and S_ISREG(found.st_mode)]
+
+    def files_of(self, path: str, kind: str) -> Iterator[str]:
+        """The files of a "tree" or of "trees"."""
+        for top in self.matches(path) if kind == "trees" else [path]:
+            yield from self._walk(top) if os.path.isdir(top) else [top]
 
     def matches(self, pattern: str) -> list[str]:
         """The paths that match an absolute glob pattern, sorted."""
@@ -115,13 +125,18 @@ class Disk:
         return sorted(found, key=lambda entry: entry.name)
 
     def _walk(self, top: str) -> Iterator[str]:
-        if not os.path.isdir(top):
-            yield top
         for entry in self._entries(top):
             if entry.is_dir(follow_symlinks=False):
                 yield from self._walk(entry.path)
             else:
                 yield entry.path
+
+    def _changes(self, stamps: Iterable[Stamp], files: Files, folder: str) -> str:
+        """The first change in words. Folders and patterns are only named if no single file has changed."""
+        found = [(stamp.kind, change) for stamp in stamps if (change := self._change(stamp, files, folder))]
+        changes = [change for kind, change in found if kind == "file"] or [change for _, change in found]
+        more = f" (and {len(changes) - 1} more)" if len(changes) > 1 else ""
+        return encodable(changes[0] + more) if changes else ""
 
     def _change(self, stamp: Stamp, files: Files, folder: str) -> str:
         path = self._moved(stamp.path, files) if os.path.isabs(stamp.path) else _located(stamp, folder)
@@ -169,11 +184,6 @@ def _located(stamp: Stamp, folder: str) -> str:
     if stamp.path == os.curdir:
         return folder
     return os.path.join(glob.escape(folder) if stamp.kind in PATTERNS else folder, stamp.path)
-
-
-def _in_words(changes: list[str]) -> str:
-    more = len(changes) - 1
-    return encodable(changes[0] + (f" (and {more} more)" if more else "")) if changes else ""
 
 
 def _is_settled(found: os.stat_result) -> bool:

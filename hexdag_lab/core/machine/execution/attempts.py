@@ -196,7 +196,7 @@ def task_of(state: RunState, name: str) -> Task:
         failure=rec.rescue, answers=FrozenDict({q.id: q.value for q in questions}) if questions else None,
         shares=_shares(spec, rec),
         questions=questions, proposals=_proposals(state, name) if rec.fence > 1 else (),
-        bookmark=None if rec.saved is None else rec.bookmark,
+        bookmark=None if rec.saved is None else rec.bookmark, files=spec.files,
     )  # fmt: skip
 
 

@@ -1,0 +1,161 @@
+"""Observes what attempts open, list and write, with an audit hook.
+
+A hook cannot be removed and slows down `id()` and `deepcopy`, so a process only gets it when it runs its first attempt.
+"""
+
+from __future__ import annotations
+
+import glob
+import os
+import sys
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from contextvars import ContextVar
+from functools import cache
+from types import FrameType
+from typing import Any, Self
+from urllib.parse import unquote, urlsplit
+from weakref import WeakKeyDictionary
+
+from ...core.runs.files import Kind
+from .stamps import fixed_part, is_below, signature_of
+
+_WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT
+#: modules that read source code and the metadata of packages
+_LOADERS = ("importlib", "_frozen_importlib", "zipimport", "tokenize", "linecache", "pkgutil", "pkg_resources")
+
+
+class Accesses:
+    """The accesses of one attempt to files, while it is entered as a context. All paths are absolute.
+
+    Attributes:
+        read: The paths and patterns that it has read, each with the signature of a file before the first read.
+        written: The paths that it has written, created, renamed or removed.
+        scratch: The folders that it has created as temporary ones, or removed.
+    """
+
+    def __init__(self) -> None:
+        self.read: dict[tuple[str, Kind], str] = {}
+        self.written: set[str] = set()
+        self.scratch: set[str] = set()
+        self._globbed: set[str] = set()
+
+    def __enter__(self) -> Self:
+        _install()
+        self._token = _current.set(self)
+        _active.add(self)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        _active.discard(self)
+        _current.reset(self._token)
+
+    def has_written(self, path: str) -> bool:
+        """Whether the attempt has written a path."""
+        return path in self.written or self.is_scratch(path)
+
+    def is_scratch(self, path: str) -> bool:
+        """Whether a path is in a folder that the attempt has created as a temporary one, or removed."""
+        return any(is_below(path, folder) for folder in tuple(self.scratch))
+
+    def _reads(self, path: str, kind: Kind) -> None:
+        if (path, kind) not in self.read:
+            self.read[path, kind] = signature_of(path, kind)
+
+    def _open(self, caller: FrameType, path: Any, mode: str | None, flags: int) -> None:
+        if flags & _WRITING:
+            self.written.add(_absolute(path))
+        elif mode is not None or _module_of(caller) != "shutil":  # `rmtree` opens names relative to a descriptor
+            self._reads(_absolute(path), "file")
+
+    def _list(self, caller: FrameType, path: Any) -> None:
+        folder = _absolute(os.curdir if path is None else path)
+        globs = _module_of(caller) in ("glob", "pathlib") and caller.f_code.co_name != "iterdir"
+        if not (globs and any(is_below(folder, top) for top in tuple(self._globbed))):
+            self._reads(folder, "listing")
+
+    def _glob(self, _: FrameType, pattern: Any, recursive: bool, root: Any, descriptor: int | None) -> None:
+        text = os.fsdecode(pattern)
+        self._matches(root or os.curdir, text if recursive else text.replace("**", "*"))
+
+    def _path_glob(self, _: FrameType, root: Any, pattern: Any) -> None:
+        self._matches(root, os.fsdecode(pattern))
+
+    def _path_rglob(self, _: FrameType, root: Any, pattern: Any) -> None:
+        self._matches(root, os.path.join("**", os.fsdecode(pattern)))
+
+    def _matches(self, root: Any, pattern: str) -> None:
+        whole = os.path.normpath(os.path.join(glob.escape(_absolute(root)), pattern))
+        self._globbed.add(fixed_part(whole))
+        self.read.setdefault((whole, "matches"), "")
+
+    def _connect(self, _: FrameType, database: Any) -> None:
+        name = os.fsdecode(database)
+        name = unquote(urlsplit(name).path) if name.startswith("file:") else name
+        if name not in ("", ":memory:"):
+            self._reads(_absolute(name), "database")
+
+    def _write(self, _: FrameType, path: Any, *rest: Any) -> None:
+        self.written.add(_absolute(path))
+
+    def _rename(self, _: FrameType, old: Any, new: Any, *rest: Any) -> None:
+        self.written |= {_absolute(old), _absolute(new)}
+
+    def _scratch(self, _: FrameType, path: Any, *rest: Any) -> None:
+        self.scratch.add(_absolute(path))
+
+    def _thread(self, _: FrameType, function: Any, *rest: Any) -> None:
+        _threads[function.__self__] = self
+
+
+_HANDLERS: dict[str, Callable[..., None]] = {
+    "open": Accesses._open,
+    "os.listdir": Accesses._list,
+    "os.scandir": Accesses._list,
+    "glob.glob/2": Accesses._glob,
+    "pathlib.Path.glob": Accesses._path_glob,
+    "pathlib.Path.rglob": Accesses._path_rglob,
+    "sqlite3.connect": Accesses._connect,
+    "os.mkdir": Accesses._write,
+    "os.remove": Accesses._write,
+    "os.truncate": Accesses._write,
+    "os.rename": Accesses._rename,
+    "shutil.rmtree": Accesses._scratch,
+    "tempfile.mkdtemp": Accesses._scratch,
+    "_thread.start_new_thread": Accesses._thread,
+    "_thread.start_joinable_thread": Accesses._thread,
+}
+_current: ContextVar[Accesses | None] = ContextVar("accesses", default=None)
+_active: set[Accesses] = set()
+_threads: WeakKeyDictionary[threading.Thread, Accesses] = WeakKeyDictionary()  # those that attempts have started
+
+
+@cache
+def _install() -> None:
+    sys.addaudithook(_hook)
+
+
+def _hook(event: str, arguments: tuple[Any, ...]) -> None:
+    if event in _HANDLERS and _active:
+        with suppress(Exception):  # an error would fail the node's call; a descriptor in place of a path raises one
+            if (accesses := _of_this_thread()) is not None:
+                caller = sys._getframe(1)
+                if _module_of(caller) not in _LOADERS:
+                    _HANDLERS[event](accesses, caller, *arguments)
+
+
+def _of_this_thread() -> Accesses | None:
+    found = _current.get() or _threads.get(threading.current_thread())
+    if found is None or found in _active:
+        return found
+    # A thread pool outlives the attempt that has started it, and then works for later ones.
+    return next(iter(_active)) if len(_active) == 1 and _current.get() is None else None
+
+
+def _module_of(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__")).partition(".")[0]
+
+
+def _absolute(path: Any) -> str:
+    return os.path.abspath(os.fsdecode(path))

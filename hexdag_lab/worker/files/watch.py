@@ -1,0 +1,254 @@
+"""`Watch`: finds the files that one attempt has read, from what was observed, mentioned and declared."""
+
+from __future__ import annotations
+
+import glob
+import logging
+import os
+import re
+import socket
+import time
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from itertools import islice
+from stat import S_ISDIR, S_ISREG
+from typing import Any
+
+from ...core.runs.attempt import Task
+from ...core.runs.files import NO_FILES, PATTERNS, Files, Kind, Site, Stamp
+from .audit_hook import Accesses
+from .ignored import is_ignored
+from .mentions import Mentions, mentions_of
+from .stamps import (
+    MOST_STAMPS,
+    UNSTEADY,
+    Disk,
+    fixed_part,
+    is_below,
+    signature,
+    signature_of,
+    status,
+    working_directory,
+)
+
+MOST_JOINED = 2000  #: paths that are put together from the folders, names and endings that a function mentions
+_ENDING = re.compile(r"\.\w{1,10}")
+_FILE_NAME = re.compile(r"[^\s{}%*]*\w\.[A-Za-z]\w{0,9}")
+_log = logging.getLogger(__name__)
+
+Read = tuple[str, Kind]
+"""An absolute path or pattern, and what of it counts."""
+
+
+class Watch(Accesses):
+    """Enter it around the call of a node, tell it the function with `expect`, and ask for `files` afterwards."""
+
+    def __init__(self, task: Task) -> None:
+        super().__init__()
+        self._task, self._folder, self._began = task, working_directory(), time.time_ns()
+        self._mentions = Mentions()
+        self._named: dict[str, os.stat_result | None] = {}  # paths that may be read unobserved, before the call
+        self._failed = False
+
+    def expect(self, fn: Any, arguments: Mapping[str, Any]) -> None:
+        """Note the files that a call mentions, before it is made."""
+        try:
+            self._mentions = found = mentions_of(fn, arguments)
+            if found.texts or found.paths or self._task.files:
+                self._look_up([*found.texts, *found.paths, *self._task.files])
+                self._look_up(islice(self._joined(), MOST_JOINED))
+        except Exception:  # the user's values may raise anything
+            self._fail()
+
+    def files(self) -> Files | None:
+        """The files that the attempt has read; None if they cannot be watched."""
+        site = self._task.site
+        if site is None or self._failed:
+            return None
+        if not self.read and not self._named:
+            return NO_FILES
+        if socket.gethostname() != site.host:
+            return None
+        try:
+            stamps = self._stamps(site)
+        except Exception:  # a result is worth more than the list of its files
+            self._fail()
+            return None
+        if len(stamps) > 2 * MOST_STAMPS:  # thousands of patterns or databases, which are not grouped
+            return None
+        return Files(stamps, self._folder, site.host, site.home) if stamps else NO_FILES
+
+    def _fail(self) -> None:
+        self._failed = True
+        _log.warning("the files of %s are not watched", self._task.node, exc_info=True)
+
+    # -- before the call
+
+    def _absolute_path(self, text: str) -> str:
+        return os.path.normpath(os.path.join(self._folder, os.path.expanduser(text)))
+
+    def _look_up(self, texts: Iterable[str]) -> None:
+        paths = [self._absolute_path(text) for text in texts]
+        self._named |= {path: status(path) for path in paths if path not in self._named}
+
+    def _joined(self) -> Iterable[str]:
+        """The paths that `ROOT / "raw" / name` and `f"data/{name}.parquet"` may be."""
+        texts = sorted(self._mentions.texts)
+        endings = ["", *filter(_ENDING.fullmatch, texts)]
+        names = [text + ending for ending in endings for text in texts if not os.path.isabs(text)]
+        yield from names
+        folders = [path for path, found in self._named.items() if found and S_ISDIR(found.st_mode)]
+        for folder in folders:  # the list grows meanwhile
+            for name in (*names, *(text.lstrip("/") for text in texts if os.path.isabs(text))):
+                yield (path := os.path.join(folder, name))
+                if os.pardir not in name and os.path.isdir(path):
+                    folders.append(path)
+
+    # -- after the call
+
+    def _stamps(self, site: Site) -> tuple[Stamp, ...]:
+        disk = Disk(site)
+        observed = {read: before for read, before in self.read.copy().items() if self._counts(read, disk)}
+        reads = self._observed(observed, disk)
+        unobserved = [*self._mentioned(disk, [path for path, _ in observed]), *self._declared(disk)]
+        for path, kind in unobserved:
+            if (path, "database") in observed or (path, kind) in observed or self.has_written(path):
+                continue
+            changed = kind == "file" and self._has_changed(path)
+            if not changed or not self._may_have_written():
+                reads[path, kind] = changed
+        unsteady = sorted(read for read, changed in reads.items() if changed)[:10]
+        stamps = [Stamp(self._name(path, kind), UNSTEADY) for path, kind in unsteady]
+        steady = _grouped([read for read in reads if read not in unsteady], self._folder)
+        stamps += [disk.stamp(path, kind, name=self._name(path, kind)) for path, kind in steady]
+        return tuple(sorted(stamps, key=lambda stamp: (stamp.path, stamp.kind)))
+
+    def _counts(self, read: Read, disk: Disk) -> bool:
+        path = fixed_part(read[0]) if read[1] in PATTERNS else read[0]
+        written = self.has_written(path) if read[1] in ("file", "database") else self.is_scratch(path)
+        return not (written or path in self._mentions.sources or disk.is_own(path) or is_ignored(path, self._folder))
+
+    def _observed(self, observed: Mapping[Read, str], disk: Disk) -> dict[Read, bool]:
+        """The observed reads, each with whether the file has changed since it was opened."""
+        found: dict[Read, bool] = {}
+        for (path, kind), before in observed.items():
+            if kind in ("listing", "matches"):
+                names = disk.members(path, kind) if self.written else []
+                if not names or not all(self.has_written(name) for name, _ in names):
+                    found[path, kind] = False
+            elif (now := status(path)) and not S_ISREG(now.st_mode):
+                continue
+            elif kind == "file":
+                found[path, kind] = signature(now) != before
+            elif before and not (self._mentions.writes and signature_of(path, kind) != before):
+                found[path, kind] = False
+        return found
+
+    def _mentioned(self, disk: Disk, observed: list[str]) -> list[Read]:
+        """The files that the call mentions, and the folders of which it mentions no file."""
+        said = self._mentions
+        named = {path: found for path, found in self._named.items() if self._counts((path, "file"), disk)}
+        paths = {self._absolute_path(path) for path in said.paths}
+        files = [path for path, found in named.items() if found and S_ISREG(found.st_mode)]
+        reads: list[Read] = [(path, "file") for path in files]
+        if said.tests:
+            wanted = paths | {self._absolute_path(text) for text in said.texts if _FILE_NAME.fullmatch(text)}
+            reads += [(path, "file") for path in wanted if named.get(path, True) is None and not status(path)]
+        folders = {path for path, found in named.items() if found and S_ISDIR(found.st_mode)}
+        if said.native:
+            for pattern in map(self._pattern, filter(self._is_pattern, said.texts)):
+                if self._counts((pattern, "trees"), disk) and "*" in pattern and self._is_narrow(pattern):
+                    reads += self._expanded(pattern, "trees", disk) if disk.matches(pattern) else []
+            beginnings = [text for text in said.texts if "/" in text.strip("/") and not os.path.splitext(text)[1]]
+            paths = {path for path in map(self._absolute_path, beginnings) if self._named[path] is None}
+            folders |= set(map(os.path.dirname, paths))  # of f"data/part_{number}.parquet"
+        else:
+            folders &= paths if said.reads and not observed else set()
+        known = [*observed, *self.written, *(path for path, _ in reads)]
+        for folder in sorted(folders, reverse=True):  # inner ones first
+            used = is_below(self._folder, folder) or any(is_below(path, folder) for path in known)
+            if not used and os.path.isdir(folder) and self._counts((folder, "tree"), disk):
+                known.append(folder)
+                inside = self._expanded(folder, "tree", disk)
+                reads += [] if said.writes and any(self._is_new(path) for path, _ in inside) else inside
+        return reads
+
+    def _declared(self, disk: Disk) -> Iterable[Read]:
+        for text in self._task.files:
+            path = self._absolute_path(text)
+            if self._is_pattern(text):
+                yield from self._expanded(self._pattern(text), "trees", disk)
+            elif os.path.isdir(path):
+                yield from self._expanded(path, "tree", disk)
+            else:
+                yield path, "file"
+
+    def _expanded(self, top: str, kind: Kind, disk: Disk) -> list[Read]:
+        """A folder or a pattern as single files, so that a change can be named; as a whole if there are too many."""
+        files = list(islice(disk.files_of(top, kind), MOST_STAMPS))
+        if len(files) == MOST_STAMPS:
+            return [(top, kind)]
+        reads: list[Read] = [(path, "file") for path in files]
+        if kind == "trees":
+            reads.append((top, "matches"))
+        tops = disk.matches(top) if kind == "trees" else [top]
+        folders = [path for one in tops for path in disk.matches(os.path.join(glob.escape(one), "**", ""))]
+        return reads + [(os.path.normpath(path), "listing") for path in folders if os.path.isdir(path)]
+
+    def _is_pattern(self, text: str) -> bool:
+        return glob.escape(text) != text and not os.path.lexists(self._absolute_path(text))
+
+    def _is_narrow(self, pattern: str) -> bool:
+        """Whether a pattern has an ending or a folder of its own, which a regular expression would not."""
+        return bool(_ENDING.fullmatch(os.path.splitext(pattern)[1])) or not is_below(self._folder, fixed_part(pattern))
+
+    def _pattern(self, text: str) -> str:
+        return os.path.normpath(os.path.join(glob.escape(self._folder), os.path.expanduser(text)))
+
+    def _has_changed(self, path: str) -> bool:
+        """Whether a file was written, created or deleted during the call."""
+        return signature(self._named[path]) != signature(status(path)) if path in self._named else self._is_new(path)
+
+    def _is_new(self, path: str) -> bool:
+        found = status(path)
+        return found is not None and self._began <= found.st_ctime_ns <= time.time_ns()
+
+    def _may_have_written(self) -> bool:
+        """Whether a file that changed during the call is taken as its output, and not as an input that was replaced."""
+        return self._mentions.writes or not (self._mentions.native or self._task.files)
+
+    def _name(self, path: str, kind: Kind) -> str:
+        folder = glob.escape(self._folder) if kind in PATTERNS else self._folder
+        return (path[len(folder) :].lstrip(os.sep) or os.curdir) if is_below(path, folder) else path
+
+
+def _grouped(reads: list[Read], folder: str) -> list[Read]:
+    """At most `MOST_STAMPS` reads that cover these: patterns take the place of the largest groups of similar paths."""
+    for parts in (4, 3, 2):
+        if len(reads) <= MOST_STAMPS:
+            break
+        groups = defaultdict(list)
+        for path, kind in reads:
+            groups[_group_of(path, kind, folder)[:parts]].append((path, kind))
+        left, reads = len(reads), []
+        for group in sorted(groups.values(), key=len, reverse=True):
+            if left > MOST_STAMPS and len(group) > 1 and group[0][1] in ("file", "listing"):
+                left -= len(group) - 1
+                reads.append(_covering(group))
+            else:
+                reads += group
+    return reads
+
+
+def _group_of(path: str, kind: Kind, folder: str) -> tuple[Kind, bool, str, tuple[str, ...]]:
+    inside, parent = is_below(path, folder), os.path.dirname(path)
+    top = parent[len(folder) :].split(os.sep)[:2] if inside else parent.split(os.sep)[:4]
+    return kind, inside, os.path.splitext(path)[1], tuple(top)
+
+
+def _covering(group: list[Read]) -> Read:
+    if group[0][1] == "listing":
+        return os.path.join(glob.escape(os.path.commonpath([path for path, _ in group])), "**"), "matches"
+    parents, endings = {os.path.dirname(path) for path, _ in group}, {os.path.splitext(path)[1] for path, _ in group}
+    name = "*" + glob.escape(endings.pop() if len(endings) == 1 else "")
+    return os.path.join(glob.escape(os.path.commonpath(list(parents))), *["**"] * (len(parents) > 1), name), "trees"
