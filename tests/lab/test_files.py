@@ -308,6 +308,19 @@ def test_a_cached_result_is_used_only_while_its_files_are_the_same(lab: hx.Lab) 
     assert again.stale == {"load": "data/a.txt changed", "n": "data changed"}
 
 
+def test_a_cached_node_runs_again_after_a_node_that_has_read_another_file_and_returned_the_same(lab: hx.Lab) -> None:
+    dag = hx.Dag.of(
+        hx.NodeSpec("load", lambda: bool(read())), hx.NodeSpec("count", lambda: 1, cache=True).after("load")
+    )
+    reused = []
+    for text in "113":
+        write("data/a.txt", text)
+        run = lab.start(dag)
+        run.wait(20)
+        reused.append(bool(run.nodes["count"].reused))
+    assert reused == [False, True, False]
+
+
 def test_a_cached_result_of_another_working_directory_is_not_used(lab: hx.Lab) -> None:
     finished(lab, read, cache=True)
     Path("other/data").mkdir(parents=True)

@@ -13,7 +13,6 @@ from functools import update_wrapper
 from hashlib import sha256
 from inspect import Signature, signature
 from operator import attrgetter
-from os import PathLike
 from types import FunctionType
 from typing import Any, Generic, Literal, ParamSpec, TypeVar, get_overloads, overload
 
@@ -27,7 +26,7 @@ from .code.function_code import Code, Param, code_of
 from .code.models import Model
 from .code.params import params_of
 from .code.source_text import source_of
-from .options import RULES, SHARED, Amount, check_name, exact, names_of_errors, patterns_of, shared_identity
+from .options import RULES, SHARED, Amount, PathLike, check_name, exact, names_of_errors, patterns_of, shared_identity
 
 CALLBACKS = ("when", "on_error")  #: fields that are functions beside the node's own
 MODELS = ("in_model", "out_model")  #: fields that are pydantic models
@@ -346,7 +345,7 @@ def node(
     sample: Callable[..., Any] | None = None,
     metric: str | None = None,
     best: Literal["max", "min"] = "max",
-    files: str | PathLike[str] | Iterable[str | PathLike[str]] = (),
+    files: str | PathLike | Iterable[str | PathLike] = (),
 ) -> Callable[[Callable[P, R]], Node[P, R]]: ...
 def node(fn: Callable[..., Any] | None = None, /, **options: Any) -> Any:
     """Make a node from a function. A parameter that is named like another node gets that node's result.

@@ -11,8 +11,7 @@ from fractions import Fraction
 from functools import lru_cache
 from math import isfinite
 from operator import attrgetter
-from pathlib import PurePath
-from typing import Any
+from typing import Any, Protocol, runtime_checkable
 from unicodedata import normalize
 
 from ..base.canon import canonical
@@ -71,16 +70,24 @@ def names_of_errors(value: Any, node: str) -> tuple[str, ...]:
     return tuple(sorted(found))
 
 
+@runtime_checkable
+class PathLike(Protocol):
+    """A `Path`. The core imports neither `os` nor `pathlib`."""
+
+    def __fspath__(self) -> str: ...
+
+
 def patterns_of(value: Any, node: str) -> tuple[str, ...]:
     """The paths and glob patterns of `files=` as text, sorted. Takes one or several."""
     several = isinstance(value, Iterable) and not isinstance(value, str | bytes)
     found = set()
     for item in value if several else () if value is None else (value,):
-        if not isinstance(item, str | PurePath) or not str(item) or "\0" in str(item):
+        text = item.__fspath__() if isinstance(item, PathLike) else item
+        if not isinstance(text, str) or not text or "\0" in text:
             raise SchemaError(f"{node}: files must be paths or glob patterns, as in ['data/*.csv'], not {item!r}")
-        if "://" in str(item):
+        if "://" in text:
             raise SchemaError(f"{node}: files must be local paths; a URL such as {item!r} cannot be watched")
-        found.add(str(item))
+        found.add(str(text))
     return tuple(sorted(found))
 
 

@@ -37,15 +37,16 @@ def recipe_of(state: RunState, name: str) -> Recipe:
 def _digest(state: RunState, wire: Wire) -> str:
     """The digest of the input from a wire; "" while there is none.
 
-    For an edge without a value, it covers the work of the upstream: its code and result and, for a node with side
-    effects, that it ran in this run."""
+    For an edge without a value, it covers the work of the upstream: its code, files and result and, for a node with
+    side effects, that it ran in this run."""
     up = state.nodes[wire.up]
     found = up.result.sha256 if up.result is not None else ""
     if wire.param is not None or not found:
         return found
     spec = state.dag.entries[wire.up].spec
     done = f"{state.run}/{wire.up}#{up.fence}" if spec.effects else spec_key(spec).hex()
-    return sha256(f"{done} {found}".encode()).hexdigest()
+    read = "".join(f" {stamp.digest}" for stamp in up.files.stamps) if up.files else ""
+    return sha256(f"{done} {found}{read}".encode()).hexdigest()
 
 
 def completed(state: RunState, of: Recipe) -> Recipe:
