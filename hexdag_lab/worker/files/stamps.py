@@ -81,7 +81,10 @@ class Disk:
 
     def change_for_reuse(self, files: Files, folder: str) -> str | None:
         """The same for a node that would now run in `folder`, where its relative paths may name other files."""
-        if (change := self.change(files)) != "" or folder == self._folder_of(files):
+        change = self.change(files)
+        if change is None and files.host == self._site.host:  # its working directory is gone
+            return self._changes(files.stamps, files, folder)
+        if change != "" or folder == self._folder_of(files):
             return change
         others = [stamp for stamp in files.stamps if self.members(_located(stamp, folder), stamp.kind)]
         return self._changes(others, files, folder)
