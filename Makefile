@@ -48,7 +48,7 @@ test-slow: node-modules ## the tests marked slow, such as those with a browser; 
 test-deep: export HEXDAG_DEPTH := deep
 test-deep: install ## before a release: all seeds and ballots, large graphs, a small real model, the notebooks three times
 	@sh .ci/packages
-	$(PYTEST) logical tests/core tests/laws tests/simulation
+	$(PYTEST) logical tests/core tests/laws tests/simulation tests/lab/notebook/test_truth.py
 	for time in first second third; do $(NOTEBOOKS) || exit; done
 	@sh .ci/local-llm
 	$(BIN)/python -m pytest -m local_llm
@@ -97,6 +97,7 @@ pythons: install ## only the tests on the other Pythons
 bench: install ## the published figures: overhead over Dask, the graph, import, the search, drawing, proposals, votes, stores
 	@sh .ci/bench
 	$(BIN)/python -m tests.benchmarks.since
+	$(BIN)/python -m tests.benchmarks.sync
 	$(BIN)/python -m tests.benchmarks.makespan
 	$(BIN)/python -m tests.benchmarks.imports
 	$(BIN)/python -m tests.benchmarks.live

@@ -33,6 +33,7 @@ if TYPE_CHECKING:
         RunFailed,
         SchemaError,
         StaleBase,
+        StaleWarning,
         StoreUnavailable,
         TypeMismatch,
         UnboundParameter,
@@ -69,10 +70,10 @@ __all__ = [
     "HumanAgent", "HumanApproval", "InvalidAnswer", "InvalidName", "LLMAgent", "Lab", "LabInUse", "LogOdds",
     "Majority", "NoRetry", "Node", "NodeSpec", "NodeState", "NotAllowed", "NotFinished", "Note", "Operation",
     "OwnerDecides", "Owners", "Policy", "PoolUnavailable", "ProposalHandle", "ProposalState", "Quorum", "Refused",
-    "Run", "RunContext", "RunFailed", "RunStatus", "SchemaError", "SharedDraft", "StaleBase", "StoreUnavailable",
-    "Supermajority", "TypeMismatch", "Unanimous", "UnboundParameter", "UnknownNode", "Veto", "Webhook",
-    "WouldBlock", "context", "diff", "from_delayed", "from_functions", "from_hexdag", "node", "python_source",
-    "question",
+    "Run", "RunContext", "RunFailed", "RunStatus", "SchemaError", "SharedDraft", "StaleBase", "StaleWarning",
+    "StoreUnavailable", "Supermajority", "TypeMismatch", "Unanimous", "UnboundParameter", "UnknownNode", "Veto",
+    "Webhook", "WouldBlock", "context", "diff", "from_delayed", "from_functions", "from_hexdag", "node",
+    "python_source", "question",
 ]  # fmt: skip
 
 _NAMES = {
@@ -83,7 +84,7 @@ _NAMES = {
     ".core.base.errors": (
         "AlreadyDecided CycleError DagError DuplicateNode FrozenNode HexdagError InvalidAnswer InvalidName "
         "LabInUse NoRetry NotAllowed NotFinished PoolUnavailable Refused RunFailed SchemaError "
-        "StaleBase StoreUnavailable TypeMismatch UnboundParameter UnknownNode WouldBlock "
+        "StaleBase StaleWarning StoreUnavailable TypeMismatch UnboundParameter UnknownNode WouldBlock "
     ),
     ".core.dag.catalog": "Catalog Operation",
     ".core.dag.changeset": "Changeset",

@@ -25,6 +25,7 @@ from .agent_tools.toolbox import WAIT, Toolbox
 from .core.base.errors import HexdagError
 from .lab import Lab
 from .lab.agents.invitation import Guest
+from .lab.lab import connection_of
 
 try:
     from mcp.client import streamable_http
@@ -111,10 +112,11 @@ class Served:
     """A server on loopback: `url`, and `tokens`, agent -> bearer token. `close()` stops it."""
 
     def __init__(self, lab: Lab, agents: tuple[str, ...], port: int, rows: bool = False) -> None:
+        toolboxes = {agent: _toolbox(lab, agent, rows) for agent in agents}
         self._socket = socket.create_server(("127.0.0.1", port))
         self.url = f"http://127.0.0.1:{self._socket.getsockname()[1]}{PATH}"
         self.tokens = {agent: secrets.token_urlsafe(24) for agent in agents}
-        apps = {self.tokens[agent]: server_of(Toolbox(lab, agent, rows=rows)).streamable_http_app() for agent in agents}
+        apps = {self.tokens[agent]: server_of(toolbox).streamable_http_app() for agent, toolbox in toolboxes.items()}
         import uvicorn
 
         config = uvicorn.Config(
@@ -138,6 +140,13 @@ class Served:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+
+def _toolbox(lab: Lab, agent: str, rows: bool) -> Toolbox:
+    """Return an agent's tools. If it was invited, its invitation decides whether it may come in and see rows."""
+    connection = connection_of(lab)
+    guest = Guest.of(connection, agent) if connection.address and agent not in connection.agents else None
+    return Toolbox(lab, agent, guest, rows or (guest is not None and guest.rows))
 
 
 def served(lab: Lab, *agents: str, port: int = 0, rows: bool = False) -> Served:

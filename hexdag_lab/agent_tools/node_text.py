@@ -11,7 +11,7 @@ from typing import Literal
 
 from ..agents.prompt_context import TOKENS, WORDS, framed, framed_lines, node_line, tokens_of
 from ..core.dag.code_text import undecorated
-from ..core.machine.proposals.other_results import stale
+from ..core.machine.explain.outdated import outdated
 from ..lab import Run
 from ..worker.results.preview import Preview
 from .assistant_view import AssistantView
@@ -28,7 +28,7 @@ def node_text(run: Run, name: str, parts: Sequence[NodePart] = (), tokens: int =
     node, rec = view.node(name), view.state.nodes.get(name)
     head = node_line(view.state, name) if rec is not None else f"- {name} is not in the graph any more"
     head += f"\nattempt {node.attempt}, {node.seconds:.1f} s, since version {node.version}"
-    reason = stale(view.state).get(name) or (seen.why(name) if rec is not None else "")
+    reason = outdated(view.state).get(name) or (seen.why(name) if rec is not None else "")
     if reason and not node.failure:
         head += f"\nwhy: {framed(reason, f'state of {name}')}"
     told, left = [head], max(0, tokens - tokens_of(head))

@@ -16,15 +16,25 @@ def current_shell() -> InteractiveShell | None:
     return ipython.get_ipython() if ipython is not None else None
 
 
+def deleted_cells(shell: InteractiveShell) -> list[str]:
+    """Return the ids of the cells that were deleted since the last execution. JupyterLab sends them with the next."""
+    request = getattr(shell, "parent_header", None) or {}
+    return list(request.get("metadata", {}).get("deletedCells") or ())
+
+
 def in_kernel() -> bool:
     """Whether this process is a Jupyter kernel."""
     return hasattr(current_shell(), "kernel")
 
 
+def in_cell() -> bool:
+    """Whether this is the thread that runs the cells, and not that of a screen or an agent."""
+    return threading.current_thread() is threading.main_thread()
+
+
 def in_main_thread() -> bool:
     """Whether this is the main thread of a Jupyter kernel, which runs the cells."""
-    main = threading.current_thread() is threading.main_thread()
-    return main and "ipykernel" in sys.modules and in_kernel()
+    return in_cell() and "ipykernel" in sys.modules and in_kernel()
 
 
 def deaf_in_cells() -> bool:

@@ -24,9 +24,10 @@ from ..core.dag.options import Amount, exact
 from ..core.machine import messages as ms
 from ..core.machine.state import RunState
 from ..core.runs.region import Region
+from ..core.runs.value import Kept
 from ..core.runs.worker import Worker
 from ..core.votes.agent import Caps, RoleName, Seat
-from ..core.votes.ballot import Vote
+from ..core.votes.ballot import ChoiceLike
 from ..core.votes.budget import Budget
 from ..core.votes.policies.presets import Preset, policy_of
 from ..core.votes.policy import Policy
@@ -55,7 +56,7 @@ from .connection.paths import address_of, key_of, login
 from .drafts.draft import SharedDraft
 from .inputs import check_start
 from .kernel import current_shell, in_kernel
-from .notebook.live_graph import shell_here, stop_following
+from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, shell_here, stop_following
 from .notebook.own_run import own_run
 from .notifiers import Notifiers
 from .plumbing import public_names
@@ -74,7 +75,7 @@ T = TypeVar("T")
 AgentT = TypeVar("AgentT", bound=Agent)
 PoolLike: TypeAlias = "Literal['dask', 'inline'] | str | Client | Pool"
 Schedule = Literal["ready", "waves"]
-Notice = Literal["needed", "reminder", "failed", "rests"]
+NoticeName = Literal["needed", "reminder", "failed", "rests"]
 
 _labs: WeakValueDictionary[Connection, Lab] = WeakValueDictionary()
 
@@ -99,6 +100,7 @@ class Lab:
             `distributed.Client`.
         store: "sqlite:///path", "memory://", "redis://host", "etcd://host,host,host", "consul://host", or a store.
         blobs: An fsspec URL for large results. Defaults to the place that the store names, or a folder beside it.
+            Naming another place moves the lab's blobs there.
         policy: Whose votes decide in the runs that this lab starts. Defaults to "solo".
         catalog: The operations that agents can build nodes from.
         workers: The number of the lab's own workers.
@@ -238,19 +240,9 @@ class Lab:
         """
         if not isinstance(dag, Dag):
             raise TypeError(f"start takes a Dag, not {type(dag).__name__}: hx.Dag.of(…)")
-        connection, shipping = self._connection, self._connection.shipping
-        given, now = {composed(name): value for name, value in (inputs or {}).items()}, with_current_code(dag)
-        check_start(now, given, schedule, {EXECUTOR, *self.agents})
-        connection.must_be_led("start a run")
-        id_ = runs.start(
-            connection,
-            shipping.dag(now),
-            run_id=run_id,
-            inputs=FrozenDict({name: shipping.keep(value) for name, value in given.items()}),
-            schedule=schedule,
-            policy=shipping.policy(self.policy if policy is None else policy_of(policy)),
-            budget=budget if budget is None or isinstance(budget, Budget) else Budget(cost=exact(budget, "budget")),
-        )
+        connection, now, given = self._connection, with_current_code(dag), inputs or {}
+        check_start(now, {composed(name): value for name, value in given.items()}, schedule, {EXECUTOR, *self.agents})
+        id_ = self._start(now, run_id=run_id, inputs=self._kept(given), schedule=schedule, policy=policy, budget=budget)
         if now is not dag:
             connection.given[id_] = dag
         return self._watch_cells(Run(connection, id_))
@@ -262,7 +254,8 @@ class Lab:
 
         Args:
             run_id: The run's name. Defaults to the name of the notebook.
-            **start: `inputs`, `schedule`, `policy` and `budget` of `Lab.start`, for a new run.
+            **start: Arguments of `Lab.start`. `inputs` replace those of an earlier session; `schedule`, `policy` and
+                `budget` only apply to a new run.
 
         Raises:
             Refused: Outside of a notebook.
@@ -270,10 +263,43 @@ class Lab:
         Example:
             >>> run = lab.live("housing")
         """
-        id_ = checked_id(run_id or own_run(self._connection, shell_here()))
-        known = {row.id for row in self.runs()}
-        run = self.attach(id_) if id_ in known else self.start(Dag.of(), run_id=id_, **start)
-        return run.follow()
+        connection = self._connection
+        id_ = checked_id(run_id or own_run(connection, shell_here()))
+        given = start.get("inputs")
+        inputs = None if given is None else self._kept(given)
+        if id_ in {row.id for row in self.runs()}:
+            self.attach(id_)
+        else:
+            check_start(Dag.of(), {}, start.get("schedule", "ready"), ())  # no node takes the inputs yet
+            how: dict[str, Any] = {**start, "inputs": inputs or FrozenDict()}
+            self._start(Dag.of(), run_id=id_, **how)
+        LiveGraph(connection, id_, repeat=REPEAT_AT_ONCE, take_over=False, inputs=inputs).update()
+        return self._watch_cells(Run(connection, id_))
+
+    def _kept(self, inputs: Mapping[str, Any]) -> FrozenDict[Kept]:
+        return FrozenDict({composed(name): self._connection.shipping.keep(value) for name, value in inputs.items()})
+
+    def _start(
+        self,
+        dag: Dag,
+        *,
+        run_id: str | None,
+        inputs: FrozenDict[Kept],
+        schedule: Schedule = "ready",
+        policy: Policy | Preset | None = None,
+        budget: Budget | Amount | None = None,
+    ) -> str:
+        shipping = self._connection.shipping
+        self._connection.must_be_led("start a run")
+        return runs.start(
+            self._connection,
+            shipping.dag(dag),
+            run_id=run_id,
+            inputs=inputs,
+            schedule=schedule,
+            policy=shipping.policy(self.policy if policy is None else policy_of(policy)),
+            budget=budget if budget is None or isinstance(budget, Budget) else Budget(cost=exact(budget, "budget")),
+        )
 
     def attach(self, run_id: str) -> Run:
         """Return a run of this store. If its controller has ended, this process continues it.
@@ -475,7 +501,7 @@ class Lab:
         self,
         proposal: str,
         by: Agent | str,
-        choice: Vote,
+        choice: ChoiceLike,
         reason: str = "",
         via: str = "notebook",
         **about: Unpack[BallotOptions],
@@ -504,7 +530,7 @@ class Lab:
         where: Webhook | str | None = None,
         *,
         to: Agent | str | None = None,
-        about: Iterable[Notice] | None = None,
+        about: Iterable[NoticeName] | None = None,
         link: str = "",
         webhook: Webhook | None = None,
     ) -> Notifier:

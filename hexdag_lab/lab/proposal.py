@@ -14,7 +14,7 @@ from ..core.dag.node import name_of as node_name
 from ..core.machine import messages as ms
 from ..core.machine.proposals.other_results import set_in_name_of
 from ..core.machine.state import RunState
-from ..core.votes.ballot import Vote, ceiling, choice_of, which_counts
+from ..core.votes.ballot import ChoiceLike, ceiling, choice_of, which_counts
 from ..core.votes.budget import Budget
 from ..core.votes.proposal import Proposal, ProposalState
 from ..core.votes.steer import Steer
@@ -156,7 +156,7 @@ class ProposalHandle(ProposalView):
     def vote(
         self,
         by: Agent | str,
-        choice: Vote,
+        choice: ChoiceLike,
         reason: str = "",
         via: str = "notebook",
         *,

@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 import pdb
 import time
-import warnings
 from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from fractions import Fraction
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, Unpack
@@ -15,8 +15,9 @@ from typing import TYPE_CHECKING, Any, Self, Unpack
 from ..agents import Agent, name_of
 from ..core.base import screens
 from ..core.base.encoding import composed
-from ..core.base.errors import DagError, HexdagError, RunFailed, SchemaError, UnknownNode
-from ..core.dag.changeset import Changeset
+from ..core.base.errors import DagError, SchemaError, UnknownNode
+from ..core.base.frozen import FrozenDict
+from ..core.dag.changeset import Changeset, Handling
 from ..core.dag.code_change import nodes_of, reloaded
 from ..core.dag.code_text import TEXT_PARAMS, is_text
 from ..core.dag.dag import Dag
@@ -48,18 +49,18 @@ from . import runs
 from .connection.connection import Connection
 from .file_check import checked_state
 from .inputs import checked_place, inputs_of
+from .kernel import in_cell
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of
 from .plumbing import public_names
 from .proposal import ProposalHandle, ProposalOptions, submit
 from .question import QuestionHandle
+from .results import STORED_WITHIN, outcome, remake_lost, warn_of_outdated
 from .run_changes import changeset_of, state_after
 from .source_change import source_of, with_source
 from .waiting import awaited, people_only, wait
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
-
-STORED_WITHIN = 10.0  #: seconds that going back waits for results which are being stored
 
 
 class Run:
@@ -88,7 +89,9 @@ class Run:
     def view(self) -> RunView:
         """A read-only snapshot of the run."""
         feed = self.feed
-        return self._view_of(feed.state, feed)
+        live, read = live_graph_of(self._connection, self.id), self._connection.client.reader(self.id)
+        behind = None if live is None else live.sync.behind
+        return RunView(feed.state, read, self._connection.owner.id, feed.measured, behind=behind)
 
     @property
     def status(self) -> RunStatus:
@@ -115,7 +118,12 @@ class Run:
         """The nodes whose results are older than their code, inputs or files, with the reason for each.
 
         Reading it compares the files with the disk."""
-        return other_results.stale(checked_state(self._connection, self.id))
+        return other_results.stale(self._checked())
+
+    @property
+    def outdated(self) -> dict[str, str]:
+        """The stale nodes and all nodes below them, with the cause for each."""
+        return self.view.outdated
 
     @property
     def versions(self) -> tuple[Version, ...]:
@@ -215,7 +223,9 @@ class Run:
     # -- results
 
     def result(self, name: NodeRef) -> Any:
-        """Return a node's result, without waiting.
+        """Return a node's result. In a cell of a followed notebook, this waits for the node.
+
+        It runs nothing again. If the result is outdated, a `StaleWarning` says why.
 
         Args:
             name: The node's name or function.
@@ -224,11 +234,19 @@ class Run:
             NotFinished: If the node has no result.
             UnknownNode: If there is no such node.
         """
-        return self.view.result(node_name(name))
+        node, live = node_name(name), live_graph_of(self._connection, self.id)
+        if live is not None and in_cell():
+            return live.result(node, None, refresh=False)
+        view = self.view
+        value = view.result(node)
+        warn_of_outdated(view, [node])
+        return value
 
     def results(self) -> dict[str, Any]:
-        """Return the results so far, by node."""
-        return self.view.results()
+        """Return the results so far, by node. If some are outdated, a `StaleWarning` says why."""
+        view = self.view
+        warn_of_outdated(view, view.state.nodes)
+        return view.results()
 
     def result_preview(self, name: NodeRef) -> Preview:
         """Return the preview of a node's result, without waiting or loading the result.
@@ -248,7 +266,9 @@ class Run:
 
     def table(self) -> Any:
         """Return a pandas DataFrame with a row for each node: state, seconds, version, params.x and metrics.x."""
-        return self.view.table()
+        view = self.view
+        warn_of_outdated(view, view.state.nodes)
+        return view.table()
 
     def wait(self, timeout: float | None = None) -> dict[str, Any]:
         """Wait until nothing is left to do. `await run` does the same.
@@ -257,7 +277,7 @@ class Run:
             timeout: The most seconds to wait.
 
         Returns:
-            The results by node.
+            The results by node. If some are outdated, a `StaleWarning` says why.
 
         Raises:
             RunFailed: If a node has failed, or the run was cancelled.
@@ -268,36 +288,32 @@ class Run:
             >>> lab.start(hx.Dag.of(load, fit)).wait(60)["fit"]
         """
         state = wait(self.feed, _rests, timeout, people_only)
-        if self._remake_lost(state):
+        if (live := live_graph_of(self._connection, self.id)) is not None and live.deferred and in_cell():
+            state = wait(self.feed, _rests, timeout, people_only)  # a node was running with older code
+        if remake_lost(self._connection, state):
             wait(self.feed, _has_all, timeout, people_only)
-        return _outcome(self.view)
+        return outcome(self.view)
 
     def __await__(self) -> Generator[Any, None, dict[str, Any]]:
         return self._awaited().__await__()
 
     async def _awaited(self) -> dict[str, Any]:
         state = await awaited(self.feed, _rests, people_only)
-        if await asyncio.to_thread(self._remake_lost, state):
+        if await asyncio.to_thread(remake_lost, self._connection, state):
             await awaited(self.feed, _has_all, people_only)
-        return await asyncio.to_thread(_outcome, self.view)
-
-    def _remake_lost(self, state: RunState) -> bool:
-        """Ask for the results that were lost with their workers. Returns whether there are any."""
-        gone = lost(state)
-        if not gone or state.finished:
-            return False
-        return self._connection.command(self.id, ms.Want(time.time(), self._connection.owner.id, gone)) is True
+        return await asyncio.to_thread(outcome, self.view)
 
     # -- changing the graph
 
     def follow(self, *, repeat: float = REPEAT_AT_ONCE, take_over: bool = False) -> Self:
         """Make the graph follow this notebook: its `@hx.node` functions are the nodes, in any order of the cells.
 
-        A second after the last cell, or when a cell reads from the run, the difference is proposed as one change. A
-        changed helper or constant only marks results as stale.
+        A second after the last cell, or when a cell reads from the run, the difference is proposed as one change.
+        Running a node's cell refreshes what is outdated of that node, above it and below it. A changed helper, constant
+        or file only marks results as outdated.
 
         Args:
-            repeat: A changed function runs again by itself if that repeats less than this many seconds of work.
+            repeat: A cell refreshes nodes by itself if that repeats less than this many seconds of work.
             take_over: Follow this notebook even if the run follows another one.
 
         Returns:
@@ -306,8 +322,13 @@ class Run:
         Raises:
             Refused: Outside of a notebook, or if the run follows another notebook.
         """
-        LiveGraph(self._connection, self.id, repeat=repeat, take_over=take_over).update()
+        LiveGraph(self._connection, self.id, repeat=repeat, take_over=take_over, inputs=None).update()
         return self
+
+    def unfollow(self) -> None:
+        """Stop following this notebook's cells. The run stays as it is, and another notebook can follow it."""
+        if (live := live_graph_of(self._connection, self.id)) is not None:
+            live.stop()
 
     def propose(
         self,
@@ -436,6 +457,25 @@ class Run:
         change = Changeset.on(dag).replace_node(name, spec.but(params={**spec.params, **params}), finished="rerun")
         return self.propose(change, by=by, reason=reason or f"{name} with other parameters")
 
+    def remove(self, node: NodeRef, *, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
+        """Propose to remove a node, also one that runs or has finished. Earlier versions keep it, with its result.
+
+        Args:
+            node: The node's name or function.
+            by: The proposer. Defaults to the lab's owner.
+            reason: Why it should go.
+
+        Raises:
+            UnknownNode: If the run has no such node.
+
+        Example:
+            >>> run.remove("forest_8").wait()
+        """
+        name = self._known(node)
+        change = Changeset.on(self.dag).remove_node(name)
+        handling = FrozenDict(dict.fromkeys(change.removed, Handling("restart", "keep")))
+        return self.propose(replace(change, handling=handling), by=by, reason=reason or f"without {name}")
+
     # -- changing results
 
     def retry(self, node: NodeRef | None = None, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
@@ -475,7 +515,7 @@ class Run:
             by: The proposer. Defaults to the lab's owner.
             reason: Why they should run again.
         """
-        change = other_results.rerun_stale(checked_state(self._connection, self.id))
+        change = other_results.rerun_stale(self._checked())
         return self.proposed(by, change, reason or "their results are stale")
 
     def set_result(self, node: NodeRef, value: Any, reason: str = "", by: Agent | str | None = None) -> ProposalHandle:
@@ -815,8 +855,8 @@ class Run:
         """The published states of the run. In a followed notebook, the cells above are applied first.
 
         :meta private:"""
-        if (live := live_graph_of(self._connection, self.id)) is not None:
-            live.update_in_cell()
+        if (live := live_graph_of(self._connection, self.id)) is not None and in_cell():
+            live.update()
         return self._connection.feed(self.id)
 
     @property
@@ -846,14 +886,17 @@ class Run:
         :meta private:"""
         return self.view.seen_by(viewer)
 
-    def _view_of(self, state: RunState, feed: Feed | None = None) -> RunView:
-        read, viewer = self._connection.client.reader(self.id), self._connection.owner.id
-        return RunView(state, read, viewer) if feed is None else RunView(state, read, viewer, feed.measured)
+    def _view_of(self, state: RunState) -> RunView:
+        return RunView(state, self._connection.client.reader(self.id), self._connection.owner.id)
+
+    def _checked(self) -> RunState:
+        """Return the state after the cells above were applied, and the files were compared."""
+        return checked_state(self._connection, self.state.run)
 
     def _in_version(self, state: RunState, number: int) -> RunState:
         """Return a state with the graph of a version, and the outcomes of its nodes when the next one replaced it."""
         found = self.version(number)
-        return state._replace(dag=found.dag, nodes=found.nodes or state.nodes)
+        return state._replace(dag=found.dag, nodes=found.nodes or state.nodes, inputs=found.inputs)
 
     def _as_version(self, what: Any) -> Any:
         """Return 7 for "v7", unless a node has that name. Other values are returned as they are."""
@@ -890,22 +933,6 @@ def _rests(state: RunState) -> bool:
 
 def _has_all(state: RunState) -> bool:
     return state.resting and not lost(state)
-
-
-def _outcome(view: RunView) -> dict[str, Any]:
-    """Return the results of a resting run. Raises `RunFailed`, with the results that can be read."""
-    if view.status is RunStatus.SUCCEEDED:
-        for name in view.state.cleanups:
-            if (node := view.node(name)).state == "FAILED":
-                warnings.warn(f"run {view.id}: its clean-up {name} failed: {node.failure}", stacklevel=3)
-        return view.results()
-    partial = {}
-    for name, node in view.nodes.items():
-        if node.state == "SUCCEEDED":
-            with suppress(HexdagError, OSError):
-                partial[name] = view.result(name)
-    bad = [f"{name}: {node.failure}" for name, node in view.nodes.items() if node.state == "FAILED"]
-    raise RunFailed(f"run {view.id} is {view.status}" + (f" ({'; '.join(bad)})" if bad else ""), partial)
 
 
 def reopener(run: Run) -> Callable[[], Run]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from hashlib import sha256
 from inspect import Parameter
@@ -39,29 +39,39 @@ def with_source(
     Raises `SchemaError` for a text that cannot be its function, and the errors of `reloaded` and
     `Changeset.add_node`."""
     old = dag.nodes.get(name)
-    named = [name, ENTRY] if old is None else [old.code.name.rpartition(".")[2], name, ENTRY]
-    function = _function_in(source, named)
-    text = {SOURCE: source, DIGEST: sha256(source.encode()).hexdigest(), REPLACED: ""}
-    parameters = _parameters(function)
-    values = {**(own_params(old) if old else {}), **params}
-    _check_values(name, function.name, parameters, values)
     if old is None:
-        spec = NodeSpec(name, SourceText(function.name, parameters), params={**params, **text})
+        function = _function_in(source, [name, ENTRY])
+        parameters = _parameters(function)
+        _check_values(name, function.name, parameters, params)
+        spec = NodeSpec(name, SourceText(function.name, parameters), params={**params, **_text_params(source, "")})
         return Changeset.on(dag).add_node(spec.after(tuple(after)))
     if list(after):
-        raise SchemaError(f"{name} is in the graph already, after {', '.join(dag.dependencies(name)) or 'nothing'}; "
-                          "leave out after, and change its edges apart from its code")  # fmt: skip
-    text[REPLACED] = undecorated(source_of(old, shipping))
-    loaded = shipping.node_code(old)
+        ups = ", ".join(dag.dependencies(name)) or "nothing"
+        text = f"{name} is in the graph already, after {ups}"
+        raise SchemaError(f"{text}; leave out after, and change its edges apart from its code")
+    return reloaded(dag, rewritten(old, source, shipping, {**own_params(old), **params}), rerun)
+
+
+def rewritten(
+    old: NodeSpec, source: str, shipping: Shipping, params: Mapping[str, Any], scope: Callable[[], Any] | None = None
+) -> NodeSpec:
+    """A stored node with this text as its code, and these parameter values. `scope`: see `SourceText`."""
+    function = _function_in(source, [old.code.name.rpartition(".")[2], old.name, ENTRY])
+    parameters = _parameters(function)
+    _check_values(old.name, function.name, parameters, params)
+    loaded, before = shipping.node_code(old), undecorated(source_of(old, shipping))
     if isinstance(loaded.fn, SourceText):
-        base = loaded.fn.replaced
+        code = SourceText(function.name, parameters, loaded.fn.replaced, scope or loaded.fn.scope)
     else:
-        base = b"" if is_text(old) else shipping.code(old.blob or "")
+        code = SourceText(function.name, parameters, b"" if is_text(old) else shipping.code(old.blob or ""), scope)
     live = {key: replace(part, fn=getattr(loaded, key)) for key in CALLBACKS if (part := getattr(old, key))}
     live |= {key: replace(part, cls=getattr(loaded, key)) for key in MODELS if (part := getattr(old, key))}
-    code = SourceText(function.name, parameters, base)
-    spec = old.but(fn=code, params={**values, **text}, preview=loaded.preview, **live)
-    return reloaded(dag, spec, rerun)
+    text = _text_params(source, str(old.params.get(REPLACED, "")) if scope and is_text(old) else before)
+    return old.but(fn=code, params={**params, **text}, preview=loaded.preview, **live)
+
+
+def _text_params(source: str, replaced: str) -> dict[str, str]:
+    return {SOURCE: source, DIGEST: sha256(source.encode()).hexdigest(), REPLACED: replaced}
 
 
 def _function_in(source: str, names: list[str]) -> _Function:

@@ -94,13 +94,18 @@ def pack(spec: NodeSpec) -> bytes:
     return pack_value(tuple(parts), f"node {spec.name!r}") + _source_of(spec.fn)
 
 
+def function_text(fn: Any) -> str:
+    """The text of a function; empty if there is none."""
+    try:
+        return dedent(inspect.getsource(fn))
+    except (OSError, TypeError, IndexError, SyntaxError):
+        return ""
+
+
 def _source_of(fn: Any) -> bytes:
     """The text of a function, to stand after its code; empty if there is none."""
-    try:
-        text = dedent(inspect.getsource(fn)).encode("utf-8", "replace")
-    except (OSError, TypeError, IndexError, SyntaxError):
-        return b""
-    return text + len(text).to_bytes(8, "big") + _SOURCE if len(text) <= MOST_SOURCE else b""
+    text = function_text(fn).encode("utf-8", "replace")
+    return text + len(text).to_bytes(8, "big") + _SOURCE if 0 < len(text) <= MOST_SOURCE else b""
 
 
 def source_in(data: bytes) -> str:

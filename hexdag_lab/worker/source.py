@@ -54,10 +54,17 @@ class SourceText:
 
     entry       the name of the function in the text;  parameters  its parameters
     replaced    the packed code of the function in whose place it came, whose names it can use; empty if there is none
+    scope       a function whose global names come before those: helpers that the owner has edited since
     """
 
-    def __init__(self, entry: str, parameters: Iterable[tuple[Any, ...]], replaced: bytes = b"") -> None:
-        self.entry, self.replaced = entry, replaced
+    def __init__(
+        self,
+        entry: str,
+        parameters: Iterable[tuple[Any, ...]],
+        replaced: bytes = b"",
+        scope: Callable[[], Any] | None = None,
+    ) -> None:
+        self.entry, self.replaced, self.scope = entry, replaced, scope
         self.parameters = [TextParam(*param) for param in parameters]
         self.__name__ = self.__qualname__ = entry
         own = [Parameter(name, Parameter.KEYWORD_ONLY) for name in sorted(TEXT_PARAMS)]
@@ -67,7 +74,8 @@ class SourceText:
         self.__signature__ = Signature(sorted((*found, *own), key=lambda p: p.kind))
 
     def __reduce__(self) -> Any:
-        return SourceText, (self.entry, [tuple(p) for p in self.parameters], self.replaced)
+        scope = () if self.scope is None else (self.scope,)  # without one, the digest stays as it was released
+        return SourceText, (self.entry, [tuple(p) for p in self.parameters], self.replaced, *scope)
 
     def function(self, source: str, digest: str, replaced: str = "") -> Callable[..., Any]:
         """The function that a text defines. Raises `SchemaError` if it is not the text that was voted on."""
@@ -76,7 +84,7 @@ class SourceText:
             raise SchemaError(f"this source has the SHA-256 {found[:12]}…, but the vote was on {digest[:12]}…")
         name = f"<{self.entry} {digest[:12]}>"
         linecache.cache[name] = (len(source), None, source.splitlines(keepends=True), name)
-        space = {**self._names(), "__name__": f"source_{digest[:12]}"}
+        space = {**self._names(), **getattr(self.scope, "__globals__", {}), "__name__": f"source_{digest[:12]}"}
         exec(compile(source, name, "exec"), space)  # it runs only after a person has approved it
         made: Callable[..., Any] = space[self.entry]
         return made

@@ -11,7 +11,7 @@ import hexdag_lab as hx
 from hexdag_lab.lab.connection.succession import Succession
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.notebook import headless
-from hexdag_lab.lab.notebook.follower import Claim
+from hexdag_lab.lab.notebook.follower import NotebookClaim
 from hexdag_lab.lab.notebook.own_run import own_run
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.leader.leader_lease import Lead
@@ -87,14 +87,14 @@ def connection():
 @pytest.mark.parametrize("name", [b"/home/dana/old.ipynb", b"123"])
 def test_the_record_of_an_earlier_release_holds_nothing(connection, name):
     connection.in_store(lambda store: store.commit(puts={store_schema.follower("r"): name}))
-    assert Claim(connection, "r", "new.ipynb", take_over=False).lost_to() == ""
+    assert NotebookClaim(connection, "r", "new.ipynb", take_over=False).lost_to() == ""
 
 
 def test_a_claim_is_refused_taken_over_and_free_again_after_its_release(connection):
-    one = Claim(connection, "r", "one.ipynb", take_over=False)
+    one = NotebookClaim(connection, "r", "one.ipynb", take_over=False)
     with pytest.raises(hx.Refused, match=r"the notebook one\.ipynb follows run r already"):
-        Claim(connection, "r", "two.ipynb", take_over=False)
-    two = Claim(connection, "r", "two.ipynb", take_over=True)
+        NotebookClaim(connection, "r", "two.ipynb", take_over=False)
+    two = NotebookClaim(connection, "r", "two.ipynb", take_over=True)
     assert (one.lost_to(), two.lost_to()) == ("two.ipynb", "")
     two.release(), two.release()
     assert one.lost_to() == ""

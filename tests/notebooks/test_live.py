@@ -1,4 +1,4 @@
-"""A run whose graph follows the notebook's cells, where it takes a real kernel; see `tests/lab/test_live_graph.py`."""
+"""A run whose graph follows the notebook's cells, where it takes a real kernel; see `tests/lab/notebook`."""
 
 import pytest
 
@@ -61,7 +61,7 @@ def test_restart_and_run_all_repeats_nothing(kernel):
     cells = [kernel.run(cell) for cell in (OPEN, LOAD, MOST, "print(run.wait(20)['most'], attempts())")]
     text = "".join(cell.text for cell in cells)
     assert f"3 {before}" in text
-    assert "no cell defines late" in text
+    assert "no cell defines" not in text, "the cell of late may still come"
 
 
 @pytest.mark.slow

@@ -185,6 +185,12 @@ class RunFailed(HexdagError):
         return RunFailed, (self.args[0], self.results)
 
 
+class StaleWarning(UserWarning):
+    """A value that was read is older than its code, its inputs or its files. The message names the cause.
+
+    `run.run_stale()` runs what is outdated again. In a followed notebook, so does running a node's cell."""
+
+
 class NoRetry(HexdagError):
     """A node raises it to say that another attempt would fail as well: `raise hx.NoRetry(error)`, or with a text.
 

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any, Literal
 
 from ..base.canon import digest, hash_of
@@ -97,6 +98,7 @@ class Changeset:
     in_reply_to: str = field(default="", compare=False)  # the earlier proposal that such a proposal replaces
     target: Dag | None = field(default=None, repr=False)  # the graph after the change; None if it was read from text
     results: Mapping[str, Any] = field(default_factory=FrozenDict)
+    inputs: Mapping[str, Any] = field(default_factory=FrozenDict, kw_only=True)  # of the run: name -> `Kept`, or None
     _digest: bytes = field(default=b"", init=False, repr=False)  # computed on first use
     _onto: Dag | None = field(default=None, init=False, repr=False)  # the graph object that `rebase` made `target` from
 
@@ -246,7 +248,7 @@ class Changeset:
     @property
     def empty(self) -> bool:
         """Whether it changes nothing."""
-        return not self.nodes and not self.edges and not self.results
+        return not self.nodes and not self.edges and not self.results and not self.inputs
 
     @property
     def added(self) -> tuple[str, ...]:
@@ -290,7 +292,8 @@ class Changeset:
         edges = [(e, c.old, c.new) for e, c in self.edges.items()]
         handling = [(n, h.running, h.finished) for n, h in self.handling.items()]
         results = [encode(FrozenDict(self.results))] if self.results else []
-        return hash_of((sorted(nodes), sorted(edges), sorted(handling), *results))
+        inputs = ["inputs", encode(FrozenDict(self.inputs))] if self.inputs else []
+        return hash_of((sorted(nodes), sorted(edges), sorted(handling), *results, *inputs))
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Changeset):
@@ -301,7 +304,7 @@ class Changeset:
         return hash(self.digest)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return Changeset, (
+        return partial(Changeset, inputs=self.inputs), (
             self.base,
             self.nodes,
             self.edges,
@@ -322,12 +325,13 @@ class Changeset:
         return "\n".join(lines) or "(no change)"
 
     def _other_results(self) -> list[tuple[str, list[str]]]:
-        """The nodes that run again, and those whose result is set or restored, with the verb for each."""
+        """The nodes that run again or get a result, and the inputs that change, with the verb for each."""
         given = {name: outcome for name, outcome in sorted(self.results.items()) if outcome is not None}
         found = [
             ("runs again:", [name for name in sorted(self.results) if name not in given]),
             ("result set by hand:", [name for name, outcome in given.items() if not outcome.version]),
             ("result restored:", [name for name, outcome in given.items() if outcome.version]),
+            ("input changed:", sorted(self.inputs)),
         ]
         return [(verb, names) for verb, names in found if names]
 
@@ -461,7 +465,8 @@ def _to_data(changeset: Changeset) -> dict[str, Any]:
         "edges": [[*edge, encode(change.old), encode(change.new)] for edge, change in changeset.edges.items()],
         "handling": encode(FrozenDict(changeset.handling)),
     }
-    return {**data, "results": encode(FrozenDict(changeset.results))} if changeset.results else data
+    optional = {"results": changeset.results, "inputs": changeset.inputs}
+    return data | {name: encode(FrozenDict(values)) for name, values in optional.items() if values}
 
 
 def _from_data(data: Mapping[str, Any]) -> Changeset:
@@ -469,8 +474,8 @@ def _from_data(data: Mapping[str, Any]) -> Changeset:
     nodes = FrozenDict({name: decode(change) for name, change in data["nodes"].items()})
     handling = decode(data["handling"])
     _check_read(nodes, edges, handling)
-    results = decode(data["results"]) if "results" in data else FrozenDict()
-    return Changeset(bytes.fromhex(data["base"]), nodes, edges, handling, results=results)
+    results, inputs = (decode(data[name]) if name in data else FrozenDict() for name in ("results", "inputs"))
+    return Changeset(bytes.fromhex(data["base"]), nodes, edges, handling, results=results, inputs=inputs)
 
 
 def _check_read(nodes: Mapping[str, Any], edges: Mapping[Edge, EdgeChange], handling: Mapping[str, Any]) -> None:

@@ -12,10 +12,11 @@ from ..base.errors import UnboundParameter, UnknownNode
 from ..base.frozen import FrozenDict
 from .changeset import Changeset
 from .code.function_code import Code
+from .code.reached_names import MOST_NAMES
 from .code_text import is_text, own_params
 from .dag import Dag
 from .keys import under_first_scheme
-from .node import NOT_READ, Node, NodeSpec, all_current, current, spec_of
+from .node import NOT_READ, Node, NodeSpec, all_current, current, spec_of, variant
 
 
 def same_node(stored: NodeSpec, live: NodeSpec) -> bool:
@@ -26,6 +27,19 @@ def same_node(stored: NodeSpec, live: NodeSpec) -> bool:
 def same_code(stored: Code, live: Code) -> bool:
     """Whether stored code is the live code, compared under the scheme that made `stored`."""
     return stored.digest == live.digest or (not stored.own and stored.digest == live.first)
+
+
+def changed_names(stored: Code, live: Code) -> tuple[str, ...]:
+    """The helpers, constants and packages that have changed, sorted: ("RATE", "helpers.clean"). Empty if unknown.
+
+    A helper is only named if it has changed itself, not if something that it uses has."""
+    if not stored.own or stored.digest == live.digest:
+        return ()
+    before, now = dict(stored.reached), dict(live.reached)
+    changed = [name for name in before.keys() & now.keys() if before[name] != now[name]]
+    if not changed and stored.own == live.own and max(len(before), len(now)) < MOST_NAMES:
+        return tuple(sorted(before.keys() ^ now.keys()))  # defined or deleted since
+    return tuple(sorted(changed))
 
 
 def with_current_code(dag: Dag) -> Dag:
@@ -85,7 +99,7 @@ def _renewed(old: NodeSpec, new: NodeSpec, given: Any) -> NodeSpec:
         return new
     params = {**own_params(old), **new.params}
     if isinstance(given, Node):
-        return new.but(name=old.name, params=params)
+        return variant(new, old.name, params)
     code = new.code if old.version is None else NOT_READ  # with a version, the digest covers that instead of the code
     if is_text(old):
         old = old.but(fn=new.fn, code=code, params=own_params(old))

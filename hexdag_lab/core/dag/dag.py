@@ -21,7 +21,7 @@ from ..base.persistent.overlay import Overlay
 from ..base.screens import bundle
 from .code_text import is_text, own_params
 from .conflict import Conflict
-from .node import Node, NodeSpec, name_of, spec_of
+from .node import Node, NodeSpec, name_of, part_of, spec_of, variant, with_parts
 from .structure.edit import GraphEdit
 from .structure.entry import Edge, Entry, NodePlace, Specs, downs_of, unbound_params, unknown_node
 from .structure.levels import levels_and_downs, reached
@@ -97,7 +97,8 @@ class Dag:
         Example:
             >>> hx.Dag.of(load, fit, report)
         """
-        specs = [spec_of(node) for node in nodes]
+        listed = (one for node in nodes for one in (node if isinstance(node, list) else (node,)))
+        specs = with_parts(map(spec_of, listed))
         names = {spec.name for spec in specs}
         if len(names) < len(specs):
             [(twice, _)] = Counter(spec.name for spec in specs).most_common(1)
@@ -273,8 +274,9 @@ class Dag:
         Example:
             >>> dag.add_node(fit.as_node("fit_6", depth=6))
         """
-        spec, edit = spec_of(node), self._edit()
-        edit.add(spec, wire(spec, spec.deps, edit.has))
+        edit = self._edit()
+        for spec in with_parts([spec_of(node)]):
+            edit.add(spec, wire(spec, spec.deps, edit.has))
         return self._edited(edit)
 
     def replace_node(self, name: Any, node: Any) -> Dag:
@@ -299,22 +301,29 @@ class Dag:
         if isinstance(node, NodeSpec):
             spec = node.but(name=old.name)
         elif isinstance(node, Node):
-            spec = node.as_node(old.name, **{**own_params(old), **node.spec.params})
+            spec = variant(node.spec, old.name, {**own_params(old), **node.spec.params})
         else:
             spec = old.but(fn=node, params=own_params(old)) if is_text(old) else old.but(fn=node)
         edit.respec(spec, rewire(spec, self.wires(old.name), edit.has))
+        for part in spec.parts():
+            if part.name in self and part_of(self.nodes[part.name]) == old.name:
+                edit.respec(part.placed())
+            else:
+                edit.add(part, wire(part, part.deps, edit.has))
         return self._edited(edit)
 
     def remove_node(self, name: Any) -> Dag:
-        """Return the graph without a node and its edges. A required parameter that it filled becomes an input.
+        """Return the graph without a node, its `outputs` and its edges. A parameter that it filled becomes an input.
 
         Raises:
             UnknownNode: If the graph has no such node.
         """
-        gone, edit = name_of(name), self._edit()
-        edit.unlink_all([(gone, down) for down in self.dependents(gone)])
-        edit.unlink_all([(up, gone) for up in self.dependencies(gone)])
-        edit.drop(gone)
+        whole, edit = name_of(name), self._edit()
+        gone = [whole, *(down for down in self.dependents(whole) if part_of(self.entries[down].spec) == whole)]
+        edit.unlink_all([(up, down) for up in gone for down in self.dependents(up)])
+        edit.unlink_all([(up, whole) for up in self.dependencies(whole)])
+        for node in gone:
+            edit.drop(node)
         return self._edited(edit)
 
     def add_edge(self, up: Any, down: Any) -> Dag:

@@ -14,7 +14,7 @@ from hashlib import sha256
 from inspect import Signature, signature
 from operator import attrgetter
 from types import FunctionType
-from typing import Any, Generic, Literal, ParamSpec, TypeVar, get_overloads, overload
+from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, TypeVar, cast, get_overloads, overload
 
 from ..base.canon import canonical, joined
 from ..base.encoding import composed
@@ -26,7 +26,21 @@ from .code.function_code import Code, Param, code_of
 from .code.models import Model
 from .code.params import params_of
 from .code.source_text import source_of
-from .options import RULES, SHARED, Amount, PathLike, check_name, exact, names_of_errors, patterns_of, shared_identity
+from .followers import followers, result_of
+from .options import (
+    RULES,
+    SHARED,
+    Amount,
+    PathLike,
+    check_name,
+    exact,
+    names_of_errors,
+    names_of_outputs,
+    patterns_of,
+    shared_identity,
+)
+from .parts import part
+from .sweep import grid
 
 CALLBACKS = ("when", "on_error")  #: fields that are functions beside the node's own
 MODELS = ("in_model", "out_model")  #: fields that are pydantic models
@@ -36,37 +50,22 @@ _NONE: FrozenDict[Any] = FrozenDict()
 
 P = ParamSpec("P")
 R = TypeVar("R")
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class NodeSpec:
-    """One step: `NodeSpec("report", render, params={"title": "May"}).after("fit")`.
+    """One step of a graph, as a frozen value. `node` makes one from a function, and describes all options.
 
-    name      text that could be a Python identifier (also with "-")
-    fn        the function that runs: sync, async, or a generator, whose result is what it returns or else yields
-    params    values for its parameters: plain data, dates, paths, enums, dataclasses, pydantic models
-    deps      names of upstream nodes given with `.after()`
-    requires  capabilities a worker must have: {"gpu"}
-    retries   how many times a failure is retried;  backoff  seconds before the first retry, doubled each time
-    retry_on  the exception classes that are retried, as one or a list; None: all. Any other error is final
-    timeout   seconds for one attempt
-    version   replaces the code's content as its identity
-    agent     the agent in whose name the node proposes with `ctx.propose`
-    in_model, out_model   pydantic models of the input and the result
-    cache     True: reuse a result of the same code and inputs, if there is one
-    effects   True: it changes something outside the run, so its results are never reused
-    durable   True: finished only when the result is saved; False: never saved; None: saved in the background
-    exclusive name of a lease that the node holds while it runs
-    cost      estimated money or units for one attempt; not part of the identity
-    when      a function of some of the node's parameters; if it returns something false, the node is skipped
-    on_error  a function of the failure and some of the parameters; its return value replaces the missing result
-    optional  True: if the node fails, the run can still succeed
-    always    True: it cleans up. It runs when nothing above it is left to do, whatever came of that
-    concurrency  how many nodes of the same function may run at once in a run
-    preview   False: show nothing of the result; a function: show what it returns for a copy of the result
-    sample    a function of the node's parameters that makes less of them, for a trial before the vote
-    metric    the metric that stands on the node; best  "max" or "min": which values are better
-    files     paths and glob patterns of files that it reads in a way that cannot be observed
+    Attributes:
+        name: Text that could be a Python identifier, also with "-".
+        fn: The function that runs; None for a node that was read from a store.
+        params: Values for the function's parameters.
+        deps: The names of the upstream nodes that were given with `after`.
+        code: The name, the parameters and the content hash of the function.
+
+    Example:
+        >>> hx.NodeSpec("report", render, params={"title": "May"}).after("fit")
     """
 
     name: str
@@ -99,6 +98,7 @@ class NodeSpec:
     always: bool = False
     sample: Any = field(default=None, repr=False)
     files: Any = ()  # as sorted text
+    outputs: Iterable[str] = field(default=(), repr=False, kw_only=True)  # not stored: a graph has them as nodes
     _data: FrozenDict[Any] | None = field(default=None, repr=False)  # `params` as data
     _digest: bytes | None = field(default=None, repr=False)
     _placed: NodeSpec | None = field(default=None, repr=False)  # the same without `deps`
@@ -127,6 +127,8 @@ class NodeSpec:
             callback = getattr(self, name)
             if callback is not None and not isinstance(callback, Callback):
                 put(self, name, Callback.of(callback, f"{self.name}: {name}"))
+        if self.outputs != ():
+            put(self, "outputs", names_of_outputs(self.outputs, self.name))
         if self.retry_on is not None:
             put(self, "retry_on", names_of_errors(self.retry_on, self.name))
         if self.files != ():
@@ -194,6 +196,41 @@ class NodeSpec:
         """`load >> fit` is `fit.after(load)`: the spec of `fit`. Give `load` to the graph as well."""
         return spec_of(down).after(self)
 
+    def result(self, timeout: float | None = None) -> Any:
+        """Bring this node up to date in the run that follows the notebook, and return its result: see `Node.result`."""
+        return result_of(self.name, timeout)
+
+    def parts(self) -> list[NodeSpec]:
+        """Return a node for each name in `outputs`, which hands on that part of the result.
+
+        :meta private:"""
+        return [
+            NodeSpec(
+                name,
+                part,
+                params={"of": self.name, "part": name, "outputs": self.outputs},
+                deps=(self.name,),
+                version="1",
+                preview=False if self.preview is False else None,
+            )
+            for name in self.outputs
+        ]
+
+    def __getitem__(self, key: int | str) -> NodeSpec:
+        """`train, test = split` and `split["train"]` give the nodes of its `outputs`."""
+        parts = self.parts()
+        if not parts:
+            raise TypeError(
+                f"{self.name} is a node, not its result. {self.name}.result() has the value; to hand parts of it to "
+                'other nodes, name them: @hx.node(outputs=("train", "test"))'
+            )
+        return parts[key] if isinstance(key, int) else {spec.name: spec for spec in parts}[key]
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any:
+            raise _not_the_result(self, name)
+
     def but(self, **changes: Any) -> NodeSpec:
         """This spec with some fields changed."""
         if ("fn" in changes or "version" in changes) and "code" not in changes:
@@ -247,7 +284,11 @@ class NodeSpec:
 
 
 class Node(Generic[P, R]):
-    """A function with `@node`. It can still be called; `.name` is the node's name, `.spec` its `NodeSpec`."""
+    """A function with `@node`. It can still be called like the function.
+
+    Attributes:
+        name: The node's name.
+    """
 
     def __init__(self, fn: Callable[P, R], options: Mapping[str, Any]) -> None:
         self.__hexdag_fn__ = fn
@@ -269,12 +310,71 @@ class Node(Generic[P, R]):
         return self.__hexdag_fn__(*args, **kwargs)
 
     def as_node(self, name: str, /, *, after: Any = (), **params: Any) -> NodeSpec:
-        """A second node with the same code, another name and other parameter values."""
+        """Return a second node with the same code and options. Under another name, it has no `outputs`.
+
+        Args:
+            name: The new node's name.
+            after: Upstream nodes besides those that its parameters name.
+            **params: Values for the function's parameters.
+
+        Example:
+            >>> deep = forest.as_node("deep", depth=12)
+        """
+        return _announced(variant(self.spec, name, params).after(after))
+
+    def sweep(self, /, **values: Iterable[Any]) -> list[NodeSpec]:
+        """Return a node for each combination of parameter values, named after the values.
+
+        Args:
+            **values: For each parameter, its values.
+
+        Raises:
+            InvalidName: If a value gives no valid name. Use `as_node` then.
+            DuplicateNode: If two combinations give the same name.
+
+        Example:
+            >>> [node.name for node in forest.sweep(depth=[2, 4], leaves=[10])]
+            ['forest_2_10', 'forest_4_10']
+        """
         spec = self.spec
-        return spec.but(name=name, params={**spec.params, **params}).after(after)
+        nodes = [variant(spec, name, params) for name, params in grid(self.name, values).items()]
+        for made in nodes:
+            _announced(made)
+        return nodes
+
+    def result(self, timeout: float | None = None) -> R:
+        """Bring this node up to date in the run that follows the notebook, wait for it alone, and return its result.
+
+        Outdated nodes above and below it run again, as when its cell is run. If the result stays outdated, this warns.
+
+        Args:
+            timeout: The most seconds to wait.
+
+        Raises:
+            RunFailed: If the node, or one that it needs, has failed. The error is also an instance of the class that
+                the function raised.
+            Refused: If no run follows the notebook.
+            TimeoutError: After `timeout` seconds.
+
+        Example:
+            >>> load.result().head()
+        """
+        return cast(R, result_of(self.name, timeout))
+
+    def __getitem__(self, key: int | str) -> NodeSpec:
+        return self.spec[key]
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any:
+            raise _not_the_result(self, name)
 
     def after(self, *names: Any) -> NodeSpec:
-        """The node's spec, downstream of other nodes."""
+        """Return the node's spec, downstream of other nodes.
+
+        Args:
+            *names: Nodes, their names, or lists of them.
+        """
         return self.spec.after(*names)
 
     def __rshift__(self, down: Any) -> NodeSpec:
@@ -291,11 +391,48 @@ class Node(Generic[P, R]):
         return f"<node {self.name}>"
 
 
+def as_defined(node: Node[..., Any]) -> NodeSpec:
+    """Return a node's spec without reading its code again. `all_current` does that for many specs at once."""
+    return node._made or node.spec
+
+
+def variant(spec: NodeSpec, name: str, params: Mapping[str, Any]) -> NodeSpec:
+    """Return a spec under another name, with more parameter values."""
+    return spec.but(name=name, params={**spec.params, **params}, outputs=spec.outputs if name == spec.name else ())
+
+
+def with_parts(specs: Iterable[NodeSpec]) -> list[NodeSpec]:
+    """Return specs, and the nodes of their `outputs` that are not among them."""
+    found = list(specs)
+    parts = [made for spec in found if spec.outputs for made in spec.parts()]
+    there = {spec.digest for spec in found} if parts else set()
+    return found + [made for made in parts if made.digest not in there]
+
+
+def part_of(spec: NodeSpec) -> str:
+    """Return the node of whose result a spec hands on a part; "" for any other spec."""
+    return str(spec.params.get("of", "")) if spec.code.module == part.__module__ else ""
+
+
+def _announced(made: T) -> T:
+    """Tell the runs that follow the notebook of a new node, which the caller's caller has asked for."""
+    for follower in followers:
+        follower.node_made(made, sys._getframe(2))
+    return made
+
+
+def _not_the_result(node: Node[..., Any] | NodeSpec, attribute: str) -> AttributeError:
+    if attribute.startswith("_") or attribute == "name":
+        return AttributeError(f"a node has no attribute {attribute!r}")
+    text = f"{node.name} is a node, not its result, and has no attribute {attribute!r}"
+    return AttributeError(f"{text}; use {node.name}.result().{attribute}")
+
+
 def _importable(fn: Any) -> Any:
     """The object that a function's module has under the function's name."""
     found: Any = sys.modules.get(getattr(fn, "__module__", None) or "")
-    for part in getattr(fn, "__qualname__", "").split("."):
-        found = getattr(found, part, None)
+    for name in getattr(fn, "__qualname__", "").split("."):
+        found = getattr(found, name, None)
     return found
 
 
@@ -322,6 +459,7 @@ def node(
     name: str | None = None,
     params: Mapping[str, Any] | None = None,
     deps: Iterable[NodeRef] = (),
+    outputs: Iterable[str] = (),
     requires: Iterable[str] = (),
     retries: int = 0,
     backoff: float = 1.0,
@@ -355,6 +493,7 @@ def node(fn: Callable[..., Any] | None = None, /, **options: Any) -> Any:
         name: The node's name. Defaults to the function's.
         params: Values for its parameters: plain data, dates, paths, enums, dataclasses, pydantic models.
         deps: Upstream nodes besides those that its parameters name.
+        outputs: Names for the parts of the tuple or dict that it returns. Parameters with these names get the parts.
         requires: Capabilities that a worker must have, such as `{"gpu"}`.
         retries: How many times a failure is retried.
         backoff: Seconds before the first retry, doubled each time.
@@ -404,7 +543,7 @@ def node(fn: Callable[..., Any] | None = None, /, **options: Any) -> Any:
         made = Node(function, options)
         check_name(made.name)
         made.spec  # noqa: B018  # raises for wrong options at the line of the definition
-        return made
+        return _announced(made)
 
     def make_more(inner: Node[..., Any]) -> Node[..., Any]:
         return Node(inner.__hexdag_fn__, {"name": inner.name, **inner._options, **options})

@@ -91,6 +91,17 @@ def patterns_of(value: Any, node: str) -> tuple[str, ...]:
     return tuple(sorted(found))
 
 
+def names_of_outputs(value: Any, node: str) -> tuple[str, ...]:
+    """The names of the parts of a node's result. Raises `SchemaError` or `InvalidName`."""
+    names = tuple(value) if isinstance(value, tuple | list) else ()
+    for name in names:
+        check_name(name)
+    if not names or len({*names, node}) <= len(names):
+        text = f"{node}: outputs must be different names, and not the node's own, not {value!r}"
+        raise SchemaError(f'{text}; write outputs=("train", "test")')
+    return names
+
+
 def name_of_error(error: type) -> str:
     """The name of an exception class with its module, which built-in ones do not need."""
     return error.__qualname__ if error.__module__ == "builtins" else f"{error.__module__}.{error.__qualname__}"

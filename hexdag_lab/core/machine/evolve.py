@@ -65,8 +65,8 @@ def _run_started(state: RunState, e: ev.RunStarted) -> RunState:
     state = RunState(
         run=e.run, owner=e.owner, policy=e.policy, schedule=e.schedule, budget=budget_of(e.budget), inputs=e.inputs,
         dag=dag, trust=e.trust, ranks=ranked(dag), operations=e.operations,
-        versions=(Version(1, dag, e.by, "started", None, e.at),), slots=state.slots, lookahead=state.lookahead,
-        capabilities=state.capabilities, cleanups=cleanups_in(dag),
+        versions=(Version(1, dag, e.by, "started", None, e.at, inputs=e.inputs),), slots=state.slots,
+        lookahead=state.lookahead, capabilities=state.capabilities, cleanups=cleanups_in(dag),
     )  # fmt: skip
     for seat in e.seats:
         state = seated(state, seat, 0)

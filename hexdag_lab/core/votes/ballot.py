@@ -25,7 +25,7 @@ class Choice(StrEnum):
     SEALED = "sealed"  # shown instead of the choice to voters who have not voted yet; never cast
 
 
-Vote = Literal["approve", "reject", "abstain", "request_changes"] | Choice | bool
+ChoiceLike = Literal["approve", "reject", "abstain", "request_changes"] | Choice | bool
 """What a voter may give as a choice."""
 BY_DEFAULT = "default"  #: value of `Ballot.via` if it was cast at the deadline, for a seat with `otherwise`
 CHOICES = (Choice.APPROVE, Choice.REJECT, Choice.ABSTAIN, Choice.REQUEST_CHANGES)
@@ -65,7 +65,7 @@ class Ballot:
 
         def __init__(
             self,
-            choice: Vote,
+            choice: ChoiceLike,
             reason: str = ...,
             voter: str = ...,
             at: float = ...,

@@ -432,7 +432,7 @@ def _beyond(ballot: Ballot, before: Effect, now: Effect) -> str:
 def kind_of(changeset: Changeset) -> str:
     """The kind of a change: add_node, add_subgraph, replace_node, remove, rewire, results, or composite."""
     added, removed, changed = changeset.added, changeset.removed, changeset.changed
-    if changeset.results and not changeset.nodes and not changeset.edges:
+    if (changeset.results or changeset.inputs) and not changeset.nodes and not changeset.edges:
         return "results"
     if added and not removed and not changed and all(down in added for _, down in changeset.edges):
         return "add_node" if len(added) == 1 else "add_subgraph"

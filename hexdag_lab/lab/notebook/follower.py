@@ -60,7 +60,7 @@ class Follower(NamedTuple):
         return json.dumps(self._asdict()).encode()
 
 
-class Claim:
+class NotebookClaim:
     """A notebook's sole right to follow a run. The run keeps going for it, whichever process leads the lab.
 
     Raises:

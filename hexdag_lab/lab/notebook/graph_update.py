@@ -1,139 +1,139 @@
-"""The change that makes a run's graph the one that a notebook's cells define. Pure: names and a state in, a change out.
+"""The change that makes a run's graph the one that a notebook's cells define: nodes and a state in, a change out.
 
 The nodes are wired as `Dag.of` would wire them, so the order of the cells does not matter. A node that no cell defines
-any more stays in the graph, and is named.
+any more stays in the graph.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import replace
-from types import CodeType
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from ...core.base.frozen import FrozenDict
-from ...core.dag.changeset import Changeset, Handling
+from ...core.base.errors import DagError
+from ...core.dag.changeset import Changeset
+from ...core.dag.code_change import same_node
+from ...core.dag.code_text import is_text, own_params
 from ...core.dag.dag import Dag, unbound_params
-from ...core.dag.node import NodeSpec, all_current
+from ...core.dag.node import NodeSpec, all_current, part_of
 from ...core.dag.structure.entry import Entry
 from ...core.dag.wiring import wire
 from ...core.machine.state import RunState
-from ...core.runs.run import NodeState, is_set_by_hand
-
-AS_IN = "as in "  #: how the reasons of changes begin that come from a notebook's cells
+from ...core.runs.inputs import differing
+from ...core.runs.value import Kept
+from .approved import History, history
 
 
 class GraphUpdate(NamedTuple):
-    """change    what to propose; empty if the graph is up to date
-    waiting   node -> the parameter that nothing fills; these are not in the graph yet
-    undefined nodes of the graph that no cell defines
-    costly    changed nodes that keep their results, because repeating the work takes too long: node -> seconds
-    rewritten nodes that a decision has changed or removed, and whose cells are still as before that"""
+    """The difference between a notebook and a run.
+
+    Attributes:
+        change: Its nodes, edges and inputs; empty if the graph is up to date. `refresh` says what runs again.
+        edited: The changed nodes whose own function, parameters or wires differ, and not only something they use.
+        waiting: The nodes whose cells are not in the graph, each with the parameter that nothing fills.
+        rewritten: The nodes that an approved change has given other code or removed.
+        problem: Why the notebook's nodes make no graph; `change` is empty then.
+        differing: The nodes whose cells differ from the graph.
+    """
 
     change: Changeset
-    waiting: dict[str, str]
-    undefined: tuple[str, ...]
-    costly: dict[str, float]
+    edited: frozenset[str] = frozenset()
+    waiting: Mapping[str, str] = {}
     rewritten: tuple[str, ...] = ()
+    problem: str = ""
+    differing: frozenset[str] = frozenset()
 
 
 def graph_update(
-    state: RunState, defined: Mapping[str, NodeSpec], old_code: Any, most_seconds: float, now: float
+    state: RunState,
+    defined: Iterable[NodeSpec],
+    *,
+    inputs: Mapping[str, Kept],
+    merged: Callable[[History, NodeSpec], NodeSpec | None],
 ) -> GraphUpdate:
-    """The update of a run to the nodes that a notebook defines, by name.
+    """Return the update of a run to the nodes and inputs that a notebook defines.
 
-    old_code(spec)  the function of a node of the run, to see whether it has changed itself, or only something it uses
-    most_seconds    results are made again at once if that repeats less work than this
-
-    Raises `DagError`, as for a cycle."""
-    head = state.dag
-    new = dict(zip(defined, all_current(defined.values()), strict=True))
-    changed = {name for name, spec in new.items() if name not in head or not _same(spec, head.nodes[name])}
-    kept = {name for name in changed if _was_rewritten(state, new[name])}
-    changed -= kept
-    there = {name: spec for name, spec in new.items() if name in head or name not in kept}
-    target, waiting = _wired(state, there, changed)
-    change = Changeset.between(head, target)
-    rewritten = {name for name in change.changed if _own_code(new[name].fn) != _own_code(old_code(head.nodes[name]))}
-    seconds = {name: _repeated(state, name, now) for name in rewritten}
-    cheap = sum(seconds.values()) < most_seconds
-    handling = {}
-    for name in {*change.changed, *(down for _, down in change.edges if down in head)}:
-        rewired = name not in change.changed and not is_set_by_hand(state.nodes[name])
-        again = cheap and (name in rewritten or rewired)
-        handling[name] = Handling("restart" if again else "finish_old", "rerun" if again else "stale")
-    undefined = tuple(sorted(name for name in head if name not in new))
-    costly = {} if cheap else {name: cost for name, cost in sorted(seconds.items()) if cost}
-    return GraphUpdate(replace(change, handling=FrozenDict(handling)), waiting, undefined, costly, tuple(sorted(kept)))
-
-
-def content(change: Changeset) -> Any:
-    """The nodes and edges that a change sets, without where their code is stored or which results it keeps."""
-    return {name: (node.old, node.after) for name, node in change.nodes.items()}, dict(change.edges)
+    `merged(history, cell)` returns the node for a cell that differs from the graph: see `approved.merged`."""
+    head, cells = state.dag, {spec.name: spec for spec in all_current(defined)}
+    new, rewritten = dict[str, NodeSpec](), list[str]()
+    try:
+        for name, cell in _with_parts(cells).items():
+            if name in head and same_node(head.nodes[name], cell):
+                if not head.dependencies(name).issuperset(cell.deps):
+                    new[name] = head.nodes[name].after(cell.deps)
+                continue
+            spec = merged(history(state, name), cell)
+            if spec is None or not same_node(spec, cell):
+                rewritten += [] if part_of(cell) else [name]
+            if spec is not None and (name not in head or not same_node(head.nodes[name], spec)):
+                new[name] = spec if spec is cell else spec.after(_explicit(head, name))
+        dropped = _dropped_parts(head, cells, rewritten)
+        fresh = new or dropped or not _is_wired(head)
+        target, waiting = _wired(head, new, dropped, inputs) if fresh else (head, {})
+    except DagError as error:
+        return GraphUpdate(Changeset.on(head), problem=str(error), differing=frozenset(new))
+    change = replace(Changeset.between(head, target), inputs=differing(state.inputs, inputs))
+    edited = {name for name in change.changed if _is_edited(head.nodes[name], target.nodes[name])}
+    edited |= {down for _, down in change.edges if down in head and down in target}
+    return GraphUpdate(change, frozenset(edited), waiting, tuple(sorted(rewritten)), differing=frozenset(new))
 
 
-def _same(new: NodeSpec, old: NodeSpec) -> bool:
-    """Whether a node of the graph is as the notebook defines it; shipped code has another reference, not another
-    digest."""
-    return new.placed().digest == old.digest
+def content(change: Changeset) -> object:
+    """Return what a change sets, without where its code is stored or what runs again."""
+    nodes = {name: (node.old, node.after) for name, node in change.nodes.items()}
+    return nodes, dict(change.edges), dict(change.inputs)
 
 
-def _was_rewritten(state: RunState, new: NodeSpec) -> bool:
-    """Whether a node was changed or removed by a decision, and the notebook still defines it as before that."""
-    before, given, decided = None, None, False
-    for version in state.versions:
-        spec = version.dag.nodes.get(new.name)
-        if spec == before:
-            continue
-        before = spec
-        decided = version.number > 1 and not version.reason.startswith(AS_IN)
-        given = given if decided else spec
-    return decided and given is not None and _same(new, given)
+def _with_parts(cells: dict[str, NodeSpec]) -> dict[str, NodeSpec]:
+    found = dict(cells)
+    for cell in cells.values():
+        for part in cell.parts() if cell.outputs else ():
+            if part_of(found.setdefault(part.name, part)) != cell.name and not part_of(cells.get(part.name, cell)):
+                raise DagError(f"{part.name} is both a node and one of the outputs of {cell.name}; rename one")
+            found[part.name] = part
+    return found
 
 
-def _wired(state: RunState, new: dict[str, NodeSpec], changed: set[str]) -> tuple[Dag, dict[str, str]]:
-    """The graph with all nodes that have their inputs, and the others with the parameter that lacks one."""
-    head, waiting = state.dag, dict[str, str]()
+def _dropped_parts(head: Dag, cells: Mapping[str, NodeSpec], rewritten: Container[str]) -> set[str]:
+    """Return the parts that their node's `outputs` no longer name, unless a node needs them."""
+    parts = {name: whole for name, entry in head.entries.items() if (whole := part_of(entry.spec)) in cells}
+    gone = (name for name, whole in parts.items() if name not in cells[whole].outputs and whole not in rewritten)
+    return {name for name in gone if not head.dependents(name) and (name not in cells or part_of(cells[name]))}
+
+
+def _explicit(head: Dag, name: str) -> list[str]:
+    """Return the upstreams of a node that its parameters do not name."""
+    return [w.up for w in head.wires(name) if w.param != w.up] if name in head else []
+
+
+def _is_edited(old: NodeSpec, new: NodeSpec) -> bool:
+    if own_params(old) != own_params(new):
+        return True
+    return not is_text(new) and bool(old.code.own) and old.code.own != new.code.own
+
+
+def _is_wired(head: Dag) -> bool:
+    """Whether no free parameter has the name of a node, as after another proposal has added that node."""
+    return all(wire(entry.spec, (), head.__contains__, entry.wires) == entry.wires for entry in head.entries.values())
+
+
+def _wired(
+    head: Dag, new: Mapping[str, NodeSpec], dropped: set[str], inputs: Container[str]
+) -> tuple[Dag, dict[str, str]]:
+    """Return the graph with all nodes that have their inputs, and the others with the parameter that lacks one."""
+    waiting: dict[str, str] = {}
     while True:
-        names = {*head, *new} - {name for name in waiting if name not in head}
-        entries = []
+        names = {*head, *new} - dropped - {name for name in waiting if name not in head}
+        entries, found = [], {}
         for name in sorted(names):
-            fresh = name in changed and name not in waiting
+            fresh = name in new and name not in waiting
             spec = new[name] if fresh else head.nodes[name]
             deps, present = (spec.deps, ()) if fresh else ((), head.wires(name))
-            entries.append((spec, wire(spec, [dep for dep in deps if dep in names], names.__contains__, present)))
-        found = {}
-        for spec, wires in entries:
-            missing = [p for p in unbound_params(Entry(spec.placed(), wires)) if not _is_input(state, spec.name, p)]
-            if missing and spec.name in changed and spec.name not in waiting:
-                found[spec.name] = missing[0]
+            wires = wire(spec, [dep for dep in deps if dep in names], names.__contains__, present)
+            entries.append((spec, wires))
+            free = unbound_params(Entry(spec.placed(), wires)) if fresh else ()
+            if missing := [p for p in free if p not in inputs and f"{name}.{p}" not in inputs]:
+                found[name] = missing[0]
         if not found:
             return Dag.from_entries(entries, head.version), waiting
         waiting |= found
-
-
-def _is_input(state: RunState, node: str, param: str) -> bool:
-    return param in state.inputs or f"{node}.{param}" in state.inputs
-
-
-def _repeated(state: RunState, name: str, now: float) -> float:
-    """Seconds of work that are done again if a node runs again, with all that depends on it."""
-    total = 0.0
-    for node in (name, *state.dag.below(name)):
-        rec = state.nodes[node]
-        if rec.state is NodeState.SUCCEEDED:
-            total += rec.seconds
-        elif rec.state is NodeState.RUNNING:
-            total += max(0.0, now - rec.began)
-    return total
-
-
-def _own_code(fn: Any) -> Any:
-    """The digest of a function itself, without its helpers, constants and line numbers."""
-    code = getattr(fn, "__code__", None)
-    return None if code is None else _plain(code)
-
-
-def _plain(code: CodeType) -> tuple[Any, ...]:
-    constants = tuple(_plain(item) if isinstance(item, CodeType) else repr(item) for item in code.co_consts)
-    return code.co_code, code.co_names, code.co_varnames, constants

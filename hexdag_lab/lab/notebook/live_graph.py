@@ -1,7 +1,7 @@
 """`LiveGraph`: a run whose graph follows the cells of a notebook.
 
-When no cell has run for a moment, or when a cell asks the run for something, the difference between the notebook's
-nodes and the run's graph becomes one proposal.
+When no cell has run for a moment, or when a cell asks the run for something, the difference between the notebook and
+the run becomes one proposal. It also refreshes what is outdated around the nodes whose cells have run.
 """
 
 from __future__ import annotations
@@ -9,30 +9,47 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple
+from types import FrameType
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ...core.base import screens
-from ...core.base.errors import DagError, HexdagError, Refused
-from ...core.dag.node import Node, NodeSpec
+from ...core.base.errors import HexdagError, Refused
+from ...core.dag.changeset import Changeset
+from ...core.dag.followers import FollowingRun, followers
+from ...core.dag.node import part_of
 from ...core.machine.proposals.other_results import rerun_stale
-from ...core.votes.proposal import ProposalState
+from ...core.machine.state import RunState
+from ...core.runs.inputs import readers
+from ...core.runs.value import Kept
+from ...core.votes.proposal import Proposal, ProposalState
 from ...runtime.publish.feed import Feed
 from ...runtime.publish.run_view import RunView
 from ..connection.connection import Connection
-from ..kernel import current_shell
+from ..file_check import changed_file, check_files
+from ..kernel import current_shell, deleted_cells
 from ..proposal import ProposalHandle, submit
-from .cells import names_in
-from .follower import Claim, notebook_name
-from .graph_update import AS_IN, content, graph_update
+from ..results import STORED_WITHIN, awaited_result, warn_of_outdated
+from ..waiting import needed, wait
+from .approved import AS_IN, history, merged
+from .definitions import Defined, definitions_in
+from .follower import NotebookClaim, notebook_name
+from .graph_update import GraphUpdate, content, graph_update
+from .refresh import Refresh, refresh
+
+if TYPE_CHECKING:
+    from IPython.core.interactiveshell import ExecutionInfo, InteractiveShell
 
 IDLE = 1.0  #: seconds without a cell until the graph is updated
-REPEAT_AT_ONCE = 30.0  #: seconds of work that a changed function may repeat without being asked
+REPEAT_AT_ONCE = 30.0  #: seconds of work that a cell may repeat without asking
 _TURNED_DOWN = frozenset({ProposalState.REJECTED, ProposalState.EXPIRED, ProposalState.WITHDRAWN})
+_RACES = frozenset({"running", "not-run", "blocked"})  #: checks that fail if a node has moved on meanwhile
 
 
-def shell_here() -> Any:
-    """This notebook's shell. Raises `Refused` outside of IPython."""
+def shell_here() -> InteractiveShell:
+    """Return this notebook's shell. Raises `Refused` outside of IPython."""
     shell = current_shell()
     if shell is None or not hasattr(shell, "events"):
         text = "a run can only follow the cells of a notebook"
@@ -40,34 +57,62 @@ def shell_here() -> Any:
     return shell
 
 
-class Sync(NamedTuple):
-    """What an update of the graph has found. `problem` says why nothing was proposed; `GraphUpdate` has the rest."""
+class GraphSync(NamedTuple):
+    """What an update of the graph has found.
+
+    Attributes:
+        problem: Why the notebook's change is not in the graph, or not yet.
+        behind: The nodes whose cells are not in the graph, with the reason for each.
+        waiting: Of these, the nodes with a parameter that nothing fills, and its name.
+        undefined: The nodes that the notebook has added and no longer defines.
+        held: The outdated nodes that were not run again, with the reason for each.
+        rewritten: The nodes that an approved change has given other code or removed.
+    """
 
     problem: str = ""
+    behind: Mapping[str, str] = {}
     waiting: Mapping[str, str] = {}
     undefined: tuple[str, ...] = ()
-    costly: Mapping[str, float] = {}
+    held: Mapping[str, str] = {}
     rewritten: tuple[str, ...] = ()
 
 
-class LiveGraph:
-    """Updates one run, which must have been started: see `Run.follow`. `on_sync` is called after each update."""
+class LiveGraph(FollowingRun):
+    """Updates one run, which must have been started: see `Run.follow`.
 
-    def __init__(self, connection: Connection, run_id: str, *, repeat: float, take_over: bool) -> None:
-        self._connection, self.run_id, self._repeat = connection, run_id, repeat
+    Attributes:
+        sync: What the latest update has found.
+        defined: The notebook's nodes when they were last looked for.
+        on_sync: Called after each update.
+        on_stop: Called when the run stops following.
+        on_cell: Called after each cell, with the nodes that the cell has made.
+    """
+
+    def __init__(
+        self, connection: Connection, run_id: str, *, repeat: float, take_over: bool, inputs: Mapping[str, Kept] | None
+    ) -> None:
+        self._connection, self.run_id, self._repeat, self._inputs = connection, run_id, repeat, inputs
         self.shell = shell_here()
         self.notebook = notebook_name(self.shell)
-        self.on_sync: Callable[[Sync], None] = lambda sync: None
+        self.sync = GraphSync()
+        self.on_sync: Callable[[], None] = lambda: None
+        self.on_stop: Callable[[], None] = lambda: None
+        self.on_cell: Callable[[list[str]], None] = lambda names: None
         self._lock, self._updating = threading.RLock(), 0  # the thread that updates the graph, which also asks the run
         self._timer: threading.Timer | None = None
-        self._names = names_in(self.shell)
-        self._listeners: list[tuple[str, Callable[[Any], None]]] = []
-        if (old := live_graph_of(connection, run_id)) is not None:
+        self._definitions = definitions_in(self.shell)
+        self._wanted, self._retried, self._made = set[str](), set[str](), list[str]()
+        self._asked: tuple[str, frozenset[str]] | None = None  # an open proposal, and the nodes that it refreshes
+        old = live_graph_of(connection, run_id)
+        self.defined: dict[str, Defined] = old.defined if old else {}
+        self._ever: set[str] = old._ever if old else set()  # all nodes that this kernel has defined
+        if old is not None:
             old.stop()
-        self._claim = Claim(connection, run_id, self.notebook, take_over=take_over)
-        _graphs[connection, run_id] = self
-        self.listen("pre_run_cell", self._cell_begins)
-        self.listen("post_run_cell", self._cell_ended)
+        self._claim = NotebookClaim(connection, run_id, self.notebook, take_over=take_over)
+        followers.append(self)
+        self._listeners = {"pre_run_cell": self._cell_begins, "post_run_cell": self._cell_ended}
+        for event, function in self._listeners.items():
+            self.shell.events.register(event, function)
         screens.show(self, "cells")
 
     @property
@@ -78,116 +123,260 @@ class LiveGraph:
     @property
     def view(self) -> RunView:
         """The run as it is now, without an update."""
-        return RunView(self.feed.state, self._connection.client.reader(self.run_id))
-
-    def listen(self, event: str, function: Callable[[Any], None]) -> None:
-        """Call a function at an event of the shell, for as long as the run follows this notebook."""
-        self._listeners.append((event, function))
-        self.shell.events.register(event, function)
+        return RunView(self.feed.state, self._connection.client.reader(self.run_id), behind=self.sync.behind)
 
     def stop(self) -> None:
-        """Follow the cells no longer; the run stays as it is."""
-        _graphs.pop((self._connection, self.run_id), None)
+        """Stop following the cells. The run stays as it is."""
+        if self not in followers:
+            return
+        followers.remove(self)
         self._claim.release()
+        self.on_stop()
         if self._timer is not None:
             self._timer.cancel()
-        for event, function in self._listeners:
+        for event, function in self._listeners.items():
             if function in self.shell.events.callbacks[event]:
                 self.shell.events.unregister(event, function)
 
     # -- cells
 
-    def _cell_begins(self, info: Any = None) -> None:
+    def _cell_begins(self, info: ExecutionInfo) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        if info is not None:
-            self._names.run(info)
-
-    def _cell_ended(self, result: Any) -> None:
-        self._timer = threading.Timer(IDLE, self.update)
-        self._timer.daemon = True
-        self._timer.start()
-
-    def _defined(self) -> dict[str, NodeSpec]:
-        """The notebook's nodes by name: the last definition wins. What its cell no longer defines is left out."""
-        gone, found = self._names.gone, {}
-        for name, value in list(self.shell.user_ns.items()):
-            if isinstance(value, Node) and not name.startswith("_"):
-                cell_made = value.__hexdag_fn__.__module__ == "__main__"
-                if not (cell_made and value.__hexdag_fn__.__name__ in gone):
-                    found[value.spec.name] = value.spec
-        return found
-
-    # -- the graph
-
-    def update_in_cell(self) -> None:
-        """A cell reads from the run: first apply the definitions of the cells above it."""
-        if threading.current_thread() is threading.main_thread():
-            self.update()
-
-    def update(self) -> None:
-        """Propose the difference, and print problems once."""
-        me = threading.get_ident()
-        if self._updating == me:
-            return
         with self._lock:
-            self._updating = me
-            try:
-                if other := self._claim.lost_to():
-                    self.stop()
-                    sync = Sync(f"the notebook {other} follows run {self.run_id} now")
-                else:
-                    sync = self._propose()
-            except (DagError, HexdagError, OSError) as error:
-                sync = Sync(f"the graph stays as it is: {error}")
-            finally:
-                self._updating = 0
-            self.on_sync(sync)
+            self._definitions.cell_begins(info, deleted_cells(self.shell))
 
-    def _propose(self) -> Sync:
-        state, shipping = self.feed.state, self._connection.shipping
+    def node_made(self, node: object, caller: FrameType) -> None:
+        self._definitions.node_made(node, caller)
 
-        def old_code(spec: NodeSpec) -> Any:
-            return spec.fn or shipping.node_code(spec).fn
+    def _cell_ended(self, _: object) -> None:
+        with self._lock:
+            self._definitions.cell_ended()
+            self._scan()
+            made, self._made = list(dict.fromkeys(self._made)), []
+        self.on_cell(made)
+        if not self._wanted:  # no node will run, so there is no reason to wait for further cells
+            self.update()
+        else:
+            self._timer = threading.Timer(IDLE, self.update)
+            self._timer.daemon = True
+            self._timer.start()
 
-        found = graph_update(state, self._defined(), old_code, self._repeat, time.time())
-        refused, owner = "", self._connection.owner.id
-        if not found.change.empty:
-            mine = [p for p in state.proposals.values() if p.by == owner and p.reason == self._reason]
-            same = [p for p in mine if content(p.changeset) == content(found.change)][-1:]
-            if same and same[0].state in _TURNED_DOWN:
-                refused = f"{same[0].id} is {same[0].state}, so the graph stays as it is: {same[0].why}"
-            elif not same or same[0].terminal:
-                reply, change = next((p.id for p in mine if not p.terminal), ""), shipping.changeset(found.change)
-                submit(self._connection, self.run_id, change, by=owner, reason=self._reason, in_reply_to=reply)
-        return Sync(
-            problem=refused,
-            waiting=found.waiting,
-            undefined=found.undefined if self._names else (),  # right after a restart no cell has run yet
-            costly={} if refused else found.costly,
-            rewritten=found.rewritten,
-        )
+    def _scan(self) -> None:
+        """Look for the notebook's nodes, and note those whose cells have run."""
+        found = {name: one for name, one in self._definitions.scan().items() if not one.by_hand or name in self._given}
+        made = [name for name, one in found.items() if not one.is_from(self.defined.get(name))]
+        self._made += made
+        self._wanted.update(made)
+        self._retried.update(self._ever.intersection(made))  # after a restart, a failure is not repeated
+        self._ever.update(found)
+        self.defined = found
+
+    @property
+    def _given(self) -> set[str]:
+        return {name for name in self._ever if name in self.feed.state.dag}
+
+    # -- reading
+
+    @property
+    def deferred(self) -> bool:
+        """Whether the next update may have to run a node again that was running at the last one."""
+        return bool(self._wanted) and self._asked is None
+
+    def result(self, name: str, timeout: float | None, *, refresh: bool = True) -> Any:
+        """Wait for a node alone, and return its result. `refresh`: first run what is outdated around it."""
+        give_up = None if timeout is None else time.monotonic() + timeout
+
+        def left() -> float | None:
+            return None if give_up is None else max(0.0, give_up - time.monotonic())
+
+        with self._lock:
+            self._wanted.update([name] if refresh else [])
+        self.update()
+        if self._asked is not None:
+            wait(self.feed, partial(self._is_decided, self._asked[0], name), left(), self._needed)
+            self.update()
+        if name not in self.feed.state.nodes and name in self.sync.behind:
+            raise Refused(
+                f"{name} is not in the graph: {self.sync.behind[name]}", rule="not-in-graph", fix="fix its cell"
+            )
+        value = awaited_result(self._connection, self.run_id, name, left())
+        if self.deferred:
+            self.update()
+            value = awaited_result(self._connection, self.run_id, name, left())
+        warn_of_outdated(self.view, [name])
+        return value
+
+    def _is_decided(self, id_: str, node: str, state: RunState) -> bool:
+        """Whether a proposal is decided, or waits for people while a node has an older result to show."""
+        proposal = state.proposals[id_]
+        return proposal.terminal or (node in state.nodes and bool(needed(state, proposal)))
+
+    def _needed(self, state: RunState) -> str:
+        return "" if self._asked is None else needed(state, state.proposals[self._asked[0]])
 
     def run_stale(self) -> ProposalHandle:
         """Propose to run all stale nodes again."""
         change = rerun_stale(self.feed.state)
         return submit(self._connection, self.run_id, change, by=None, reason="their results are stale")
 
+    # -- updating
+
+    def update(self) -> None:
+        """Propose the difference between the notebook and the run."""
+        me = threading.get_ident()
+        if self._updating == me:
+            return
+        with self._lock:
+            self._updating = me
+            try:
+                if self not in followers:
+                    return
+                if other := self._claim.lost_to():
+                    self.stop()
+                    self.sync = GraphSync(f"the notebook {other} follows run {self.run_id} now")
+                else:
+                    self.sync = self._synced()
+            except (HexdagError, OSError) as error:
+                self.sync = GraphSync(f"the graph stays as it is: {error}", self.sync.behind)
+            finally:
+                self._updating = 0
+            self.on_sync()
+
+    def _synced(self) -> GraphSync:
+        self._scan()
+        check_files(self._connection, self.run_id)
+        state = self.feed.state
+        if self._asked is not None and state.proposals[self._asked[0]].terminal:
+            self._wanted -= self._asked[1]
+            self._asked = None
+        found = graph_update(
+            state,
+            [one.spec for one in self.defined.values()],
+            inputs=state.inputs if self._inputs is None else self._inputs,
+            merged=partial(merged, shipping=self._connection.shipping),
+        )
+        behind = {name: one.problem for name, one in self.defined.items() if one.problem}
+        behind |= {name: f"nothing fills its parameter {param!r}" for name, param in found.waiting.items()}
+        problem = "\n".join(
+            f"{name} stays as it is: {one.problem}" for name, one in self.defined.items() if one.problem
+        )
+        held: dict[str, str] = {}
+        if found.problem:
+            problem = f"the graph stays as it is: {found.problem}"
+            behind |= dict.fromkeys(found.differing, f"its cell is not in the graph: {found.problem}")
+        else:
+            try:
+                planned = self._planned(found)
+                why, held = self._propose(planned), planned.held
+            except HexdagError as error:
+                why = f"the graph stays as it is: {error}"
+            if why:
+                problem, held = why, {}
+                changed = (*found.change.touches, *readers(state.dag, state.inputs, found.change))
+                behind |= dict.fromkeys(changed, f"its cell is not in the graph: {why}")
+        return GraphSync(problem, behind, found.waiting, self._undefined(), held, found.rewritten)
+
+    def _planned(self, found: GraphUpdate) -> Refresh:
+        """Add to a change what becomes of the results."""
+        if found.change.empty and not self._wanted:
+            return Refresh(found.change, {})
+        if not found.change.empty:
+            with suppress(TimeoutError):  # an earlier result only comes back once it is stored
+                self.feed.wait(lambda state: not state.unstored, STORED_WITHIN)
+        state = self.feed.state
+        inputs_changed = readers(state.dag, state.inputs, found.change).keys() & self.defined.keys()
+        return refresh(
+            state,
+            found.change,
+            wanted=self._wanted | inputs_changed,
+            edited=found.edited,
+            retried=self._retried,
+            most_seconds=self._repeat,
+            now=time.time(),
+            same_files=lambda rec: not changed_file(self._connection, rec),
+        )
+
+    def _propose(self, planned: Refresh) -> str:
+        """Propose a change unless that was done before. Returns why it is not applied; "" if it is."""
+        change, owner = planned.change, self._connection.owner.id
+        mine = [p for p in self.feed.state.proposals.values() if p.by == owner and p.reason == self._reason]
+        same = next((p for p in reversed(mine) if content(p.changeset) == content(change)), None)
+        if change.empty:
+            proposal = None
+            if self._asked is not None:  # the edit was undone
+                ProposalHandle(self._connection, self.run_id, self._asked[0]).withdraw()
+        elif same is not None and _still_counts(same, change):
+            proposal = same
+        else:
+            reply, shipped = (
+                next((p.id for p in mine if not p.terminal), ""),
+                self._connection.shipping.changeset(change),
+            )
+            made = submit(self._connection, self.run_id, shipped, by=owner, reason=self._reason, in_reply_to=reply)
+            check_files(self._connection, self.run_id)  # a result that came back has the marks of its time
+            proposal = self.feed.state.proposals[made.id]
+        if proposal is not None and not proposal.terminal:
+            self._asked = proposal.id, frozenset(self._wanted)
+            people = needed(self.feed.state, proposal)
+            return f"{proposal.id} waits for a vote" + (f" of {people}" if people else "")
+        self._asked = None
+        if not planned.deferred and not (proposal and _lost_race(proposal)):
+            self._wanted.clear()
+            self._retried.clear()
+        if proposal is None or proposal.state in (ProposalState.APPLIED, ProposalState.SUPERSEDED):
+            return ""
+        return f"{proposal.id} is {proposal.state}, so the graph stays as it is: {proposal.why}"
+
     @property
     def _reason(self) -> str:
         return f"{AS_IN}{Path(self.notebook).name}"
 
+    def _undefined(self) -> tuple[str, ...]:
+        """Return the notebook's former nodes. One whose cell has not run yet counts only if the saved file lacks it."""
+        state = self.feed.state
+        lacking = {
+            name: spec for name, spec in state.dag.nodes.items() if name not in self.defined and not part_of(spec)
+        }
+        saved = _saved_text(self.notebook) if lacking.keys() - self._ever else None
+        return tuple(
+            name
+            for name, spec in sorted(lacking.items())
+            if name in self._ever
+            or (saved and spec.code.module == "__main__" and spec.code.name not in saved and history(state, name).given)
+        )
 
-_graphs: dict[tuple[Connection, str], LiveGraph] = {}
+
+def _still_counts(earlier: Proposal, change: Changeset) -> bool:
+    """Whether an earlier proposal of the same nodes answers for a change: it is open, or it was turned down."""
+    if not earlier.terminal:
+        return earlier.changeset.results.keys() == change.results.keys()
+    edits = bool(change.nodes or change.edges or change.inputs)
+    return edits and earlier.state in _TURNED_DOWN and earlier.decided_by != earlier.by and not _lost_race(earlier)
+
+
+def _lost_race(proposal: Proposal) -> bool:
+    return any(not check.ok and check.rule in _RACES for check in proposal.checks)
+
+
+def _saved_text(notebook: str) -> str | None:
+    """Return the text of the notebook's file; None if it is not known or cannot be read."""
+    for path in (Path(notebook), Path(Path(notebook).name)):
+        with suppress(OSError):
+            return path.read_text("utf-8", "replace")
+    return None
 
 
 def live_graph_of(connection: Connection, run_id: str) -> LiveGraph | None:
     """Return the graph by which a run follows this notebook, if it does."""
-    return _graphs.get((connection, run_id))
+    return next((graph for graph in _graphs(connection) if graph.run_id == run_id), None)
 
 
 def stop_following(connection: Connection) -> None:
     """Let no run of a lab follow this notebook any longer."""
-    for (other, _), graph in list(_graphs.items()):
-        if other is connection:
-            graph.stop()
+    for graph in _graphs(connection):
+        graph.stop()
+
+
+def _graphs(connection: Connection) -> list[LiveGraph]:
+    return [graph for graph in followers if isinstance(graph, LiveGraph) and graph._connection is connection]

@@ -13,9 +13,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from types import ModuleType
 from typing import Any
 
-from ...core.base.errors import SchemaError
+from ...core.base.errors import DuplicateNode, SchemaError
 from ...core.dag.dag import Dag
-from ...core.dag.node import Node, NodeSpec
+from ...core.dag.node import Node, NodeSpec, name_of
 from ...worker.results.pickling import dumps
 
 _UNFIT = re.compile(r"[^\w-]")
@@ -107,19 +107,39 @@ def _of_task(name: str, task: Any, names: Mapping[Any, str]) -> NodeSpec:
 # -- functions
 
 
-def from_functions(module: ModuleType) -> Dag:
-    """The graph of a module's own functions and `@node`s, wired by the names of their parameters.
+def from_functions(module: ModuleType, *more: ModuleType) -> Dag:
+    """Make a graph of the functions and `@node`s that modules define, wired by the names of their parameters.
 
-    A parameter called like a function takes its result; any other required one is an input of the graph. What begins
-    with "_", is a class, or was imported from elsewhere, is no node. Raises `SchemaError` for a module without
-    functions, and what `Dag.of` raises.
+    A parameter that is named like a function takes its result. Any other required one is an input of the graph. Names
+    that begin with "_", classes, and functions that were imported from elsewhere are no nodes.
+
+    Args:
+        module: A module.
+        *more: Further modules, whose functions join the same graph.
+
+    Raises:
+        SchemaError: For a module without functions.
+        DuplicateNode: If two modules define the same name.
+
+    Example:
+        >>> dag = hx.from_functions(features, models)
     """
-    if not isinstance(module, ModuleType):
-        raise SchemaError(f"from_functions takes a module, not {module!r}; of functions themselves: Dag.of(load, fit)")
-    found = [fn for name, fn in sorted(vars(module).items()) if _is_step(name, fn, module)]
-    if not found:
-        raise SchemaError(f"module {module.__name__} has no functions of its own whose names do not begin with '_'")
-    return Dag.of(*found)
+    found: dict[str, Any] = {}
+    for one in dict.fromkeys(map(_module, (module, *more))):
+        steps = {name_of(fn): fn for name, fn in sorted(vars(one).items()) if _is_step(name, fn, one)}
+        if not steps:
+            raise SchemaError(f"module {one.__name__} has no functions of its own whose names do not begin with '_'")
+        if twice := sorted(steps.keys() & found.keys()):
+            text = f"the modules {found[twice[0]].__module__} and {one.__name__} both define {twice[0]}"
+            raise DuplicateNode(f"{text}; rename one, or let the name of a helper begin with '_'")
+        found |= steps
+    return Dag.of(*found.values())
+
+
+def _module(given: object) -> ModuleType:
+    if not isinstance(given, ModuleType):
+        raise SchemaError(f"from_functions takes a module, not {given!r}; of functions themselves: Dag.of(load, fit)")
+    return given
 
 
 def _is_step(name: str, value: Any, module: ModuleType) -> bool:

@@ -137,7 +137,7 @@ class Shipping:
         new = {name: change.new for name, change in changeset.nodes.items() if change.new is not None}
         shipped = dict(zip(new, map(self.spec, all_current(new.values())), strict=True))
         nodes = {name: NodeChange(change.old, shipped.get(name)) for name, change in changeset.nodes.items()}
-        return Changeset(changeset.base, nodes, changeset.edges, changeset.handling, results=changeset.results)
+        return replace(changeset, nodes=nodes, target=None, reason="", in_reply_to="")
 
     def sign(self, changeset: Changeset) -> Changeset:
         """A changeset from one of the lab's workers, with signed references to its code."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from fractions import Fraction
+from functools import cached_property
 from importlib import import_module
 from types import MappingProxyType
 from typing import Any, NamedTuple
@@ -14,6 +15,7 @@ from ...core.dag.changeset import Changeset
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff, diff
+from ...core.machine.explain.outdated import outdated, why_outdated
 from ...core.machine.explain.why import why
 from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.proposals.other_results import stale
@@ -70,6 +72,7 @@ class NodeView(NamedTuple):
         files: The files and folders that its result was made of, relative to its working directory if they are below
             it.
         files_watched: False for a result of an earlier release, or of a worker on another machine.
+        outdated: The cause, if it or a node above it is stale; otherwise empty.
     """
 
     name: str
@@ -90,6 +93,7 @@ class NodeView(NamedTuple):
     set_by: str | None = None
     files: tuple[str, ...] = ()
     files_watched: bool = True
+    outdated: str = ""
 
 
 class ProposalView:
@@ -287,8 +291,17 @@ class RunView:
         measured: Returns the metrics that a running node has reported so far.
     """
 
-    def __init__(self, state: RunState, read: Read, viewer: str | None = None, measured: Measured = nothing) -> None:
+    def __init__(
+        self,
+        state: RunState,
+        read: Read,
+        viewer: str | None = None,
+        measured: Measured = nothing,
+        *,
+        behind: Mapping[str, str] | None = None,
+    ) -> None:
         self.state, self._read, self._viewer, self._measured = state, read, viewer, measured
+        self.behind = behind or {}  # nodes whose cells are not in the graph, with the reason for each
 
     def in_state(self, state: RunState) -> RunView:
         """Return the same run in another state, such as an earlier one.
@@ -302,7 +315,7 @@ class RunView:
 
         :meta private:
         """
-        return RunView(self.state, self._read, viewer, self._measured)
+        return RunView(self.state, self._read, viewer, self._measured, behind=self.behind)
 
     @property
     def id(self) -> str:
@@ -323,6 +336,11 @@ class RunView:
     def stale(self) -> dict[str, str]:
         """The nodes whose results are older than their code or inputs, with the reason for each."""
         return stale(self.state)
+
+    @cached_property
+    def outdated(self) -> dict[str, str]:
+        """The stale nodes and all nodes below them, with the cause for each."""
+        return outdated(self.state, self.behind)
 
     @property
     def seq(self) -> int:
@@ -347,7 +365,7 @@ class RunView:
     @property
     def nodes(self) -> Mapping[str, NodeView]:
         """The nodes of the head version by name, sorted."""
-        return {name: self.node(name) for name in sorted(self.state.nodes)}
+        return {name: self._node(name, self.outdated.get(name, "")) for name in sorted(self.state.nodes)}
 
     def node(self, name: str) -> NodeView:
         """Return a node of any version.
@@ -355,6 +373,9 @@ class RunView:
         Raises:
             UnknownNode: If no version has a node of this name.
         """
+        return self._node(name, why_outdated(self.state, name, self.behind))
+
+    def _node(self, name: str, outdated: str) -> NodeView:
         rec = self._record(name)
         entry = self.state.dag.entries.get(name)
         made = rec.state is NodeState.SUCCEEDED and not rec.set_by
@@ -364,7 +385,7 @@ class RunView:
             entry.spec.code.digest.hex() if entry else "", str(rec.failure or ""),
             rec.failure.trace if rec.failure else "", rec.result is None or rec.result.where != "pool",
             rec.reuse.origin or None, rec.reuse.why or None, rec.code, rec.why_stale or None, rec.set_by or None,
-            files.paths if files else (), files is not None or not made,
+            files.paths if files else (), files is not None or not made, outdated,
         )  # fmt: skip
 
     @property

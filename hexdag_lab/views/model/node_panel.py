@@ -7,8 +7,8 @@ from textwrap import dedent
 from typing import Any
 
 from ...core.dag.code_text import own_params
+from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.why import why
-from ...core.machine.proposals.other_results import stale
 from ...core.machine.state import RunState
 from ...core.runs.metrics import NodeMetrics, leading
 from ...core.runs.run import NodeState
@@ -26,7 +26,7 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
     rec, spec = state.nodes[name], state.dag.nodes[name]
     return {
         "node": name, "state": rec.state.value, "why": why(state, name) or rec.reuse.why or "",
-        "stale": stale(state).get(name, ""), "set_by": rec.set_by, "seconds": round(rec.seconds, 3),
+        "stale": outdated(state).get(name, ""), "set_by": rec.set_by, "seconds": round(rec.seconds, 3),
         "began": rec.began if rec.state is NodeState.RUNNING else None, "worker": rec.worker,
         "attempt": max(1, rec.started), "version": rec.version, "reused": rec.reuse.origin,
         "function": spec.code.name, "digest": spec.code.digest.hex()[:12],

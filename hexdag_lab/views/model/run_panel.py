@@ -7,8 +7,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from ...core.machine.events import AnyEvent
+from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import seen_by, sentence
-from ...core.machine.proposals.other_results import stale
 from ...core.machine.state import RunState
 from ...core.runs.metrics import NodeMetrics, best, leading
 from ...core.runs.run import SETTLED, NodeState, RunStatus
@@ -35,7 +35,7 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
         for each, word in ATTENTION.items()
         if count[each]
     ]
-    old = stale(state)
+    old = outdated(state)
     chips += [{"text": f"{len(old)} stale", "search": "state:stale", "tone": "stale"}] if old else []
     used, limits = state.used(state.at), state.budget
     metric, way = leading(state.dag, found)

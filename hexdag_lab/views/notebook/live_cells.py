@@ -2,87 +2,116 @@
 
 from __future__ import annotations
 
-from IPython.core.interactiveshell import ExecutionResult
-from IPython.display import display
+from collections.abc import Iterator
+
+from IPython.display import DisplayHandle, display
 
 from ...core.base.safe_text import safe
-from ...core.dag.node import Node
 from ...core.runs.run import NodeState
 from ...lab.kernel import in_kernel
-from ...lab.notebook.cells import functions_in
-from ...lab.notebook.live_graph import LiveGraph, Sync
+from ...lab.notebook.live_graph import LiveGraph
+from ...lab.results import listed
+from ...runtime.publish.run_view import RunView
 
 SHORT = 200  #: characters of a result that a cell shows
 
 
 class LiveCells:
-    """Prints the state of each node that a cell defines, and the remarks of each sync, once."""
+    """Shows the state of each node below its cell, and prints each remark of a sync once."""
 
     def __init__(self, graph: LiveGraph) -> None:
-        self._graph, self._told = graph, ""
-        graph.on_sync = self._synced
-        graph.listen("post_run_cell", self._cell_ended)
+        self._graph, self._told = graph, set[str]()
+        self._shown: dict[DisplayHandle, tuple[list[str], str]] = {}  # the nodes of each output, and its text
+        graph.on_sync, graph.on_cell = self._synced, self._cell_ended
+        graph.on_stop = graph.feed.observe(lambda event: self._redraw())
 
-    def _synced(self, sync: Sync) -> None:
-        text = "\n".join(self._remarks(sync))
-        if text and text != self._told:
-            print(safe(text))
-            if sync.costly and in_kernel():
-                self._offer(sync)
-        self._told = text
+    # -- remarks
 
-    def _remarks(self, sync: Sync) -> list[str]:
-        lines = [sync.problem] if sync.problem else []
-        lines += [f"{node} waits: nothing fills its parameter {param!r}" for node, param in sync.waiting.items()]
-        if sync.undefined:
-            lines.append(f"no cell defines {', '.join(sync.undefined)}; it stays in the graph")
-        if sync.costly:
-            what = ", ".join(f"{name} ({seconds:.0f} s of work)" for name, seconds in sync.costly.items())
-            lines.append(f"changed, and not run again by itself: {what}; run.run_stale() runs it")
-        dag = self._graph.view.dag
-        if changed := [name for name in sync.rewritten if name in dag]:
-            names, first = ", ".join(changed), changed[0]
-            lines.append(
-                f"{names} runs on what was decided, not on its cell: print(run.source({first!r})) shows that, "
-                f"run.reload({first}) takes the cell"
-            )
-        if removed := [name for name in sync.rewritten if name not in dag]:
-            names, first = ", ".join(removed), removed[0]
-            lines.append(f"{names} was removed from the graph; run.propose(run.dag.add_node({first})) brings it back")
-        return lines
+    def _synced(self) -> None:
+        view = self._graph.view
+        remarks, marks, held = list(self._remarks(view)), self._marks(view), self._graph.sync.held
+        new = [line for line in remarks if line not in self._told]
+        fresh = [line for line, nodes in marks.items() if line not in self._told and held.keys().isdisjoint(nodes)]
+        if held:
+            what = ", ".join(f"{name} ({why})" for name, why in held.items())
+            fresh.append(f"changed, and not run again by itself: {what}; run.run_stale() runs it")
+        if new or fresh:
+            print(safe("\n".join([*new, *fresh])))
+        if fresh and in_kernel():
+            self._offer(view)
+        self._told = {*remarks, *marks}
+        self._redraw()
 
-    def _offer(self, sync: Sync) -> None:
-        """Show a button that runs changed functions whose results took a long time."""
+    def _remarks(self, view: RunView) -> Iterator[str]:
+        sync, defined = self._graph.sync, self._graph.defined
+        if sync.problem:
+            yield sync.problem
+        for name, param in sync.waiting.items():
+            if not self._is_template(name):
+                yield f"{name} waits: nothing fills its parameter {param!r}"
+        for name in sync.undefined:
+            yield f"no cell defines {name}; it stays in the graph, and run.remove({name!r}) removes it"
+        for name in sync.rewritten:
+            node = defined[name].spec.code.name if name in defined else name
+            if name in view.dag:
+                yield (
+                    f"{name} runs on what was decided, not on its cell: print(run.source({name!r})) shows that, "
+                    f"run.reload({node}) takes the cell"
+                )
+            else:
+                yield f"{name} was removed from the graph; run.propose(run.dag.add_node({name})) brings it back"
+
+    def _is_template(self, name: str) -> bool:
+        """Whether a node only serves to make others, as with `sweep`."""
+        defined = self._graph.defined
+        others = (one.spec for other, one in defined.items() if other not in self._graph.sync.waiting)
+        return name in defined and any(spec.fn is defined[name].spec.fn for spec in others)
+
+    def _marks(self, view: RunView) -> dict[str, list[str]]:
+        """Return a line for each cause of outdated results, with its nodes. It waits until their cells have run."""
+        by_cause, marks = dict[str, list[str]](), {}
+        for name, why in sorted(view.stale.items()):
+            if name in self._graph.defined:
+                by_cause.setdefault(why, []).append(name)
+        for why, names in by_cause.items():
+            old = sorted({*names, *view.dag.below(*names)}, key=lambda name: (view.dag.level(name), name))
+            them = "it" if len(old) == 1 else "them"
+            marks[f"outdated: {listed(old)} ({why}); run.run_stale() runs {them} again"] = old
+        return marks
+
+    def _offer(self, view: RunView) -> None:
+        """Show a button that runs the outdated nodes again."""
         from .propose_buttons import AskWidget
 
-        what = f"{', '.join(sync.costly)}, {sum(sync.costly.values()):.0f} s of work"
-        kept = "the results stay as they are, marked as stale"
+        old = sorted(view.outdated)
+        what = f"{listed(old)}: {sum(view.state.nodes[name].seconds for name in old):.0f} s of work"
+        kept = "the results stay as they are, marked as outdated"
         display(AskWidget(what, self._graph.run_stale, "Run again", "Keep results", kept))
 
-    def _cell_ended(self, result: ExecutionResult) -> None:
-        """Show the nodes that a cell defines: their state, and then their results."""
-        names = functions_in(str(result.info.raw_cell)) if result.info is not None else []
-        nodes = [n for name in names if isinstance(n := self._graph.shell.user_ns.get(name), Node)]
-        if not nodes:
+    # -- the nodes of a cell
+
+    def _cell_ended(self, names: list[str]) -> None:
+        if not names:
             return
-        lines = {node.name: f"{node.name}: new" for node in nodes}
-        handle = display({"text/plain": "\n".join(lines.values())}, raw=True, display_id=True)
+        text = "\n".join(f"{name}: new" for name in names)
+        handle = display({"text/plain": text}, raw=True, display_id=True)
+        others = {old: shown for old, shown in self._shown.items() if not set(shown[0]) <= set(names)}
+        self._shown = {**others, handle: (names, text)}
 
-        def changed(_: object) -> None:
-            now = {name: self._line(name) for name in lines}
-            if now != lines:
-                lines.update(now)
-                handle.update({"text/plain": safe("\n".join(lines.values()))}, raw=True)
+    def _redraw(self) -> None:
+        view, shown = self._graph.view, self._shown
+        for handle, (names, before) in list(shown.items()):
+            text = safe("\n".join(self._line(view, name) for name in names))
+            if text != before:
+                shown[handle] = names, text
+                handle.update({"text/plain": text}, raw=True)
 
-        self._graph.feed.observe(changed)
-
-    def _line(self, name: str) -> str:
-        view = self._graph.view
-        rec = view.state.nodes.get(name)
+    def _line(self, view: RunView, name: str) -> str:
+        rec, behind = view.state.nodes.get(name), view.behind.get(name)
         if rec is None:
-            return f"{name}: new"
+            return f"{name}: {behind or 'new'}"
         if rec.state is not NodeState.SUCCEEDED:
-            return f"{name}: {rec.state}" + (f" ({rec.why})" if rec.why else "")
-        shown = view.result_preview(name)
+            return f"{name}: {rec.state}" + (f" ({why})" if (why := behind or rec.why) else "")
+        shown, outdated = view.result_preview(name), view.outdated.get(name)
         value = f" = {shown.text[:SHORT]}" if shown.text else ""
-        return f"{name}{value}  ({rec.seconds:.1f} s)" + (f", stale: {rec.why_stale}" if rec.why_stale else "")
+        return f"{name}{value}  ({rec.seconds:.1f} s)" + (f", outdated: {outdated}" if outdated else "")

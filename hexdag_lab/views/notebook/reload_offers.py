@@ -18,7 +18,7 @@ from ...core.machine.state import RunState
 from ...lab import Run
 from ...lab.kernel import current_shell
 from ...lab.lab import connection_of, open_labs
-from ...lab.notebook.cells import functions_in
+from ...lab.notebook.definitions import functions_in
 from ...lab.notebook.live_graph import live_graph_of
 
 _watched: WeakSet[InteractiveShell] = WeakSet()

@@ -10,8 +10,8 @@ from typing import Any
 
 from ...core.base.errors import HexdagError
 from ...core.base.persistent.overlay import Overlay
+from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import story
-from ...core.machine.proposals.other_results import stale
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeRecord, NodeState
 from ...core.votes.proposal import Proposal
@@ -98,7 +98,7 @@ class RunScreen:
                 self._send(message)
         found = self._metrics(view, state)
         if whole:
-            self._label(run_panel.labels(state, found), list(stale(state)))
+            self._label(run_panel.labels(state, found), list(outdated(state)))
         if self.node not in state.nodes:
             self.node = ""
         head = run_panel.header(state, found, self._viewer, self._seconds_left(moment))

@@ -65,7 +65,7 @@ class TestMaking:
 
     def test_what_is_no_node_is_refused(self) -> None:
         with pytest.raises(SchemaError, match="expected a node"):
-            Dag.of([load, fit])
+            Dag.of(load, "fit")
 
 
 class TestCycles:

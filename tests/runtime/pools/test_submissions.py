@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from distributed import Scheduler
 
-from hexdag_lab.runtime.pools.dask.connection import Connection
+from hexdag_lab.runtime.pools.dask.connection import DaskConnection
 from tests.runtime.stores.load import until
 
 
@@ -13,7 +13,7 @@ from tests.runtime.stores.load import until
 def test_the_scheduler_keeps_nothing_of_a_submission_that_is_over() -> None:
     async def scenario() -> None:
         async with Scheduler(host="127.0.0.1", port=0, dashboard_address="127.0.0.1:0") as scheduler:
-            connection = Connection(scheduler.address, blobs=None)
+            connection = DaskConnection(scheduler.address, blobs=None)
             await connection.open({})
             for number in range(3):
                 key = f"fit-{number}"

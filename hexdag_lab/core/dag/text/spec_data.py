@@ -19,15 +19,15 @@ from ..code.function_code import Code, Param
 from ..code.models import Model, model_from_data, model_to_data
 from ..node import CALLBACKS, DEFAULTS, NodeSpec
 
-_PLAIN_FIELDS = (
+PLAIN_FIELDS = (
     "retries", "backoff", "timeout", "version", "agent", "cache", "effects", "durable", "exclusive", "blob",
     "optional", "concurrency", "metric", "best", "retry_on", "always", "files",
 )  # fmt: skip
-_plain_values = attrgetter(*_PLAIN_FIELDS)
-_PLAIN_DEFAULTS = tuple(DEFAULTS[name] for name in _PLAIN_FIELDS)
+_plain_values = attrgetter(*PLAIN_FIELDS)
+_PLAIN_DEFAULTS = tuple(DEFAULTS[name] for name in PLAIN_FIELDS)
 
 _FIELDS = frozenset(
-    {"!", "name", "code", "params", "requires", "after", "cost", "in_model", "out_model", *CALLBACKS, *_PLAIN_FIELDS}
+    {"!", "name", "code", "params", "requires", "after", "cost", "in_model", "out_model", *CALLBACKS, *PLAIN_FIELDS}
 )
 
 
@@ -68,7 +68,7 @@ def spec_to_data(spec: NodeSpec, code: Callable[[Code], Any] = code_to_record) -
         if (callback := getattr(spec, name)) is not None:
             data[name] = code(callback.code)
     if (plain := _plain_values(spec)) != _PLAIN_DEFAULTS:
-        for name, value, default in zip(_PLAIN_FIELDS, plain, _PLAIN_DEFAULTS, strict=True):
+        for name, value, default in zip(PLAIN_FIELDS, plain, _PLAIN_DEFAULTS, strict=True):
             if value != default:
                 data[name] = list(value) if isinstance(value, tuple) else value
     return data
@@ -84,7 +84,7 @@ def spec_from_data(data: Any, fit: Fit | None = None) -> NodeSpec:
         known = ", ".join(sorted(_FIELDS - {"!"}))
         raise SchemaError(f"node {data.get('name')!r}: unknown field {unknown[0]!r}; a node has {known}")
     try:
-        more: dict[str, Any] = {name: data[name] for name in _PLAIN_FIELDS if name in data}
+        more: dict[str, Any] = {name: data[name] for name in PLAIN_FIELDS if name in data}
         more |= {name: Callback(_code_from_data(data[name])) for name in CALLBACKS if data.get(name)}
         code, params = _code_from_data(data["code"]), decode_data(data.get("params", {}))
         return NodeSpec(

@@ -11,6 +11,7 @@ from dataclasses import replace
 
 from ...dag.changeset import Changeset
 from ...dag.conflict import Conflict
+from ...runs.inputs import readers
 from ...runs.run import SETTLED, NodeState, RunStatus
 from ...votes.proposal import Check, Effect, Proposal, ProposalState, asked_again
 from .. import effects as ef
@@ -155,7 +156,8 @@ def _make_room(step: Step, rebased: Changeset, effect: Effect) -> None:
     nodes = step.state.nodes
     lost = [n for n in (*effect.restart, *effect.cancel, *effect.rerun) if n in nodes]
     rewired = {down for _, down in rebased.edges if down in nodes}
-    touched = rewired.union(name for name in (*rebased.nodes, *rebased.results) if name in nodes)
+    reading = readers(step.state.dag, step.state.inputs, rebased)
+    touched = rewired.union(name for name in (*rebased.nodes, *rebased.results, *reading) if name in nodes)
     waiting = [n for n in touched if nodes[n].submitted and not busy(step.state, n)]
     # One that runs already, though an upstream is not accepted, was chained to what it may be losing here.
     waiting += [n for n in rewired if nodes[n].submitted and busy(step.state, n) and nodes[n].unmet]

@@ -11,6 +11,7 @@ from fractions import Fraction
 from ...dag.catalog import least_cost
 from ...dag.changeset import Changeset
 from ...dag.dag import unbound_params
+from ...runs.inputs import inputs_after
 from ...runs.plan import Plan, plan
 from ...runs.run import SETTLED
 from ...votes.agent import Seat
@@ -49,11 +50,11 @@ def examine(
 def _unbound(state: RunState, rebased: Changeset) -> list[Check]:
     assert rebased.target is not None
     touched = {*rebased.added, *rebased.changed, *(down for _, down in rebased.edges)}
-    found = []
-    for name in sorted(touched):
+    inputs, found = inputs_after(state.inputs, rebased), []
+    for name in sorted(rebased.target if rebased.inputs else touched):
         entry = rebased.target.entries.get(name)
         for param in unbound_params(entry) if entry else ():
-            if param not in state.inputs and f"{name}.{param}" not in state.inputs:
+            if param not in inputs and f"{name}.{param}" not in inputs:
                 fix = f"add an edge that fills it, or params={{{param!r}: …}}"
                 found.append(Check("inputs", False, f"{name}: nothing fills its parameter {param!r}", name, fix))
     return found or [Check("inputs", True, "every required parameter is filled")]

@@ -28,7 +28,7 @@ def electorate_of(state: RunState, proposal: Proposal) -> Electorate:
         return Electorate(seats, proposal.by, state.owner, proposal.at, cost, False, touches, earned)
     new = set(changeset.added)
     additive = new.issuperset(changeset.nodes) and all(down in new for _, down in changeset.edges)
-    additive = additive and not changeset.results
+    additive = additive and not changeset.results and not changeset.inputs
     cost = effect.cost if effect is not None else Fraction(0)
     return Electorate(
         seats, proposal.by, state.owner, proposal.at, cost, additive, changeset.touches, earned,

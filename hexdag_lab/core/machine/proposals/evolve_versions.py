@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from ...base.frozen import FrozenDict
+from ...dag.code_change import changed_names
+from ...dag.code_text import is_text
 from ...dag.dag import Dag
+from ...dag.node import NodeSpec
+from ...runs.inputs import inputs_after, readers
 from ...runs.rank import rank_changes
 from ...runs.reuse import UNUSED, Reuse, made_again
 from ...runs.run import SETTLED, NodeRecord, NodeState, Outcome
+from ...runs.value import Kept
 from .. import events as ev
 from ..execution.cleanup import cleanups_after
 from ..execution.concurrency import counted_in
@@ -47,14 +54,15 @@ def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
             outstanding -= rec.submitted
             left -= rec.state not in SETTLED
             nodes = nodes.set(name, _with_outcome(rec, outcome, e.version, dag.entries[name].spec.may_fail))
-    for name, why in _made_stale(dag, e, reopened).items():
+    for name, why in _made_stale(state, dag, e, reopened).items():
         if nodes[name].state in (NodeState.RUNNING, NodeState.SUCCEEDED):
             nodes = nodes.set(name, nodes[name]._replace(stale=why))
-    version = Version(e.version, dag, e.by, e.reason, e.proposal, e.at)
+    inputs = inputs_after(state.inputs, e.changeset)
+    version = Version(e.version, dag, e.by, e.reason, e.proposal, e.at, inputs=inputs)
     versions = (*state.versions[:-1], state.versions[-1]._replace(nodes=state.nodes), version)
     state = state._replace(dag=dag, nodes=nodes, gone=gone, outstanding=outstanding, left=left, versions=versions)
     replaced = [name for name in (*e.changeset.removed, *reopened, *e.changeset.results) if name in versions[-2].nodes]
-    state = state._replace(unstored=_unstored(state, replaced))
+    state = state._replace(unstored=_unstored(state, replaced), inputs=inputs)
     state = state._replace(cleanups=cleanups_after(state, e.changeset), ending=None)
     touched = {name for name in e.changeset.nodes if name in dag} | reopened | set(e.changeset.results)
     touched |= {down for _, down in e.changeset.edges if down in dag}
@@ -90,19 +98,42 @@ def _with_outcome(rec: NodeRecord, outcome: Outcome, version: int, optional: boo
     )  # fmt: skip
 
 
-def _made_stale(dag: Dag, e: ev.VersionCommitted, reopened: set[str]) -> dict[str, str]:
+def _made_stale(state: RunState, dag: Dag, e: ev.VersionCommitted, reopened: set[str]) -> dict[str, str]:
     """The nodes whose results are now older than their code or inputs, with the reason for each."""
     change, found = e.changeset, dict[str, str]()
     for name in sorted({*reopened, *change.results}):
-        outcome = change.results.get(name)
+        outcome, downs = change.results.get(name), sorted(dag.dependents(name))
         if outcome is None or not outcome.version:
             verb = "ran again" if outcome is None else f"was set by {outcome.by}"
-            found |= dict.fromkeys(sorted(dag.dependents(name)), f"its input {name} {verb}")
+            found |= dict.fromkeys(downs, f"its input {name} {verb}")
+        elif _result(state.nodes, name) != outcome.result:
+            then = state.versions[outcome.version - 1].nodes
+            newer = [down for down in downs if _result(state.nodes, down) != _result(then, down)]
+            found |= dict.fromkeys(newer, f"its input {name} is back at v{outcome.version}")
     rewired = sorted({down for up, down in change.edges if up in dag and down in dag})
     found |= dict.fromkeys(rewired, f"its inputs were changed in v{e.version}")
     changed = [name for name in change.changed if change.nodes[name].old != change.nodes[name].after]
-    found |= dict.fromkeys(changed, f"it was changed in v{e.version}")
+    found |= {name: _cause(state, dag.entries[name].spec, e.version) for name in changed}
+    found |= {name: f"the input {key} changed" for name, key in readers(dag, state.inputs, change).items()}
     return {name: why for name, why in found.items() if name not in reopened and name not in change.results}
+
+
+def _result(nodes: Mapping[str, NodeRecord], name: str) -> Kept | None:
+    return nodes[name].result if name in nodes else None
+
+
+def _cause(state: RunState, new: NodeSpec, version: int) -> str:
+    """Name the helpers and constants that differ from the code of a node's result, if the node itself is the same."""
+    made_with = state.nodes[new.name].code
+    specs = [entry.spec for old in reversed(state.versions) if (entry := old.dag.entries.get(new.name))]
+    first = next((place for place, spec in enumerate(specs) if spec.code.digest.hex() == made_with), 0)
+    old, names = specs[first], tuple[str, ...]()
+    if is_text(new):  # its helpers are named by the function that it replaced
+        names = next(filter(None, (changed_names(spec.code, new.code) for spec in specs[first:])), ())
+    elif (old.code.own, old.data) == (new.code.own, new.data):
+        names = changed_names(old.code, new.code)
+    more = f" and {len(names) - 3} more" if len(names) > 3 else ""
+    return f"{', '.join(names[:3])}{more} changed" if names else f"it was changed in v{version}"
 
 
 def _untried(rec: NodeRecord) -> NodeRecord:
@@ -114,7 +145,7 @@ def _untried(rec: NodeRecord) -> NodeRecord:
 
 def _why(name: str, e: ev.VersionCommitted) -> str:
     verb = "re-run" if name in e.rerun else "restarted"
-    if name in e.changeset.results:
+    if name in e.changeset.results and name not in e.changeset.nodes:
         return f"{verb}: asked for in v{e.version}"
     return f"{verb}: changed in v{e.version}" if name in e.changeset.nodes else f"{verb}: an upstream changed"
 

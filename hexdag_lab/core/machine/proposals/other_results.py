@@ -11,6 +11,7 @@ from ...base.errors import Refused
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
 from ...dag.changeset import Changeset, Handling
+from ...runs.inputs import differing
 from ...runs.run import NodeRecord, NodeState, Outcome, is_set_by_hand
 from ...runs.value import Kept
 from ..state import RunState
@@ -88,7 +89,7 @@ def reverted(state: RunState, number: int) -> Changeset:
         there = f"it has versions 1 to {state.version}" if state.version > 1 else "it has only one version"
         raise Refused(f"run {state.run} cannot go back to v{number}: {there}", rule="version", fix="see run.versions")
     version = state.versions[number - 1]
-    change = Changeset.between(state.dag, version.dag)
+    change = replace(Changeset.between(state.dag, version.dag), inputs=differing(state.inputs, version.inputs))
     outcomes = {name: restored(rec, version.number) for name, rec in version.nodes.items() if _can_be_had(rec)}
     touched = {*change.nodes, *(down for _, down in change.edges)}
     results = {
@@ -147,6 +148,10 @@ def forged(state: RunState, change: Changeset, by: str) -> str:
     """Why a change may not set these results; empty if it may. Only a person may set a value that no code has returned,
     and a restored result must be the one of that version."""
     seat = state.seats.get(by)
+    for name, kept in change.inputs.items():
+        earlier = any(version.inputs.get(name) == kept for version in state.versions)
+        if not earlier and (not isinstance(kept, Kept | None) or seat is None or not seat.human):
+            return f"only a person can change the input {name}"
     for name, outcome in change.results.items():
         if outcome is None:
             continue

@@ -95,7 +95,7 @@ def _unfit(state: RunState, m: ms.Propose) -> Refused | None:
     size = len(state.dag) + len(m.changeset.added) - len(m.changeset.removed)
     if (beyond := long_reason(m.reason) or many_open(len(state.open)) or large_graph(size)) is not None:
         return beyond
-    if m.changeset.results and (text := forged(state, m.changeset, m.by)):
+    if (m.changeset.results or m.changeset.inputs) and (text := forged(state, m.changeset, m.by)):
         return NotAllowed(text, rule="result", fix="run.set_result(node, value) as a person, or run.revert(to=…)")
     where = landing_check(state, m.apply_from)
     if where is not None:

@@ -6,23 +6,15 @@ from hashlib import sha256
 
 from ...dag.keys import KeyedInput, spec_key
 from ...dag.wiring import Wire
+from ...runs.inputs import taken
 from ...runs.reuse import Part, Recipe, recipe
 from ...runs.value import Kept
 from ..state import RunState
 
 
 def given(state: RunState, name: str) -> list[tuple[str, Kept]]:
-    """The run's inputs that fill a node's parameters: by "node.param", or by name if nothing else fills it."""
-    entry = state.dag.entries[name]
-    wired = {w.param for w in entry.wires}
-    found = []
-    for param in entry.spec.code.names():
-        kept = state.inputs.get(f"{name}.{param}")
-        if kept is None and param not in entry.spec.params and param not in wired:
-            kept = state.inputs.get(param)
-        if kept is not None:
-            found.append((param, kept))
-    return found
+    """The run's inputs that fill a node's parameters."""
+    return [(key.rpartition(".")[2], state.inputs[key]) for key in taken(state.dag.entries[name], state.inputs)]
 
 
 def recipe_of(state: RunState, name: str) -> Recipe:

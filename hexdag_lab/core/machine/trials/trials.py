@@ -16,6 +16,7 @@ from ...dag.conflict import Conflict
 from ...runs.reuse import Made
 from ...runs.run import SETTLED, Failure, NodeState
 from ...runs.trial import Trial, Tried
+from ...votes.agent import Role
 from ...votes.ballot import Ballot, Choice
 from ...votes.budget import Budget
 from ...votes.policies.people import opinion_of
@@ -74,7 +75,7 @@ def _barred(state: RunState, proposal: Proposal, m: ms.TryOut, at: float) -> Ref
     if m.seen and m.seen != proposal.seen:
         return signatures.moved_on(proposal, "try it")
     yes = {**proposal.cast(), m.by: Ballot(Choice.APPROVE, voter=m.by, at=at, via=m.via)}
-    votes = any(voter.id == m.by for voter in proposal.electorate.seats)
+    votes = seat.role is not Role.OBSERVER and any(voter.id == m.by for voter in proposal.electorate.seats)
     if not votes or opinion_of(state.policy, yes, proposal.electorate, at).verdict is not Verdict.YES:
         text = f"the vote of {m.by} alone could not approve {proposal.id}, so {m.by} may not try it out"
         return NotAllowed(text, rule="not-enough", fix="ask somebody whose vote would be enough")

@@ -35,7 +35,7 @@ Heard = Callable[[tuple[float, Any]], None]
 SchedulerRow = Mapping[str, Any]
 
 
-class Connection:
+class DaskConnection:
     """Connects to the scheduler of an `OwnCluster`, at an address, or of a `distributed.Client`."""
 
     def __init__(self, cluster: Any, blobs: str | None) -> None:

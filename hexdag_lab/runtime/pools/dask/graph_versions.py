@@ -14,13 +14,13 @@ from ....core.dag.changeset import Changeset
 from ....core.dag.dag import Dag
 from ....worker.dask.tasks import version_keys
 from ....worker.versions import OVER
-from .connection import Connection
+from .connection import DaskConnection
 
 
 class GraphVersions:
     """The versions of one lab, which its topic identifies. They are sent through the scheduler's metadata."""
 
-    def __init__(self, topic: str, connection: Connection) -> None:
+    def __init__(self, topic: str, connection: DaskConnection) -> None:
         self._topic, self._connection = topic, connection
         self._changes: dict[str, dict[int, Dag | Changeset]] = {}
         self._sent: dict[str, set[int]] = {}

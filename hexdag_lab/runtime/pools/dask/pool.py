@@ -45,7 +45,7 @@ from ...thread import cancelled
 from ..priority import Priorities
 from .attempts import AttemptRecord, Attempts
 from .bundler import Bundler
-from .connection import Connection
+from .connection import DaskConnection
 from .graph_versions import GraphVersions
 from .tasks import TaskBuilder
 from .worker_commands import WorkerCommands
@@ -66,7 +66,7 @@ class DaskPool:
     """A Dask cluster as a pool: an `OwnCluster`, a scheduler's address, or a `distributed.Client`."""
 
     def __init__(self, cluster: Any, blobs: str | None = None, grouping: bool = True) -> None:
-        self._connection = Connection(cluster, blobs)
+        self._connection = DaskConnection(cluster, blobs)
         self._bundler = Bundler(grouping)
         self._table = WorkerTable(self._connection.shared)
         self._topic = f"hexdag-{secrets.token_hex(6)}"  # unique, because other labs may use the same scheduler

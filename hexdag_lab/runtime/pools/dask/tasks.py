@@ -10,7 +10,7 @@ from typing import Any
 from ....core.runs.attempt import Task
 from ....ports import ReadCode
 from ....worker.dask.tasks import run_bundle, run_task
-from .connection import Connection
+from .connection import DaskConnection
 
 LARGE_CODE = 16 * 1024  #: bytes; larger code is sent once per worker, not with each task
 MOST_CODE = 64  #: pieces of large code that are cached on the cluster
@@ -19,7 +19,7 @@ MOST_CODE = 64  #: pieces of large code that are cached on the cluster
 class TaskBuilder:
     """Builds the tasks of one lab, which its topic identifies."""
 
-    def __init__(self, topic: str, connection: Connection) -> None:
+    def __init__(self, topic: str, connection: DaskConnection) -> None:
         self._topic, self._connection = topic, connection
         self._code: dict[str, Any] = {}
 

@@ -19,7 +19,7 @@ from ....worker.dask import lab_worker
 from ....worker.dask.bundle import take_back
 from ....worker.dask.paused import hold
 from ....worker.dask.tasks import hear_answers, held_keys, unwritten
-from .connection import Connection
+from .connection import DaskConnection
 from .worker_table import WorkerTable
 
 POLL_INTERVAL = 0.05  #: seconds between two checks whether a drained worker has stopped
@@ -29,7 +29,7 @@ _log = logging.getLogger(__name__)
 class WorkerCommands:
     """Sends the commands of one lab, which its topic identifies."""
 
-    def __init__(self, connection: Connection, table: WorkerTable, topic: str) -> None:
+    def __init__(self, connection: DaskConnection, table: WorkerTable, topic: str) -> None:
         self._connection, self._table, self._topic = connection, table, topic
         self._answers: dict[str, list[tuple[str, str, int, int, bool]]] = {}  # worker -> answers to send next
         self._answering: set[str] = set()

@@ -2,49 +2,13 @@
 restart and a second notebook, are in `tests/notebooks/test_live.py`."""
 
 import pytest
-from IPython.core.interactiveshell import InteractiveShell
 
-from hexdag_lab.lab.notebook import live_graph
+import hexdag_lab as hx
 
 LOAD = "@hx.node\ndef load():\n    return [3, 1, 2]"
 FIT = "@hx.node\ndef fit(load):\n    return sum(load)"
 MORE = "@hx.node\ndef fit(load, other):\n    return sum(load) + other"
 OTHER = "@hx.node\ndef other():\n    return 10"
-
-
-class Notebook:
-    """Cells, and what they print."""
-
-    def __init__(self, capsys):
-        InteractiveShell.clear_instance()
-        self.shell, self._capsys = InteractiveShell.instance(), capsys
-        self.cell("import hexdag_lab as hx")
-
-    def open(self, follow="", **lab):
-        given = "".join(f", {name}={value}" for name, value in lab.items())
-        self.cell(f"lab = hx.Lab(pool='inline', store='memory://', owner='dana'{given})")
-        self.cell(f"run = lab.start(hx.Dag.of(), run_id='r').follow({follow})")
-        return self
-
-    def cell(self, code, cell_id=None):
-        done = self.shell.run_cell(code, cell_id=cell_id)
-        done.raise_error()
-        return self._capsys.readouterr().out
-
-    def get(self, expression):
-        return self.shell.ev(expression)
-
-    def attempts(self):
-        return {name: rec.started for name, rec in self.get("run").feed.state.nodes.items()}
-
-
-@pytest.fixture
-def notebook(capsys, monkeypatch):
-    monkeypatch.setattr(live_graph, "IDLE", 60.0)  # only what a cell asks for counts
-    made = Notebook(capsys)
-    yield made
-    made.cell("lab.close()")
-    InteractiveShell.clear_instance()
 
 
 def test_one_that_takes_long_keeps_its_result_though_its_cell_gives_it_another_input(notebook):
@@ -66,8 +30,7 @@ def test_going_back_holds_until_a_cell_changes_and_says_how_to_take_the_cell(not
     assert notebook.get("run.wait(20)")["fit"] == 6
     notebook.cell(FIT.replace("sum", "max")), notebook.cell("@hx.node\ndef plot(fit):\n    return fit")
     assert notebook.get("run.wait(20)")["plot"] == 3
-    notebook.cell("run.revert(to=2)")
-    said = notebook.cell("results = run.wait(20)")
+    said = notebook.cells("run.revert(to=2)", "results = run.wait(20)")
     assert notebook.get("results") == {"load": [3, 1, 2], "fit": 6}
     assert "fit runs on what was decided, not on its cell" in said
     assert "run.reload(fit) takes the cell" in said
@@ -97,7 +60,7 @@ def test_a_value_that_a_person_has_set_stays_when_a_cell_above_it_changes(notebo
     notebook.cell(LOAD), notebook.cell(FIT)
     notebook.cell("run.wait(20); run.set_result('fit', 100)")
     notebook.cell(LOAD.replace("3,", "9,"))
-    assert notebook.get("run.wait(20)") == {"load": [9, 1, 2], "fit": 100}
+    assert notebook.read("run.wait(20)")[0] == {"load": [9, 1, 2], "fit": 100}
     assert notebook.get("run.stale") == {"fit": "its input load ran again"}
     notebook.cell(FIT.replace("sum", "max"))
     assert notebook.get("run.wait(20)")["fit"] == 9
@@ -130,7 +93,7 @@ def test_a_global_list_that_grows_marks_results_and_runs_nothing(notebook):
     notebook.open()
     notebook.cell("seen = []\n@hx.node\ndef size():\n    return len(seen)")
     for count in range(3):
-        assert notebook.get("run.wait(20)") == {"size": 0}
+        assert notebook.read("run.wait(20)")[0] == {"size": 0}
         assert (notebook.attempts(), len(notebook.get("run.stale"))) == ({"size": 1}, min(count, 1))
         notebook.cell("seen.append(1)")
 
@@ -158,7 +121,7 @@ def test_a_changed_constant_marks_results_and_a_changed_function_runs_again(note
     notebook.cell("factor = 2"), notebook.cell(LOAD), notebook.cell(FIT.replace("sum(load)", "sum(load) * factor"))
     assert notebook.get("run.wait(20)")["fit"] == 12
     notebook.cell("factor = 5")
-    assert notebook.get("run.wait(20)['fit'], run.stale") == (12, {"fit": "it was changed in v3"})
+    assert notebook.read("run.wait(20)['fit'], run.stale")[0] == (12, {"fit": "factor changed"})
     notebook.cell("run.run_stale()")
     assert notebook.get("run.wait(20)")["fit"] == 30
     notebook.cell(FIT)
@@ -174,7 +137,73 @@ def test_what_cannot_be_is_said_and_the_graph_stays(notebook):
     assert "plot waits: nothing fills its parameter 'cleaned'" in said
     said = notebook.cell("@hx.node\ndef load(fit):\n    return fit\nrun.status")
     assert "the graph stays as it is: these edges close a cycle" in said
+    assert "load: its cell is not in the graph: these edges close a cycle" in notebook.read("run.result('fit')")[1]
     notebook.cell(LOAD)
     with pytest.raises(ZeroDivisionError):
         notebook.cell("@hx.node\ndef late(load):\n    return 1\n1 / 0")
     assert notebook.get("run.wait(20)") == {"load": [3, 1, 2], "fit": 6, "late": 1}
+
+
+def test_a_default_is_part_of_its_function_and_a_new_node_fills_it(notebook):
+    notebook.open()
+    for depth in (2, 5):
+        notebook.cell(f"@hx.node\ndef fit(depth={depth}):\n    return depth * 100")
+        assert notebook.get("run.wait(20)") == {"fit": depth * 100}
+    notebook.cell("@hx.node\ndef depth():\n    return 7")
+    assert notebook.get("run.wait(20)")["fit"] == 700, "as Dag.of would wire it"
+
+
+def test_a_cell_that_waits_for_a_vote_says_so_and_its_old_value_warns(notebook):
+    notebook.open(policy="hx.Unanimous()")
+    notebook.cells("lab.add_agent(hx.HumanAgent('marie'))", LOAD, FIT, "lab.inbox(); run.status")
+    notebook.cell("lab.inbox()[0].vote('marie', 'approve')")
+    assert notebook.get("fit.result(20)") == 6
+    assert "r/p2 waits for a vote of marie" in notebook.cell(FIT.replace("sum", "max") + "\nrun.status")
+    value, warned = notebook.read("fit.result(20)")
+    assert (value, "r/p2 waits for a vote of marie" in warned) == (6, True)
+    notebook.cell(FIT)
+    assert (notebook.get("fit.result(20)"), notebook.get("run.proposal('r/p2').state")) == (6, "WITHDRAWN")
+
+
+def test_a_deleted_cell_is_named_once_with_how_to_remove_its_node(notebook):
+    notebook.open()
+    notebook.cell(LOAD, "one"), notebook.cell(FIT, "two"), notebook.cell("run.wait(20);")
+    notebook.shell.parent_header = {"metadata": {"deletedCells": ["two"]}}
+    assert "no cell defines fit; it stays in the graph, and run.remove('fit') removes it" in notebook.cell("1;")
+    assert notebook.cell("run.wait(20);") == ""
+    notebook.cell("run.remove('fit')")
+    assert notebook.get("run.wait(20)") == {"load": [3, 1, 2]}
+
+
+def test_run_all_after_a_restart_only_misses_the_nodes_that_the_saved_notebook_lacks(notebook, tmp_path):
+    notebook.live(), notebook.cells(LOAD, FIT, OTHER, "run.wait(20)"), notebook.close()
+    (tmp_path / "work.ipynb").write_text(LOAD + FIT)
+    notebook.restart()
+    said = notebook.live() + notebook.cells(LOAD, "load.result(20);", FIT, "run.wait(20);")
+    assert [line.partition(";")[0] for line in said.splitlines() if "no cell" in line] == ["no cell defines other"]
+    assert notebook.attempts() == {"load": 1, "fit": 1, "other": 1}
+
+
+def test_changed_inputs_replace_those_of_the_last_session_and_can_be_undone(notebook):
+    for year in (2024, 2025, 2024):
+        notebook.close(), notebook.restart(), notebook.live(f"inputs={{'year': {year}}}")
+        notebook.cell("@hx.node\ndef report(year):\n    return f'report of {year}'")
+        assert notebook.get("run.wait(20)") == {"report": f"report of {year}"}
+    assert notebook.attempts() == {"report": 2}
+    notebook.live("inputs={'year': 2026}")
+    assert notebook.get("run.wait(20)") == {"report": "report of 2026"}
+
+
+def test_only_a_person_changes_the_inputs_of_a_run(notebook):
+    notebook.live("inputs={'year': 2024}")
+    notebook.cells("import dataclasses", "lab.add_agent(hx.Agent('scout'))", "kept = {'year': lab.shipping.keep(1)}")
+    with pytest.raises(hx.NotAllowed, match="only a person can change the input year"):
+        notebook.cell("run.propose(dataclasses.replace(hx.Changeset.on(run.dag), inputs=kept), by='scout')")
+
+
+def test_a_run_that_follows_no_longer_stays_as_it_is(notebook):
+    notebook.open()
+    notebook.cells(LOAD, "run.wait(20)", "run.unfollow()", FIT)
+    assert notebook.get("run.wait(20)") == {"load": [3, 1, 2]}
+    with pytest.raises(hx.Refused, match=r"fit.result\(\) needs a run that follows the notebook"):
+        notebook.get("fit.result()")

@@ -1,0 +1,32 @@
+"""The runs that follow this process's notebook, as far as a node has to know them."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from types import FrameType
+from typing import Any
+
+from ..base.errors import Refused
+
+
+class FollowingRun(ABC):
+    """A run that follows the notebook."""
+
+    @abstractmethod
+    def node_made(self, node: object, caller: FrameType) -> None:
+        """Hear of a new `Node` or `NodeSpec`, and of the code that made it."""
+
+    @abstractmethod
+    def result(self, name: str, timeout: float | None) -> Any:
+        """Bring a node up to date, and return its result."""
+
+
+followers: list[FollowingRun] = []  #: the latest last
+
+
+def result_of(name: str, timeout: float | None) -> Any:
+    """Return a node's result in the run that began to follow the notebook last."""
+    if not followers:
+        text = f"{name}.result() needs a run that follows the notebook"
+        raise Refused(text, rule="not-followed", fix=f"start one with run = lab.live(), or use run.result({name!r})")
+    return followers[-1].result(name, timeout)

@@ -1,0 +1,25 @@
+"""The nodes that hand on the parts of a result: `@node(outputs=("train", "test"))` gives the nodes `train` and `test`.
+
+As nodes, the parts are wired, cached and shown like any other result.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ..base.errors import SchemaError
+
+
+def part(_whole: Any, /, *, of: str, part: str, outputs: Sequence[str]) -> Any:
+    """Return one part of the tuple or the dict that the node `of` has returned."""
+    named = f"its outputs= names {len(outputs)}: {', '.join(outputs)}"
+    if isinstance(_whole, Mapping):
+        if part not in _whole:
+            raise SchemaError(f"{of} returned a dict without the key {part!r}, but {named}; add the key")
+        return _whole[part]
+    if not isinstance(_whole, tuple | list):
+        raise SchemaError(f"{of} returned a {type(_whole).__name__}, but {named}; return a tuple or a dict")
+    if len(_whole) != len(outputs):
+        raise SchemaError(f"{of} returned {len(_whole)} values, but {named}; return one value for each name")
+    return _whole[list(outputs).index(part)]

@@ -1,0 +1,43 @@
+"""The inputs of a run: values for parameters that no node fills."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ..base.frozen import FrozenDict
+from ..dag.changeset import Changeset
+from ..dag.dag import Dag, Entry
+from .value import Kept
+
+
+def taken(entry: Entry, inputs: Mapping[str, Kept]) -> list[str]:
+    """Return the inputs that fill a node's parameters: "node.param", or "param" if nothing else fills it."""
+    if not inputs:
+        return []
+    filled, found = {*entry.spec.params, *(wire.param for wire in entry.wires)}, []
+    for param in entry.spec.code.names():
+        if (own := f"{entry.spec.name}.{param}") in inputs:
+            found.append(own)
+        elif param in inputs and param not in filled:
+            found.append(param)
+    return found
+
+
+def differing(old: Mapping[str, Kept], new: Mapping[str, Kept]) -> FrozenDict[Kept | None]:
+    """Return the inputs that have another value in `new`; None for those that it lacks."""
+    return FrozenDict({name: new.get(name) for name in {*old, *new} if old.get(name) != new.get(name)})
+
+
+def inputs_after(inputs: FrozenDict[Kept], change: Changeset) -> FrozenDict[Kept]:
+    """Return the inputs of a run after a change."""
+    if not change.inputs:
+        return inputs
+    return FrozenDict({name: kept for name, kept in {**inputs, **change.inputs}.items() if kept is not None})
+
+
+def readers(dag: Dag, inputs: FrozenDict[Kept], change: Changeset) -> dict[str, str]:
+    """Return the nodes that take an input which a change sets or drops, each with the name of that input."""
+    if not change.inputs:
+        return {}
+    both = {**inputs, **inputs_after(inputs, change)}
+    return {name: key for name, entry in dag.entries.items() for key in taken(entry, both) if key in change.inputs}

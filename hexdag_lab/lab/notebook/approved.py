@@ -1,0 +1,117 @@
+"""Keeps a change that a vote has approved, until the owner edits that function itself.
+
+This is a three-way merge of the node as the notebook last gave it, as it was approved, and as the notebook has it now.
+"""
+
+from __future__ import annotations
+
+import inspect
+import linecache
+from collections.abc import Callable, Iterable
+from typing import Any, NamedTuple
+
+from ...core.dag.code.function_code import code_of
+from ...core.dag.code.source_text import codes_in
+from ...core.dag.code_change import changed_names, same_code, same_node
+from ...core.dag.code_text import is_text, own_params, undecorated
+from ...core.dag.node import NodeSpec
+from ...core.dag.text.spec_data import PLAIN_FIELDS
+from ...core.machine.state import RunState, Version
+from ...runtime.artifacts.shipping import Shipping
+from ...worker.ship import function_text
+from ..source_change import rewritten, source_of
+
+AS_IN = "as in "  #: how the reasons of changes begin that come from a notebook's cells
+_OPTIONS = (*(name for name in PLAIN_FIELDS if name not in ("blob", "version")), "requires", "cost")
+
+
+class History(NamedTuple):
+    """Where a node of a run comes from.
+
+    Attributes:
+        given: The node as the notebook last defined it; None if it never did.
+        decided: Whether another proposal has changed or removed it since.
+        approved: The node after that proposal; None if it was removed.
+    """
+
+    given: NodeSpec | None = None
+    decided: bool = False
+    approved: NodeSpec | None = None
+
+
+def history(state: RunState, name: str) -> History:
+    """Return the history of a node."""
+    found, before = History(), None
+    for version in state.versions:
+        entry = version.dag.entries.get(name)
+        spec = entry and entry.spec
+        if spec == before:
+            continue
+        before = spec
+        if not _is_notebooks(state, version):
+            found = found._replace(decided=True, approved=spec)
+        elif not _is_merged(found, spec):
+            found = History(spec)
+    return found
+
+
+def _is_notebooks(state: RunState, version: Version) -> bool:
+    seat = state.seats.get(version.by)
+    return version.number == 1 or (version.reason.startswith(AS_IN) and seat is not None and seat.human)
+
+
+def _is_merged(past: History, spec: NodeSpec | None) -> bool:
+    """Whether a notebook's change is one that `merged` has made."""
+    if spec is None or past.given is None or past.approved is None:
+        return False
+    return is_text(spec) or spec.digest == past.approved.digest or spec.code.own == past.given.code.own
+
+
+def merged(past: History, cell: NodeSpec, shipping: Shipping) -> NodeSpec | None:
+    """Return the node that the graph should have, given its cell; None if it stays removed."""
+    given, approved = past.given, past.approved
+    if given is None or not past.decided or _is_edited(given, cell, shipping):
+        return cell
+    if approved is None or same_node(given, cell):
+        return approved
+    params = _merge(dict(given.params), own_params(approved), dict(cell.params))
+    options = _merge(*({name: getattr(spec, name) for name in _OPTIONS} for spec in (given, approved, cell)))
+    edited = set(changed_names(given.code, cell.code))
+    same_function = approved.code.own == cell.code.own and edited.issuperset(changed_names(approved.code, cell.code))
+    if same_function or approved.code.digest == given.code.digest:
+        return cell.but(params=params, **options)
+    source = undecorated(source_of(approved, shipping))
+    namespace = getattr(inspect.unwrap(cell.fn), "__globals__", {})
+    names = [] if same_code(given.code, cell.code) else _affected(source, namespace, edited)
+    if names:
+        return rewritten(approved, source, shipping, params, scope=_scope(names, namespace)).but(**options)
+    return approved.but(params={**approved.params, **params}, **options)
+
+
+def _is_edited(given: NodeSpec, cell: NodeSpec, shipping: Shipping) -> bool:
+    """Whether the function itself differs, and not only something that it uses."""
+    if given.code.own:
+        return given.code.own != cell.code.own
+    return not same_code(given.code, cell.code) and source_of(given, shipping) != function_text(cell.fn)
+
+
+def _merge(base: dict[str, Any], theirs: dict[str, Any], mine: dict[str, Any]) -> dict[str, Any]:
+    """Return their values, except where mine differ from the base."""
+    kept = {key: value for key, value in theirs.items() if key in mine or key not in base}
+    return kept | {key: value for key, value in mine.items() if key not in base or base[key] != value}
+
+
+def _affected(source: str, namespace: dict[str, Any], edited: set[str]) -> list[str]:
+    """Return the notebook's names that a text uses and that reach something edited. If that is unknown, all do."""
+    used = {name for code in codes_in(compile(source, "<approved>", "exec")) for name in code.co_names}
+    names = sorted(name for name in used & namespace.keys() if not hasattr(namespace[name], "__hexdag_fn__"))
+    return [name for name in names if not edited or edited & dict(code_of(_scope([name], namespace)).reached).keys()]
+
+
+def _scope(names: Iterable[str], namespace: dict[str, Any]) -> Callable[[], Any]:
+    """Return a function that uses just these names. Digests and pickles then see their values as for any node."""
+    source = f"def scope():\n    return [{', '.join(names)}]\n"
+    file, made = f"<{source.split('return ')[1].strip()}>.scope", dict[str, Callable[[], Any]]()
+    linecache.cache.setdefault(file, (len(source), None, source.splitlines(keepends=True), file))
+    exec(compile(source, file, "exec"), namespace, made)
+    return made["scope"]

@@ -1,0 +1,184 @@
+"""Finds the nodes that a notebook defines now: in variables, in lists and dicts, and in loops that keep none."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from itertools import islice
+from types import FrameType, FunctionType
+from typing import TYPE_CHECKING, Any, NamedTuple
+from weakref import WeakKeyDictionary
+
+from ...core.base.errors import DagError
+from ...core.dag.node import Node, NodeSpec, as_defined, variant
+
+if TYPE_CHECKING:
+    from IPython.core.interactiveshell import ExecutionInfo, InteractiveShell
+
+AnyNode = Node[..., Any] | NodeSpec
+
+_DEPTH = 3  #: levels of lists and dicts that are searched
+_SAMPLE = 50  #: a container is only searched if one of its first items is a node, because most hold data
+_PROPOSES = re.compile(r"\b(add_node|add_subgraph|replace_node)\(")
+_BUILDS = re.compile(r"\b(Dag\.of|fork|reload)\(")
+_TOP_LEVEL = frozenset({"<module>", "<listcomp>", "<dictcomp>", "<setcomp>", "<genexpr>"})
+
+
+class Defined(NamedTuple):
+    """A node of the notebook.
+
+    Attributes:
+        spec: The node, with the function that its name has now. Its digest may be older than its helpers.
+        origin: The objects that it was made from. They are new each time that their cell runs.
+        by_hand: Whether a cell proposes this spec itself, so that it is not the notebook's to add.
+        problem: Why it cannot follow the edit of its function.
+    """
+
+    spec: NodeSpec
+    origin: tuple[object, object]
+    by_hand: bool = False
+    problem: str = ""
+
+    def is_from(self, other: Defined | None) -> bool:
+        """Whether no cell has made the node again since `other` was found."""
+        return other is not None and all(a is b for a, b in zip(self.origin, other.origin, strict=True))
+
+
+@dataclass
+class _Cell:
+    """What the latest execution of a cell has defined. `proposed`: its words, if it edits a graph by hand."""
+
+    functions: list[str]
+    proposed: frozenset[str]
+    collects: bool
+    made: list[AnyNode] = field(default_factory=list)
+
+    @property
+    def names(self) -> set[str]:
+        return {*self.functions, *(node.name for node in self.made)}
+
+
+class Definitions:
+    """The nodes of one notebook. Use `definitions_in`."""
+
+    def __init__(self, shell: InteractiveShell) -> None:
+        self._names, self._hidden = shell.user_ns, shell.user_ns_hidden
+        self._cells: dict[str, _Cell] = {}  # in the order in which they last ran
+        self._running: _Cell | None = None
+        self._seen: set[str] = set()
+        self._decorated: WeakKeyDictionary[FunctionType, Mapping[str, Any]] = WeakKeyDictionary()
+
+    def cell_begins(self, info: ExecutionInfo, deleted: Iterable[str]) -> None:
+        """Forget what a cell defined before, and what deleted cells defined."""
+        text = str(info.raw_cell)
+        key = getattr(info, "cell_id", None) or text
+        for gone in (key, *deleted):
+            self._cells.pop(gone, None)
+        proposed = frozenset(re.findall(r"\w+", text) if _PROPOSES.search(text) else ())
+        self._running = _Cell(functions_in(text), proposed, collects=not proposed and not _BUILDS.search(text))
+        self._cells[key] = self._running
+        self._seen.update(self._running.functions)
+
+    def cell_ended(self) -> None:
+        """Collect no more nodes until the next cell."""
+        self._running = None
+
+    def node_made(self, node: object, caller: FrameType) -> None:
+        """Keep a node that the running cell makes itself, since a loop may leave it in no variable."""
+        cell, own = self._running, caller.f_globals is self._names and caller.f_code.co_name in _TOP_LEVEL
+        if cell and cell.collects and own and isinstance(node, Node | NodeSpec) and node.name not in cell.functions:
+            cell.made.append(node)
+            self._seen.add(node.name)
+
+    def scan(self) -> dict[str, Defined]:
+        """Return the notebook's nodes by name. What its cell no longer defines is left out."""
+        cells = list(self._cells.values())
+        gone = self._seen.difference(*(cell.names for cell in cells))
+        proposed = frozenset[str]().union(*(cell.proposed for cell in cells))
+        variables = [(name, value) for name, value in list(self._names.items()) if self._is_users(name, value)]
+        held = [(name, node) for name, value in variables for node in _nodes_in(value, _DEPTH)]
+        # Later ones win: a `@node` in a variable over a spec of its name, and what a cell made last over both.
+        held.sort(key=lambda pair: isinstance(self._names.get(pair[0]), Node))
+        found: dict[str, Defined] = {}
+        for variable, node in (*held, *(("", node) for cell in cells for node in cell.made)):
+            defined = self._current(node)
+            if node.name in gone or _function_name(defined.spec) in gone:
+                continue
+            if (other := found.get(node.name)) and other.spec.deps and other.spec.fn is defined.spec.fn:
+                defined = defined._replace(spec=defined.spec.after(other.spec.deps))  # as in `load >> fit`
+            by_hand = variable in proposed or (other is not None and other.by_hand)
+            found[node.name] = defined._replace(by_hand=by_hand and isinstance(node, NodeSpec))
+        return found
+
+    def _is_users(self, name: str, value: object) -> bool:
+        return not name.startswith("_") and self._hidden.get(name) is not value
+
+    def _current(self, node: AnyNode) -> Defined:
+        """Return a node with the function that the notebook has under the name of its function now."""
+        spec = as_defined(node) if isinstance(node, Node) else node
+        if isinstance(node, Node) and isinstance(spec.fn, FunctionType):
+            self._decorated[spec.fn] = spec.params
+        now = self._names.get(_function_name(spec))
+        fn = now.__hexdag_fn__ if isinstance(now, Node) else now
+        same_definition = not isinstance(fn, FunctionType) or fn.__code__ is spec.fn.__code__
+        if same_definition or fn.__name__ != spec.fn.__name__:
+            return Defined(spec, (node, None))
+        if isinstance(node, Node) and isinstance(now, Node) and node.name != now.name:
+            return Defined(spec, (node, None))  # two functions of one name, each with its own `name=`
+        try:
+            if not isinstance(now, Node):
+                return Defined(spec.but(fn=fn), (node, fn))
+            inherited = self._decorated.get(spec.fn, {})
+            own = {key: value for key, value in spec.params.items() if key not in inherited or inherited[key] != value}
+            return Defined(variant(as_defined(now), spec.name, own).after(spec.deps), (node, fn))
+        except DagError as error:
+            return Defined(spec, (node, fn), problem=str(error))
+
+
+_definitions: WeakKeyDictionary[InteractiveShell, Definitions] = WeakKeyDictionary()
+
+
+def definitions_in(shell: InteractiveShell) -> Definitions:
+    """Return the definitions of a notebook, which last when `lab.live()` is called again."""
+    return _definitions.setdefault(shell, Definitions(shell))
+
+
+def functions_in(cell: str) -> list[str]:
+    """Return the functions that a cell defines, each once, in order; none for text that is not Python."""
+    code = "".join("\n" if line.startswith(("%", "!")) else line for line in cell.splitlines(keepends=True))
+    try:
+        body = ast.parse(code).body
+    except SyntaxError:  # other languages
+        return []
+    return list(dict.fromkeys(_functions(body)))
+
+
+def _functions(body: Iterable[ast.AST]) -> Iterator[str]:
+    for statement in body:
+        if isinstance(statement, ast.FunctionDef | ast.AsyncFunctionDef):
+            yield statement.name
+        elif isinstance(statement, ast.stmt | ast.ExceptHandler) and not isinstance(statement, ast.ClassDef):
+            yield from _functions(ast.iter_child_nodes(statement))  # inside `if`, `for`, `with` or `try`
+
+
+def _function_name(spec: NodeSpec) -> str:
+    """Return the name of a node's function if a cell has defined it at the top level; otherwise ""."""
+    fn = spec.fn
+    in_cell = isinstance(fn, FunctionType) and fn.__module__ == "__main__" and fn.__qualname__ == fn.__name__
+    return str(fn.__name__) if in_cell else ""
+
+
+def _nodes_in(value: object, depth: int) -> list[AnyNode]:
+    if isinstance(value, Node) or (isinstance(value, NodeSpec) and value.fn is not None):
+        return [value]
+    if not depth or not isinstance(value, dict | list | tuple | set | frozenset):
+        return []
+    items = dict.values(value) if isinstance(value, dict) else value
+    try:
+        if not any(_nodes_in(item, depth - 1) for item in islice(items, _SAMPLE)):
+            return []
+        return [node for item in list(items) for node in _nodes_in(item, depth - 1)]
+    except RuntimeError:  # another thread changes it, so it holds data
+        return []

@@ -1,0 +1,174 @@
+"""What a notebook's change does to results: which come back from earlier versions, which are made again, which stay.
+
+Pure, except that the caller says whether the files of an earlier result are still the same.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Set
+from dataclasses import replace
+from typing import NamedTuple
+
+from ...core.base.frozen import FrozenDict
+from ...core.dag.changeset import Changeset, Handling
+from ...core.dag.code_change import same_node
+from ...core.dag.dag import Dag
+from ...core.machine.proposals.other_results import restored
+from ...core.machine.state import RunState, Version
+from ...core.runs.inputs import inputs_after, readers, taken
+from ...core.runs.run import PASSED, NodeRecord, NodeState, Outcome, is_set_by_hand
+
+_AT_WORK = frozenset({NodeState.RUNNING, NodeState.SUSPENDED})
+
+
+class Refresh(NamedTuple):
+    """A change with its effect on results.
+
+    Attributes:
+        change: What to propose.
+        held: The nodes that are not run again without being asked, with the reason for each.
+        deferred: Whether a running node will have to run again when it has finished.
+    """
+
+    change: Changeset
+    held: dict[str, str]
+    deferred: bool = False
+
+
+def refresh(
+    state: RunState,
+    change: Changeset,
+    *,
+    wanted: Set[str],
+    edited: Set[str],
+    retried: Collection[str],
+    most_seconds: float,
+    now: float,
+    same_files: Callable[[NodeRecord], bool],
+) -> Refresh:
+    """Extend a change so that it refreshes what is outdated of some nodes, above them and below them.
+
+    Args:
+        state: The run.
+        change: The notebook's nodes, edges and inputs.
+        wanted: The nodes whose cells have run, or whose results are asked for.
+        edited: The nodes that the change itself edits. They are wanted too, and give up a value that was set by hand.
+        retried: The nodes that run again if they have failed.
+        most_seconds: Nothing runs again if that would repeat this many seconds of work.
+        now: The time, in unix seconds.
+        same_files: Whether the files of a result are as they were.
+    """
+    dag = change.target
+    assert dag is not None
+    records = {name: state.nodes.get(name) or NodeRecord() for name in dag}
+    replaced = {*change.changed, *(down for _, down in change.edges)} & records.keys()
+    touched = replaced.union(readers(dag, state.inputs, change))
+    skipped = {name for name in touched if records[name].state is NodeState.SKIPPED}  # they cannot be marked as stale
+    scope = _around(dag, (wanted | edited | skipped) & records.keys())
+    old = touched | {name for name in scope if records[name].why_stale}
+    back = _restorable(state, change, old | set(change.added), same_files)
+    other = {name for name, outcome in back.items() if outcome.result != records[name].result}
+    old = (old | {down for name in other for down in dag.dependents(name)}) - back.keys()
+
+    done = {name for name, rec in records.items() if name in back or rec.state in PASSED}
+    running = {name for name, rec in records.items() if name not in back and rec.state in _AT_WORK}
+    retried = {*retried, *touched}
+    failed = {name for name in retried if name in dag and records[name].state is NodeState.FAILED} - replaced - done
+    roots = (old & scope & (done | (running & replaced))) | failed
+    guarded = {name: why for name in scope if (why := _guard(dag, name, records[name], name in edited))}
+    first = roots - guarded.keys()
+    again = first | (dag.below(*first, without=guarded.keys()) & scope & done)
+    reached = roots.union(*map(dag.dependents, again))
+    held = {name: why for name, why in sorted(guarded.items()) if name in reached and name in done | running}
+    if sum(_seconds(records[name], now) for name in again) >= most_seconds:
+        held |= {name: _cost(dag, name, again, records, now) for name in sorted(first - failed)}
+        again = set()
+
+    restart = {name for name in touched if name not in back and (name in again or name in edited - done - running)}
+    handling = {
+        name: Handling("restart", "rerun") if name in restart - done else Handling("finish_old", "stale")
+        for name in (*replaced, *change.removed)
+        if name in state.nodes
+    }
+    results = {**back, **dict.fromkeys(sorted(name for name in again - running if name in state.nodes))}
+    results = {name: outcome for name, outcome in results.items() if outcome or _is_settled(records[name])}
+    change = replace(change, handling=FrozenDict(handling)).with_results(results)
+    return Refresh(change, held, deferred=bool(old & scope & running - replaced))
+
+
+def _around(dag: Dag, names: Set[str]) -> set[str]:
+    """Return some nodes, all below them, and all that these need."""
+    below = dag.below(*names) | names
+    return {*below, *dag.above(*below)}
+
+
+def _guard(dag: Dag, name: str, rec: NodeRecord, edited: bool) -> str:
+    """Return why only a person may run a node again; "" if the notebook may."""
+    if is_set_by_hand(rec) and not edited:
+        return f"set by {rec.set_by}"
+    return "effects=True" if dag.nodes[name].effects and rec.started else ""
+
+
+def _is_settled(rec: NodeRecord) -> bool:
+    return rec.state in PASSED or rec.state is NodeState.FAILED
+
+
+def _seconds(rec: NodeRecord, now: float) -> float:
+    if rec.state is NodeState.RUNNING:
+        return max(0.0, now - rec.began)
+    return rec.seconds if rec.state in (NodeState.SUCCEEDED, NodeState.FAILED) else 0.0
+
+
+def _cost(dag: Dag, name: str, again: Set[str], records: dict[str, NodeRecord], now: float) -> str:
+    return f"{sum(_seconds(records[node], now) for node in {name, *dag.below(name)} & again):.0f} s of work"
+
+
+# -- results that come back
+
+
+def _restorable(
+    state: RunState, change: Changeset, old: Set[str], same_files: Callable[[NodeRecord], bool]
+) -> dict[str, Outcome]:
+    """Return the results that earlier versions made of the same code, inputs and files, for these nodes and below."""
+    dag, inputs = change.target, inputs_after(state.inputs, change)
+    assert dag is not None
+    values = {name: _value(rec) for name, rec in state.nodes.items()}
+    back, needed = dict[str, Outcome](), set(old)
+
+    def fits(version: Version, name: str) -> bool:
+        entry, then, rec = dag.entries[name], version.dag.entries.get(name), version.nodes.get(name)
+        if then is None or rec is None or rec.state not in PASSED or rec.stale or _in_pool(rec):
+            return False
+        if (entry.spec.effects or rec.set_by or is_set_by_hand(state.nodes.get(name))) and _value(rec) != values.get(
+            name
+        ):
+            return False  # neither the outside world nor a person's value is undone unasked
+        return (
+            then.wires == entry.wires
+            and same_node(then.spec, entry.spec)
+            and all(version.inputs.get(key) == inputs.get(key) for key in taken(entry, {**version.inputs, **inputs}))
+            and all(_value(version.nodes[wire.up]) == values.get(wire.up) for wire in entry.wires)
+            and same_files(rec)
+        )
+
+    for name in sorted(old | dag.below(*old), key=dag.level):
+        if name not in needed and name in state.nodes and state.nodes[name].state in PASSED:
+            continue
+        version = next((version for version in reversed(state.versions) if fits(version, name)), None)
+        if version is not None:
+            back[name] = restored(version.nodes[name], version.number)
+            if values.get(name) != _value(version.nodes[name]):
+                values[name] = _value(version.nodes[name])
+                needed |= dag.dependents(name)
+    return back
+
+
+def _value(rec: NodeRecord) -> object:
+    """Return something that is equal for equal results."""
+    if rec.state not in PASSED and not rec.excused:
+        return object()
+    return (rec.result, rec.fence) if _in_pool(rec) else rec.result
+
+
+def _in_pool(rec: NodeRecord) -> bool:
+    return rec.result is not None and rec.result.where == "pool"

@@ -1,0 +1,130 @@
+"""Reads results for a person: waits for one node, raises its error, and warns of outdated values."""
+
+from __future__ import annotations
+
+import sys
+import time
+import warnings
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import Any
+
+from ..core.base.errors import HexdagError, NotFinished, RunFailed, StaleWarning, UnknownNode
+from ..core.base.safe_text import safe
+from ..core.machine import messages as ms
+from ..core.machine.execution.lost_results import lost
+from ..core.machine.state import RunState
+from ..core.runs.run import SETTLED, Failure, NodeState, RunStatus
+from ..runtime.publish.run_view import RunView
+from .connection.connection import Connection
+from .waiting import people_only, wait
+
+STORED_WITHIN = 10.0  #: seconds that going back waits for results which are being stored
+_NAMED = 6  #: nodes that a warning names
+_PACKAGE = __name__.partition(".")[0]
+
+# By default Python shows a warning once for each line number, and the cells of a notebook share theirs.
+warnings.filterwarnings("always", category=StaleWarning, append=True)
+
+
+def outcome(view: RunView) -> dict[str, Any]:
+    """Return the results of a resting run. Raises `RunFailed`, with the results that can be read."""
+    if view.status is RunStatus.SUCCEEDED:
+        for name in view.state.cleanups:
+            if (node := view.node(name)).state == "FAILED":
+                _warn(f"run {view.id}: its clean-up {name} failed: {node.failure}", UserWarning)
+        results = view.results()
+        warn_of_outdated(view, results)
+        return results
+    partial = {}
+    for name, node in view.nodes.items():
+        if node.state == "SUCCEEDED":
+            with suppress(HexdagError, OSError):
+                partial[name] = view.result(name)
+    bad = [f"{name}: {node.failure}" for name, node in view.nodes.items() if node.state == "FAILED"]
+    warn_of_outdated(view, partial)
+    raise RunFailed(f"run {view.id} is {view.status}" + (f" ({'; '.join(bad)})" if bad else ""), partial)
+
+
+def remake_lost(connection: Connection, state: RunState) -> bool:
+    """Ask for the results that were lost with their workers. Returns whether there are any."""
+    gone = lost(state)
+    if not gone or state.finished:
+        return False
+    return connection.command(state.run, ms.Want(time.time(), connection.owner.id, gone)) is True
+
+
+def awaited_result(connection: Connection, run_id: str, name: str, timeout: float | None) -> Any:
+    """Wait for one node, and return its result. Raises its error, or that of the node that blocks it."""
+    feed = connection.feed(run_id)
+
+    def settled(state: RunState) -> bool:
+        return state.resting or name not in state.nodes or state.nodes[name].state in SETTLED
+
+    state = wait(feed, settled, timeout, people_only)
+    if name in lost(state) and remake_lost(connection, state):
+        state = wait(feed, lambda state: settled(state) and name not in lost(state), timeout, people_only)
+    if name not in state.nodes and name not in state.gone:
+        raise UnknownNode(f"there is no node {name!r} in run {run_id}; run its cell first")
+    if name in state.nodes and state.nodes[name].state in (NodeState.FAILED, NodeState.BLOCKED):
+        for node in (name, *sorted(state.dag.above(name))):
+            rec = state.nodes[node]
+            if rec.state is NodeState.FAILED and rec.failure and (node == name or not rec.excused):
+                text = f"{node} failed" if node == name else f"{name} has no result, because {node} failed"
+                raise _error(f"{text}: {rec.failure}", rec.failure) from NodeTraceback(safe(rec.failure.trace))
+    return RunView(state, connection.client.reader(run_id)).result(name)
+
+
+class NodeTraceback(Exception):
+    """The traceback of a node on its worker, as the cause of its error."""
+
+    def __str__(self) -> str:
+        return f"\n{self.args[0]}"
+
+
+def _error(text: str, failure: Failure) -> RunFailed:
+    """Return a `RunFailed` that is also of the class that the node raised, if this process has that class."""
+    members = {"__init__": Exception.__init__, "__str__": lambda self: text, "__module__": "builtins", "results": {}}
+    for original in map(_loaded_class, failure.types):
+        with suppress(Exception):  # not every class can be combined with ours, or made without its own arguments
+            error: RunFailed = type(failure.kind, (RunFailed, NotFinished, *original), members)(text)
+            if original:
+                return error
+    fallback: RunFailed = type(failure.kind, (RunFailed, NotFinished), members)(text)
+    return fallback
+
+
+def _loaded_class(name: str) -> tuple[type[Exception], ...]:
+    module, _, kind = name.rpartition(".")
+    found = getattr(sys.modules.get(module or "builtins"), kind, None)
+    return (found,) if isinstance(found, type) and issubclass(found, Exception) else ()
+
+
+def warn_of_outdated(view: RunView, names: Iterable[str]) -> None:
+    """Warn once, with the causes and the fix, if any of these nodes has an outdated result."""
+    asked = list(names)
+    outdated = view.outdated if len(asked) > 1 else [name for name in asked if view.node(name).outdated]
+    old = sorted(name for name in asked if name in outdated and view.state.nodes[name].state is NodeState.SUCCEEDED)
+    if not old:
+        return
+    causes = {**view.stale, **view.behind}
+    roots = sorted(causes.keys() & {*old, *view.dag.above(*old)})
+    why = "; ".join(
+        dict.fromkeys(causes[root] if old == [root] else f"{root}: {causes[root]}" for root in roots[:_NAMED])
+    )
+    fix = "" if view.behind.keys() >= set(roots) else ". run.run_stale() runs what is outdated again"
+    _warn(safe(f"{listed(old)} {'is' if len(old) == 1 else 'are'} outdated ({why}){fix}"), StaleWarning)
+
+
+def listed(names: list[str]) -> str:
+    """Return the first of some names, and the number of the others."""
+    more = f" and {len(names) - _NAMED} more" if len(names) > _NAMED else ""
+    return ", ".join(names[:_NAMED]) + more
+
+
+def _warn(text: str, category: type[Warning]) -> None:
+    """Warn at the line of the user's code that has called this package."""
+    frame, level = sys._getframe(), 1
+    while frame.f_back is not None and frame.f_globals.get("__name__", "").partition(".")[0] == _PACKAGE:
+        frame, level = frame.f_back, level + 1
+    warnings.warn(text, category, stacklevel=level)

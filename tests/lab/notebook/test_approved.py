@@ -1,0 +1,55 @@
+"""A change that a vote has approved stays until the owner edits that function itself."""
+
+import pytest
+
+DOUBLE = "def double(x):\n    return 2 * x"
+FEATURES = "@hx.node\ndef features(scale=1):\n    return [double(scale), OFFSET]"
+TEXT = "def features(scale=1):\\n    return [double(scale), 7]\\n"
+
+
+@pytest.fixture
+def book(notebook):
+    notebook.live()
+    notebook.cells("OFFSET = 0", DOUBLE, FEATURES, "run.wait(20)", "lab.add_agent(hx.Agent('claude', role='executor'))")
+    return notebook
+
+
+def approve(book, proposal):
+    book.cell(f"p = {proposal}\np.vote('dana', 'approve')\np.wait(20)\nrun.wait(20)")
+
+
+def test_an_edit_of_a_helper_is_applied_to_approved_code(book):
+    approve(book, f"run.rewrite('features', '{TEXT}', by='claude')")
+    book.cell(DOUBLE.replace("2", "3"))
+    value, warned = book.read("run.result('features')")
+    assert (value, "double changed" in warned) == ([2, 7], True)
+    book.cell(FEATURES)
+    assert book.get("run.wait(20)") == {"features": [3, 7]}
+    before = book.attempts()
+    book.close(), book.restart(), book.live(), book.cells("OFFSET = 0", DOUBLE.replace("2", "3"), FEATURES)
+    assert book.get("run.wait(20)") == {"features": [3, 7]}
+    book.cell(DOUBLE)
+    assert (book.get("run.wait(20)"), book.attempts()) == ({"features": [2, 7]}, before)
+    book.cell(FEATURES.replace("OFFSET", "1"))
+    assert book.get("run.wait(20)") == {"features": [2, 1]}
+
+
+def test_an_edit_of_something_that_approved_code_no_longer_uses_changes_nothing(book):
+    approve(book, f"run.rewrite('features', '{TEXT}', by='claude')")
+    book.cell("OFFSET = 1")
+    assert book.get("run.wait(20), run.stale") == ({"features": [2, 7]}, {})
+
+
+def test_approved_parameters_survive_edits_of_helpers_and_options(book):
+    approve(book, "run.set_params('features', {'scale': 10}, by='claude')")
+    book.cell(DOUBLE.replace("2", "3"))
+    assert book.get("features.result(20)") == [30, 0]
+    book.cell(FEATURES.replace("node", "node(retries=2)"))
+    assert book.get("features.result(20), run.dag.nodes['features'].retries") == ([30, 0], 2)
+    book.cell(FEATURES.replace("scale=1", "scale=2"))
+    assert book.get("features.result(20)") == [6, 0]
+
+
+def test_an_older_function_that_the_run_went_back_to_gets_the_edit_of_a_helper(book):
+    book.cells(FEATURES.replace("OFFSET]", "9]"), "run.wait(20)", "run.revert(to=2)", DOUBLE.replace("2", "3"))
+    assert book.get("features.result(20)") == [3, 0]

@@ -1,0 +1,143 @@
+"""What is outdated in a followed notebook, what a cell refreshes, and what an undo brings back."""
+
+import pytest
+
+import hexdag_lab as hx
+
+SCALED = "@hx.node\ndef scaled():\n    return 10 * RATE"
+REPORT = "@hx.node\ndef report(scaled):\n    return scaled + 1"
+CHART = "@hx.node\ndef chart(scaled):\n    return -scaled"
+
+
+@pytest.fixture
+def rated(notebook):
+    notebook.open()
+    notebook.cells("RATE = 2", SCALED, REPORT, CHART, "run.wait(20)")
+    return notebook
+
+
+def test_a_changed_constant_marks_all_below_and_says_so_once(rated):
+    said = rated.cell("RATE = 5")
+    assert "outdated: scaled, chart, report (RATE changed); run.run_stale() runs them again" in said
+    assert "outdated:" not in rated.cell("run.status;").replace(", outdated:", "")
+    assert rated.get("run.stale") == {"scaled": "RATE changed"}
+    assert rated.get("run.nodes['report'].outdated") == rated.get("run.node(report).outdated")
+    assert rated.get("run.nodes['report'].outdated") == "scaled is stale: RATE changed"
+    assert rated.attempts() == {"scaled": 1, "report": 1, "chart": 1}
+
+
+@pytest.mark.parametrize("read", ["run.wait(20)", "run.result('report')", "run.results()", "run.table()"])
+def test_each_way_to_read_an_outdated_value_warns_with_cause_and_fix(rated, read):
+    assert rated.read(read)[1] == ""
+    rated.cell("RATE = 5")
+    assert "outdated (scaled: RATE changed). run.run_stale() runs" in rated.read(read)[1]
+
+
+def test_a_warning_points_to_the_users_line_also_without_a_notebook():
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        run = lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1), hx.NodeSpec("two", lambda one: 2)))
+        run.wait(20), run.set_result("one", 5).wait(20)
+        with pytest.warns(hx.StaleWarning, match=r"two is outdated \(its input one was set by") as warned:
+            run.result("two")
+    assert warned[0].filename == __file__
+
+
+@pytest.mark.parametrize("how", [REPORT, "report.result(20)"])
+def test_a_cell_or_a_result_refreshes_what_is_above_and_leaves_other_branches(rated, how):
+    rated.cells("RATE = 5", how)
+    assert rated.get("run.result('report')") == 51
+    assert rated.read("run.wait(20)['chart']") == (-20, rated.read("run.result('chart')")[1])
+    assert rated.attempts() == {"scaled": 2, "report": 2, "chart": 1}
+
+
+def test_a_cell_refreshes_what_is_below(rated):
+    rated.cells("RATE = 5", SCALED)
+    assert rated.get("run.wait(20)") == {"scaled": 50, "report": 51, "chart": -50}
+
+
+@pytest.mark.parametrize(
+    ("edit", "undo"),
+    [
+        (["RATE = 5"], ["RATE = 2"]),
+        (["RATE = 5", SCALED], ["RATE = 2"]),
+        ([SCALED + " + 1"], [SCALED]),
+        ([SCALED + " / 0"], [SCALED]),
+        ([SCALED + " + 1", "run.status", REPORT + " + 1"], [REPORT, SCALED]),
+    ],
+    ids=["constant", "refreshed", "body", "failure", "two"],
+)
+def test_an_undo_brings_the_results_back_and_runs_nothing(rated, edit, undo):
+    rated.cells(*edit, "try:\n    run.wait(20)\nexcept hx.RunFailed:\n    pass")
+    before = rated.attempts()
+    rated.cells(*undo)
+    assert rated.get("run.wait(20)") == {"scaled": 20, "report": 21, "chart": -20}
+    assert rated.attempts() == before
+
+
+def test_a_node_that_is_newer_than_an_undone_result_does_not_keep_its_value_silently(rated):
+    rated.cells("RATE = 5", SCALED, "@hx.node\ndef late(scaled):\n    return scaled", "run.wait(20)", "RATE = 2")
+    assert rated.get("run.result('report')") == 21
+    assert "its input scaled is back at v2" in rated.read("run.result('late')")[1]
+    assert rated.get("late.result(20)") == 20
+
+
+def test_a_changed_file_starts_nothing_until_its_cell_runs(notebook, tmp_path):
+    load = "@hx.node\ndef load():\n    return open('n.txt').read()"
+    (tmp_path / "n.txt").write_text("all rows")
+    notebook.open().cells(load, "@hx.node\ndef size(load):\n    return len(load)", "run.wait(20)")
+    (tmp_path / "n.txt").write_text("cut")
+    assert notebook.read("run.result('size')") == (8, notebook.read("run.result('size')")[1])
+    assert "load: n.txt changed" in notebook.read("run.result('size')")[1]
+    notebook.cell(load)
+    assert notebook.get("run.wait(20)") == {"load": "cut", "size": 3}
+    (tmp_path / "n.txt").write_text("all rows")
+    assert notebook.get("size.result(20)") == 8
+    assert notebook.attempts() == {"load": 2, "size": 2}
+
+
+@pytest.mark.parametrize("how", ["set by dana", "effects=True"])
+def test_effects_and_values_set_by_hand_wait_for_a_person(rated, how):
+    by_hand, effects = ["run.set_result('report', 21)"], REPORT.replace("node", "node(effects=True)")
+    rated.cells(*by_hand if "set" in how else [effects, "run.status", "run.run_stale()"])
+    rated.cell("run.wait(20)")
+    before = rated.attempts()["report"]
+    assert f"not run again by itself: report ({how})" in rated.cells("RATE = 5", SCALED, "run.status")
+    assert rated.get("chart.result(20)") == -50
+    value, warned = rated.read("report.result(20)")
+    assert (value, "its input scaled ran again" in warned, rated.attempts()["report"]) == (21, True, before)
+    rated.cell("run.run_stale()")
+    assert rated.get("run.wait(20)")["report"] == 51
+
+
+def test_a_condition_is_asked_again_when_its_constant_changes(notebook):
+    notebook.open().cells("ON = False", "@hx.node(when=lambda: ON)\ndef extra():\n    return 1")
+    assert notebook.get("run.wait(20)") == {}
+    notebook.cell("ON = True")
+    assert notebook.get("run.wait(20)") == {"extra": 1}
+
+
+def test_a_result_waits_for_its_node_alone_and_raises_its_own_error(notebook):
+    notebook.open()
+    slow = "@hx.node\ndef slow():\n    import os, time\n    while not os.path.exists('gate'):\n        time.sleep(0.01)"
+    notebook.cells("RATE = 2", slow, SCALED, "@hx.node\ndef bad(scaled):\n    return {}[scaled]")
+    notebook.cell("@hx.node\ndef below(bad):\n    return bad")
+    assert notebook.get("scaled.result(20), run.result('scaled')") == (20, 20)
+    with pytest.raises(KeyError, match="bad failed: KeyError: 20") as raised:
+        notebook.get("bad.result(20)")
+    assert isinstance(raised.value, hx.RunFailed)
+    assert "return {}[scaled]" in str(raised.value.__cause__)
+    with pytest.raises(hx.NotFinished, match="below has no result, because bad failed"):
+        notebook.get("run.result('below')")
+    with pytest.raises(TimeoutError):
+        notebook.get("slow.result(0.01)")
+    notebook.cell("open('gate', 'w').close()")
+
+
+def test_running_the_cell_of_a_failed_node_tries_again(notebook, tmp_path):
+    load = "@hx.node\ndef load():\n    return open('n.txt').read()"
+    notebook.open().cell(load)
+    with pytest.raises(FileNotFoundError):
+        notebook.get("load.result(20)")
+    (tmp_path / "n.txt").write_text("rows")
+    notebook.cell(load)
+    assert notebook.get("run.wait(20)") == {"load": "rows"}
