@@ -46,8 +46,8 @@ def test_who_follows_a_run_in_a_terminal_is_asked_there():
         screen = _Screen(run, console, "dana", Typed("size", "price"), lambda _: {})
         with Live(console=console, auto_refresh=False) as live:
             assert not screen.draw(live)
-            assert "Which? [price/rooms]: " in screen._prompt()[0].plain
+            assert "Which? [price/rooms]: " in screen._prompt(screen._asked)[0].plain
             screen.listen()
-            assert "'size' is none of price, rooms" in screen._prompt()[1].plain
+            assert "'size' is none of price, rooms" in screen._prompt(screen._asked)[1].plain
             screen.listen()
         assert run.wait(20) == {"column": "price"}
