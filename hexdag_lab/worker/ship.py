@@ -17,13 +17,14 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
 from hashlib import sha256
 from textwrap import dedent
-from types import MappingProxyType, ModuleType
+from types import FunctionType, MappingProxyType, ModuleType
 from typing import Any, NamedTuple
 
 import cloudpickle
 
 from ..core.base.errors import SchemaError
 from ..core.base.typed import Typed
+from ..core.dag.code.full_digest import hidden_globals
 from ..core.dag.code.function_code import code_of
 from ..core.dag.code.params import as_given, objects_in
 from ..core.dag.node import Node, NodeSpec
@@ -91,7 +92,7 @@ def pack(spec: NodeSpec) -> bytes:
         parts = Loaded(*parts).with_classes(classes)
     if spec.preview is not None or spec.sample is not None:
         parts = Loaded(*parts)._replace(preview=spec.preview, sample=spec.sample)
-    return pack_value(tuple(parts), f"node {spec.name!r}") + _source_of(spec.fn)
+    return pack_value(tuple(parts), f"node {spec.name!r}", given=spec.data) + _source_of(spec.fn)
 
 
 def function_text(fn: Any) -> str:
@@ -122,18 +123,18 @@ def classes_of(spec: NodeSpec) -> dict[tuple[str, str], type]:
     return {(value.of, value.code): value.cls for value in objects_in(spec.data) if value.cls is not None}
 
 
-def pack_value(value: Any, what: str) -> bytes:
-    """Functions and everything they need, as bytes. Errors call it `what`."""
+def pack_value(value: Any, what: str, *, given: Any = None) -> bytes:
+    """Functions and everything they need, as bytes. Errors call it `what`. Strings in `given` may name globals."""
     parts = value if isinstance(value, tuple) else (value,)
     own = frozenset(name for name, module in list(sys.modules.items()) if _is_own(name, module))
     named = own & {getattr(part, "__module__", None) or "" for part in parts}
     try:
         try:
-            body = _pickled(value, own)
+            body = _pickled(value, own, given)
         except Exception:  # pickling runs users' code, which may raise anything
             if named == own:
                 raise
-            body = _pickled(value, named)
+            body = _pickled(value, named, given)
     except Exception as error:  # as above
         raise SchemaError(
             f"{what} cannot be sent to a worker: {error}; create connections, locks and open files inside the function"
@@ -201,10 +202,18 @@ load = _Loaded(256)
 
 
 class _Pickler(Pickler):
+    def __init__(self, file: io.BytesIO, given: Any) -> None:
+        super().__init__(file, protocol=5)
+        self._given = given
+
     def reducer_override(self, obj: Any) -> Any:
         if isinstance(obj, Node):  # by value, because the worker may not be able to import its module
             return _rebuild, (obj.__hexdag_fn__, obj._options, obj.name)
-        return super().reducer_override(obj)
+        reduced = super().reducer_override(obj)
+        if isinstance(obj, FunctionType) and isinstance(reduced, tuple):  # cloudpickle only takes the names it loads
+            _, slots = reduced[2]
+            slots["__globals__"].update(sorted(hidden_globals(obj, self._given).items()))
+        return reduced
 
     def id_of(self, cls: type, id_: str) -> str:
         """Includes the digest of the class. Otherwise a changed class would also replace the old one in older code."""
@@ -218,7 +227,7 @@ def _rebuild(fn: Any, options: dict[str, Any], name: str) -> Node[..., Any]:
 _registering = threading.Lock()
 
 
-def _pickled(value: Any, modules: Iterable[str]) -> bytes:
+def _pickled(value: Any, modules: Iterable[str], given: Any) -> bytes:
     """The pickle of a value, with the functions and classes of these modules by value."""
     buffer = io.BytesIO()
     with _registering:  # cloudpickle's registry is global
@@ -227,7 +236,7 @@ def _pickled(value: Any, modules: Iterable[str]) -> bytes:
         for module in new:
             cloudpickle.register_pickle_by_value(module)
         try:
-            _Pickler(buffer, protocol=5).dump(value)
+            _Pickler(buffer, given).dump(value)
         finally:
             for module in new:
                 cloudpickle.unregister_pickle_by_value(module)

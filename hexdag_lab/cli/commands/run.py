@@ -16,7 +16,7 @@ from typing import Any
 
 from ...agents.model_config import Endpoint, check_extra
 from ...core.base.errors import HexdagError, Refused
-from ...core.dag.code_change import with_current_code
+from ...core.dag.code_change import same_graph, with_current_code
 from ...core.dag.dag import Dag
 from ...lab import Lab, Run
 from ...lab.inputs import read_inputs
@@ -187,7 +187,7 @@ def _has_ended(options: argparse.Namespace, id_: str, console: Any) -> bool:
 def _continued(lab: Lab, id_: str, dag: Dag, retry: bool) -> Run:
     """An existing run. This process continues it if its own one has ended."""
     run = lab.attach(id_)
-    if with_current_code(dag).digest != run.versions[0].dag.digest:
+    if not same_graph(run.versions[0].dag, with_current_code(dag)):
         print(f"hexdag-lab: run {id_} was started with another graph, and keeps it", file=sys.stderr)
     if retry and run.resting and run.status != "SUCCEEDED":
         run.retry()

@@ -43,6 +43,25 @@ def canonical(value: Any) -> bytes:
     return (_WRITERS.get(kind) or _writer_of_subclass(kind))(value, 0)
 
 
+def order_of(value: Any) -> bytes:
+    """What `canonical` leaves out: the order of the keys in the dicts of a value. Empty if they are all sorted text."""
+    orders, is_sorted, todo = [], True, [value]
+    for item in todo:  # grows during the loop
+        if type(item) in _IMMUTABLE:
+            continue
+        if isinstance(item, dict):
+            keys = list(item)
+            if len(keys) > 1:
+                orders.append(keys)
+                is_sorted = is_sorted and all(type(key) is str for key in keys) and keys == sorted(keys)
+            todo += item.values()
+        elif isinstance(item, list | tuple):
+            todo += item
+        elif isinstance(item, Typed):
+            todo += [item.data, *(part for _, part in sorted((item.fields or {}).items()))]
+    return b"" if is_sorted else hash_of(orders)
+
+
 Other = Callable[[Any, Callable[[Any], Any]], Any]
 """Converts a value of any other class. Its second argument copies the values inside."""
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+from ..base.canon import order_of
 from ..base.errors import UnboundParameter, UnknownNode
 from ..base.frozen import FrozenDict
 from .changeset import Changeset
@@ -21,7 +22,17 @@ from .node import NOT_READ, Node, NodeSpec, all_current, current, spec_of, varia
 
 def same_node(stored: NodeSpec, live: NodeSpec) -> bool:
     """Whether a node of a stored graph is what `live` defines, compared under the scheme that made `stored`."""
-    return stored.digest == live.digest or (not stored.code.own and stored.digest == under_first_scheme(live).digest)
+    if stored.digest == live.digest or stored.code.own:
+        return stored.digest == live.digest
+    return under_first_scheme(stored).digest == under_first_scheme(live).digest and order_of(stored.data) == live.order
+
+
+def same_graph(stored: Dag, live: Dag) -> bool:
+    """Whether a stored graph has the nodes and edges of `live`: see `same_node`."""
+    change = Changeset.between(stored, live)
+    if change.added or change.removed or change.edges:
+        return False
+    return all(same_node(stored.nodes[name], live.nodes[name]) for name in change.changed)
 
 
 def same_code(stored: Code, live: Code) -> bool:
@@ -80,7 +91,9 @@ def reloaded(dag: Dag, fn: Any, rerun: bool = False) -> Changeset:
 def renewed(dag: Dag, fn: Any) -> dict[str, NodeSpec]:
     """The nodes that use a function, each with the function's current code."""
     new = current(spec_of(fn))
-    return {name: _renewed(dag.nodes[name], new, fn) for name in nodes_of(dag, fn)}
+    names = nodes_of(dag, fn)
+    specs = [_renewed(dag.nodes[name], new, fn) for name in names]
+    return dict(zip(names, all_current(specs) if new.code.looks_up else specs, strict=True))
 
 
 def nodes_of(dag: Dag, fn: Any) -> list[str]:

@@ -58,7 +58,8 @@ def spec_key(spec: NodeSpec) -> bytes:
     models = tuple(m and (m.name, m.fields, m.digest) for m in (spec.in_model, spec.out_model))
     condition = () if spec.when is None else (spec.when.code.digest,)  # it decides whether the node is skipped
     files = (("files", spec.files),) if spec.files else ()  # a result without them was not compared with them
-    return hash_of(("spec/1", spec.code.digest, spec.data, models, *condition, *files))
+    order = (("order", spec.order),) if spec.order else ()
+    return hash_of(("spec/1", spec.code.digest, spec.data, models, *condition, *files, *order))
 
 
 def under_first_scheme(spec: NodeSpec) -> NodeSpec:
@@ -67,7 +68,7 @@ def under_first_scheme(spec: NodeSpec) -> NodeSpec:
     for name in CALLBACKS:
         if (callback := getattr(spec, name)) is not None and callback.code.first:
             changes[name] = replace(callback, code=_first(callback.code))
-    return spec.but(**changes) if changes else spec
+    return spec.but(**changes, order=b"") if changes or spec.order else spec
 
 
 def _first(code: Code) -> Code:

@@ -16,7 +16,7 @@ from operator import attrgetter
 from types import FunctionType
 from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, TypeVar, cast, get_overloads, overload
 
-from ..base.canon import canonical, joined
+from ..base.canon import canonical, joined, order_of
 from ..base.encoding import composed
 from ..base.errors import InvalidName, SchemaError, UnboundParameter
 from ..base.frozen import FrozenDict
@@ -25,6 +25,7 @@ from .code.callback import Callback
 from .code.function_code import Code, Param, code_of
 from .code.models import Model
 from .code.params import params_of
+from .code.reading import Reading
 from .code.source_text import source_of
 from .followers import followers, result_of
 from .options import (
@@ -99,6 +100,7 @@ class NodeSpec:
     sample: Any = field(default=None, repr=False)
     files: Any = ()  # as sorted text
     outputs: Iterable[str] = field(default=(), repr=False, kw_only=True)  # not stored: a graph has them as nodes
+    order: bytes | None = field(default=None, repr=False, kw_only=True)  # of the dicts in `params`: see `order_of`
     _data: FrozenDict[Any] | None = field(default=None, repr=False)  # `params` as data
     _digest: bytes | None = field(default=None, repr=False)
     _placed: NodeSpec | None = field(default=None, repr=False)  # the same without `deps`
@@ -115,6 +117,8 @@ class NodeSpec:
             data, params = (_NONE, _NONE) if self.params is _NONE else params_of(self.name, self.params)
             put(self, "_data", data)
             put(self, "params", params)
+        if self.order is None:
+            put(self, "order", order_of(self._data) if self._data else b"")
         if type(self.deps) is not tuple:
             put(self, "deps", names_of(self.deps))
         if type(self.requires) is not frozenset:
@@ -186,7 +190,7 @@ class NodeSpec:
     def identity(self) -> bytes:
         """The canonical bytes that the digest covers."""
         shared = shared_identity(self.code.digest, SHARED(self))
-        return joined(canonical(self.name), canonical(self.data), shared)
+        return joined(canonical(self.name), canonical(self.data) + (self.order or b""), shared)
 
     def after(self, *names: Any) -> NodeSpec:
         """This spec, downstream of more nodes."""
@@ -239,6 +243,8 @@ class NodeSpec:
             changes = {"blob": None, **changes}
         if "params" in changes:
             changes["_data"] = None
+        if "params" in changes or "code" in changes:  # nodes of the first scheme were stored without an order
+            changes = {"order": None, **changes}
         return replace(self, **{"_digest": None, "_placed": None, **changes})
 
     def placed(self) -> NodeSpec:
@@ -579,13 +585,17 @@ def current(spec: NodeSpec) -> NodeSpec:
 def all_current(specs: Iterable[NodeSpec]) -> Iterator[NodeSpec]:
     """Specs with the current code of their functions, since a helper, a constant or a closure may have changed.
 
-    Unchanged specs stay the same objects. Code that several specs share is read once."""
+    Unchanged specs stay the same objects. Code and constants that several specs share are read once."""
     read: dict[tuple[Any, ...], Mapping[str, Any]] = {}
+    reading = Reading()
     for spec in specs:
         key = (spec.version, *map(id, _LIVE_PARTS(spec)))
         if key not in read:
-            read[key] = _read(spec)
-        changes = {name: part for name, part in read[key].items() if part != getattr(spec, name)}
+            read[key] = _read(spec, reading)
+        found = read[key]
+        if spec.data and "code" in found and found["code"].looks_up:
+            found = {**found, "code": code_of(spec.fn, reading=reading, given=spec.data)}
+        changes = {name: part for name, part in found.items() if part != getattr(spec, name)}
         yield spec.but(**changes, blob=None) if changes else spec
 
 
@@ -595,7 +605,7 @@ def _live(spec: NodeSpec) -> dict[str, Any]:
     return {"code": spec.fn, **callbacks, **{name: getattr(getattr(spec, name), "cls", None) for name in MODELS}}
 
 
-def _read(spec: NodeSpec) -> dict[str, Any]:
+def _read(spec: NodeSpec, reading: Reading) -> dict[str, Any]:
     """The current content of the functions and classes of a spec, by field."""
     found: dict[str, Any] = {}
     for name, live in _live(spec).items():
@@ -606,14 +616,14 @@ def _read(spec: NodeSpec) -> dict[str, Any]:
             model = Model.of(live)
             found[name] = model if model.digest or not was.digest else was
         elif name in CALLBACKS:
-            found[name] = Callback(_code_now(live, was.code), live)
+            found[name] = Callback(_code_now(live, was.code, reading), live)
         else:
-            found[name] = _code_now(live, was, spec.version)
+            found[name] = _code_now(live, was, reading, spec.version)
     return found
 
 
-def _code_now(fn: Any, was: Code, version: str | None = None) -> Code:
-    code = code_of(fn, version)
+def _code_now(fn: Any, was: Code, reading: Reading, version: str | None = None) -> Code:
+    code = code_of(fn, version, reading=reading)
     # A function from another process may come without its source. Then the code that was read there is still right.
     no_source = was.known and not code.known and isinstance(fn, FunctionType) and source_of(fn) is None
     return was if no_source else code
@@ -646,7 +656,7 @@ def names_of(values: Any) -> tuple[str, ...]:
 _LIVE_PARTS = attrgetter("fn", *CALLBACKS, *MODELS)
 _GET_ALL = attrgetter(*NodeSpec.__slots__)
 _PUT_ALL = [getattr(NodeSpec, name).__set__ for name in NodeSpec.__slots__]
-_OPTIONS = frozenset(f.name for f in fields(NodeSpec)) - {"fn", "code", "blob", "_data", "_digest", "_placed"}
+_OPTIONS = frozenset(f.name for f in fields(NodeSpec)) - {"fn", "code", "blob", "order", "_data", "_digest", "_placed"}
 DEFAULTS: Mapping[str, Any] = {
     f.name: f.default if f.default_factory is MISSING else f.default_factory() for f in fields(NodeSpec)
 }

@@ -56,9 +56,10 @@ class Publish(NamedTuple):
 
 
 class LookUp(NamedTuple):
-    """Look for kept results by action key; `sought` are (node, key)."""
+    """Look for kept results by action key; `sought` are (node, key), `first` their keys under the first scheme."""
 
     sought: tuple[tuple[str, str], ...]
+    first: tuple[str, ...]
 
 
 class Index(NamedTuple):
@@ -74,6 +75,7 @@ class Index(NamedTuple):
     recipe: Recipe
     preview: Kept | None = None
     files: Files | None = None
+    scheme: int = 2  # of the digests in the key
 
 
 class AskVote(NamedTuple):

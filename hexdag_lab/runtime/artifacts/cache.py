@@ -33,6 +33,7 @@ def entries(run: str, index: Index) -> dict[str, bytes]:
         "node": index.node,
         "version": index.version,
         "seconds": index.seconds,
+        "scheme": index.scheme,
     }
     if index.preview is not None:
         row["preview"] = dumps(index.preview).decode()
@@ -51,19 +52,36 @@ class Cache:
     def __init__(self, store: Store, journal: Journal, shipping: Shipping, site: Site) -> None:
         self._store, self._journal, self._shipping, self._site = store, journal, shipping, site
 
-    async def find(self, node: str, key: str) -> Found:
-        """A stored result by its action key. On a miss, the inputs of the node's last result, if known."""
+    async def find(self, node: str, key: str, first: str = "") -> Found:
+        """A stored result by its action key. On a miss, the inputs of the node's last result, if known.
+
+        `first` is the key under the first scheme of digests: see `_entry`."""
         try:
-            return await self._found(node, key) or Found(node, key, None, *await self._before(node))
+            return await self._found(node, key, first) or Found(node, key, None, *await self._before(node))
         except Exception as error:  # the cache is optional, so the node runs instead
             _log.warning("the cached result of %s cannot be used, so the node runs: %s", node, error)
             return Found(node, key)
 
-    async def _found(self, wanted: str, key: str) -> Found | None:
-        value = await self._store.get(store_schema.cached(key))
-        if value is None:
+    async def _entry(self, key: str, first: str) -> dict[str, Any] | None:
+        """The entry for a key, or one of the first scheme for `first`.
+
+        That scheme misses some changes, so its entries serve only the first key that asks for them."""
+        for stored in dict.fromkeys(filter(None, (key, first))):
+            place = store_schema.cached(stored)
+            if (value := await self._store.get(place)) is None:
+                continue
+            row: dict[str, Any] = json.loads(value.data)
+            if first and row.get("scheme", 1) == 1 and "serves" not in row:
+                row["serves"] = key
+                await self._store.commit({place: value.rev}, {place: json.dumps(row).encode()})
+            if not first or row.get("serves", stored) == key:
+                return row
+        return None
+
+    async def _found(self, wanted: str, key: str, first: str) -> Found | None:
+        row = await self._entry(key, first)
+        if row is None:
             return None
-        row = json.loads(value.data)
         run, node = str(row["run"]), str(row["node"])
         found = await self._journal.row(run, int(row["seq"]))
         event: NodeSucceeded | NodeKept | None = None if found is None else loads(found.data)

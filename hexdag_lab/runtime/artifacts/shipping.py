@@ -16,7 +16,7 @@ from ...core.base.frozen import FrozenDict
 from ...core.base.limits import check_params
 from ...core.dag.changeset import Changeset, Handling, NodeChange
 from ...core.dag.code.params import objects_in
-from ...core.dag.code_change import renewed
+from ...core.dag.code_change import renewed, same_node
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec, all_current, current
 from ...core.runs.attempt import Task
@@ -85,7 +85,10 @@ class Shipping:
                 if self.at_hand(old.blob):  # earlier versions of the graph need these very bytes
                     self.accept(self.code(old.blob))
                 self._known.clear()
-                nodes[name] = NodeChange(old.digest, self.spec(spec))
+                new = self.spec(spec)
+                if new.digest != old.digest and same_node(old, new):  # it keeps the digests that it was stored with
+                    new = old.shipped(str(new.blob))
+                nodes[name] = NodeChange(old.digest, new)
         handling = FrozenDict(dict.fromkeys(nodes, Handling("finish_old", "keep")))
         return replace(change, nodes=FrozenDict(nodes), handling=handling, target=None) if nodes else change
 

@@ -79,7 +79,7 @@ class EffectHandlers:
                 case ef.Forget():
                     await self._pool.forget(run, effect.attempts)
                 case ef.LookUp():
-                    await self._look_up(run, effect.sought)
+                    await self._look_up(run, effect)
         except Exception:  # a pool is the edge of the world
             _log.exception("run %s: %s could not be done", run, type(effect).__name__)
 
@@ -90,8 +90,9 @@ class EffectHandlers:
         except Exception:  # a pool is the edge of the world
             _log.exception("run %s: the pool could not be told that it rests", run)
 
-    async def _look_up(self, run: str, sought: Iterable[tuple[str, str]]) -> None:
-        found = await asyncio.gather(*(self._cache.find(node, key) for node, key in sought))
+    async def _look_up(self, run: str, effect: ef.LookUp) -> None:
+        sought = zip(effect.sought, effect.first, strict=True)
+        found = await asyncio.gather(*(self._cache.find(node, key, first) for (node, key), first in sought))
         self._put(run, ms.LookedUp(time.time(), tuple(found)))
 
     async def _submit(self, run: str, tasks: Iterable[Task]) -> None:

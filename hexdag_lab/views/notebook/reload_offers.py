@@ -12,8 +12,8 @@ from weakref import WeakSet
 from IPython.core.interactiveshell import ExecutionResult, InteractiveShell
 
 from ...core.base.errors import DagError
-from ...core.dag.code_change import nodes_of, same_code
-from ...core.dag.node import Node, NodeSpec, spec_of
+from ...core.dag.code_change import renewed, same_code
+from ...core.dag.node import Node, NodeSpec
 from ...core.machine.state import RunState
 from ...lab import Run
 from ...lab.kernel import current_shell
@@ -71,7 +71,7 @@ def _variable_of(run: str, names: Mapping[str, Any]) -> str:
 
 def _changed(state: RunState, value: Any) -> list[str]:
     try:
-        code = spec_of(value).code
-        return [name for name in nodes_of(state.dag, value) if not same_code(state.dag.nodes[name].code, code)]
+        new = renewed(state.dag, value)
+        return [name for name, spec in new.items() if not same_code(state.dag.nodes[name].code, spec.code)]
     except DagError:  # a function that could be no node
         return []

@@ -47,27 +47,27 @@ class WrittenAttribute(NamedTuple):
     inner: Mapping[str, WrittenAttribute] = MappingProxyType({})
 
 
-def written_in(tree: ast.ClassDef) -> dict[str, WrittenAttribute]:
-    """The attributes that the body of a class defines, by name."""
+def written_in(body: list[ast.stmt], cls: str = "") -> dict[str, WrittenAttribute]:
+    """The attributes that the body of a module, or of the class `cls`, defines, by name."""
     found: dict[str, WrittenAttribute] = {}
-    for statement in tree.body:
+    for statement in body:
         for name, written in _written(statement):
-            found[mangled(tree.name, name)] = written
+            found[mangled(cls, name) if cls else name] = written
     return found
 
 
 def _written(statement: ast.stmt) -> Iterator[tuple[str, WrittenAttribute]]:
     match statement:
         case ast.FunctionDef() | ast.AsyncFunctionDef() | ast.ClassDef():
-            inner = written_in(statement) if isinstance(statement, ast.ClassDef) else {}
+            inner = written_in(statement.body, statement.name) if isinstance(statement, ast.ClassDef) else {}
             yield statement.name, WrittenAttribute(bound=True, decorated=bool(statement.decorator_list), inner=inner)
         case ast.Assign(targets=targets, value=value) if all(isinstance(target, ast.Name) for target in targets):
-            yield from ((target.id, _expression(value)) for target in targets if isinstance(target, ast.Name))
+            yield from ((target.id, expression(value)) for target in targets if isinstance(target, ast.Name))
         case ast.Assign(targets=[ast.Tuple(elts=targets)], value=ast.Tuple(elts=parts)) if len(targets) == len(parts):
             for target, given in zip(targets, parts, strict=True):
                 yield from _written(ast.Assign([target], given))
         case ast.AnnAssign(target=ast.Name(id=name), value=ast.expr() as value):
-            yield name, _expression(value)
+            yield name, expression(value)
         case _:  # a loop, a condition, an unpacking: its names are hashed by value
             for part in ast.walk(statement):
                 if isinstance(part, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
@@ -76,7 +76,8 @@ def _written(statement: ast.stmt) -> Iterator[tuple[str, WrittenAttribute]]:
                     yield part.id, WrittenAttribute()
 
 
-def _expression(value: ast.expr) -> WrittenAttribute:
+def expression(value: ast.expr) -> WrittenAttribute:
+    """An attribute that is defined by an expression."""
     calls = []
     for part in ast.walk(value):
         if isinstance(part, ast.Lambda):
@@ -109,10 +110,10 @@ def beyond(cls: type, written: Mapping[str, WrittenAttribute], scope: Mapping[st
             continue
         member = members[name]
         if said.bound:
-            follows = said.decorated or _is_at_home(cls, name, member)
+            same = said.decorated or _is_at_home(cls, name, member)
         else:
-            follows = _is_descriptor(member) or _is_inside(cls, member) or _follows(said, member, names)
-        if not follows:
+            same = _is_descriptor(member) or _is_inside(cls, member) or follows(said, member, names)
+        if not same:
             yield name, member._value_ if isinstance(member, Enum) else member
         elif isinstance(member, type) and said.inner:
             yield from ((f"{name}.{key}", value) for key, value in beyond(member, said.inner, scope))
@@ -150,7 +151,7 @@ def mangled(cls: str, name: str) -> str:
     return f"_{cls.lstrip('_')}{name}" if private else name
 
 
-def _follows(said: WrittenAttribute, member: Any, names: Mapping[str, Any]) -> bool:
+def follows(said: WrittenAttribute, member: Any, names: Mapping[str, Any]) -> bool:
     """Whether an attribute still has the value of its expression."""
     if said.code is None or not all(_has_no_effect(path, names) for path in said.calls):
         return False

@@ -1,5 +1,7 @@
 """Hashes the content of a function: the same digest on every Python and in every process.
 
+This is the first scheme. Stored results are compared under it, so it must not change; `full_digest` extends it.
+
 The digest covers the function with everything it refers to: its syntax tree (see `source_text`), its defaults, its
 closure values and globals, and in turn the functions, classes and instances among those. Python's own modules and
 installed packages count by name and release, except for the package of the function itself. Each object is described
@@ -9,13 +11,11 @@ because they change between releases of Python.
 
 from __future__ import annotations
 
-import copyreg
 import inspect
 import sys
 from collections import ChainMap
 from collections.abc import Iterable, Iterator, Mapping
 from enum import Enum
-from fractions import Fraction
 from functools import lru_cache
 from importlib.util import resolve_name
 from pickle import PickleBuffer
@@ -25,11 +25,13 @@ from typing import Any
 from ...base.canon import canonical, digest
 from ...base.moved_modules import released_name
 from .class_values import beyond
+from .packages import is_installed
+from .reading import Plain, Reading, is_plain
 from .source_text import DefinitionSource, codes_in, functions_in, parts_of, source_of
 
 SCHEME = b"hexdag/code/1"  #: part of every code hash; a new scheme only costs re-runs
 LIMIT = 20_000  #: objects that one digest describes; beyond that `known` is False
-TRIES = 10  #: for an object that other threads change while it is read
+OWN_RELEASE = "0.1.0"  #: stands for every release of hexdag_lab, so that an upgrade repeats no work
 
 if sys.version_info >= (3, 14):  # annotations are evaluated on access and may contain names that do not exist
     from annotationlib import Format
@@ -49,8 +51,8 @@ def plain_function(value: Any) -> Any:
 class ContentDigest:
     """Walks over everything that a function refers to. `known` turns False if some content cannot be seen."""
 
-    def __init__(self, root: Any) -> None:
-        self.root = root
+    def __init__(self, root: Any, reading: Reading) -> None:
+        self.root, self.reading = root, reading
         self.home = _home(root)
         self.known = True
         self.places: dict[int, int] = {}
@@ -66,17 +68,23 @@ class ContentDigest:
             if place >= LIMIT:
                 self.known = False
                 break
-            yield digest(*self.describe(value))
+            if isinstance(value, PickleBuffer):
+                yield self.reading.digest_of_buffer(value)
+            else:
+                yield self.reading.digest(self.describe(value))
 
     def refer(self, value: Any) -> bytes:
         """Plain data by value, anything else by its index in the walk."""
         value = plain_function(value)
-        if _is_plain(value, 0):
-            return b"=" + canonical(value)
+        if plain := self.reading.plain(value):
+            return self.by_value(plain)
         place = self.places.setdefault(id(value), len(self.met))
         if place == len(self.met):
             self.met.append(value)
         return b"#%d" % place
+
+    def by_value(self, plain: Plain) -> bytes:
+        return plain.unordered
 
     def refer_all(self, named: Mapping[str, Any]) -> Iterator[bytes]:
         for name in sorted(named):
@@ -94,7 +102,7 @@ class ContentDigest:
     def named(self, name: str, module: str) -> bytes:
         return name.encode() + b"@" + self.release(released_name(module))
 
-    def describe(self, value: Any) -> list[bytes | memoryview]:
+    def describe(self, value: Any) -> list[bytes]:
         """The content of an object, with references to its parts."""
         match value:
             case FunctionType():
@@ -111,8 +119,6 @@ class ContentDigest:
                 return [type(value).__name__.encode(), *map(self.refer, parts_of(value))]
             case CodeType():
                 return self.bytecode(value)
-            case PickleBuffer():
-                return [b"buffer", value.raw()]  # hashed without a copy
         if type(value) in (list, tuple):
             return [type(value).__name__.encode(), *map(self.refer, value)]
         if type(value) is dict:
@@ -123,28 +129,29 @@ class ContentDigest:
             return [b"set", *map(self.refer, sorted(value, key=_label))]
         return self.instance(value)
 
-    def function(self, fn: FunctionType) -> list[bytes | memoryview]:
+    def function(self, fn: FunctionType) -> list[bytes]:
         name, cells = fn.__code__.co_qualname, cells_of(fn)
         if not self.is_own(fn) and "<" not in name:  # lambdas and nested functions have no unique name
             return [b"named", self.named(name, module_of(fn)), *self.refer_all(cells)]
-        defaults = [self.refer(fn.__defaults__), self.refer(fn.__kwdefaults__)]
+        given = (fn.__defaults__, fn.__kwdefaults__ and dict(sorted(fn.__kwdefaults__.items())))
+        defaults = list(map(self.refer, given))
         source = source_of(fn)
         if source is not None:
-            reached = self.reached(source, ChainMap(cells, fn.__globals__))
+            reached = self.reached(source, ChainMap(cells, fn.__globals__), given)
             return [b"function", source.tree, *defaults, *self.refer_reached(reached, module_of(fn))]
         self.known = False
         names = {name for code in codes_in(fn.__code__) for name in code.co_names}
         reached = {name: fn.__globals__[name] for name in names if name in fn.__globals__}
         return [b"bytecode", self.refer(fn.__code__), *defaults, *self.refer_reached(reached | cells, module_of(fn))]
 
-    def class_(self, cls: type) -> list[bytes | memoryview]:
+    def class_(self, cls: type) -> list[bytes]:
         if not self.is_own(cls):
             return [b"named", self.named(cls.__qualname__, cls.__module__)]
         source = source_of(cls)
         if source is None:
             return self.members(cls)
         more = dict(self.beyond(cls, source))
-        parts: list[bytes | memoryview] = [b"class", source.tree]
+        parts: list[bytes] = [b"class", source.tree]
         parts += self.refer_reached(self.reached(source, _scope(cls)), cls.__module__)
         return [*parts, b"beyond", *self.refer_all(more)] if more else parts
 
@@ -153,10 +160,10 @@ class ContentDigest:
         for name, member in beyond(cls, source.written, _scope(cls)):
             own = isinstance(member, FunctionType | type) and self.is_own(member)
             said = name.partition(".")[0] in source.written
-            if own or _is_plain(member, 0) or (said and _reduced(member) is not None):
+            if own or is_plain(member) or (said and self.reading.reduced(member) is not None):
                 yield name, member
 
-    def members(self, cls: type) -> list[bytes | memoryview]:
+    def members(self, cls: type) -> list[bytes]:
         """A class without source, such as one in a notebook without methods: its bases and attributes."""
         held = {
             name: member
@@ -171,9 +178,9 @@ class ContentDigest:
         bases = [self.refer(base) for base in (type(cls), *cls.__bases__)]
         return [b"members", cls.__qualname__.encode(), *bases, *self.refer_all(types | held)]
 
-    def instance(self, value: Any) -> list[bytes | memoryview]:
+    def instance(self, value: Any) -> list[bytes]:
         """Any other object, by its `__reduce_ex__`. An object that pickles as a global name is hashed by that name."""
-        kind, made = type(value), _reduced(value)
+        kind, made = type(value), self.reading.reduced(value)
         if made is None:
             self.known = False
             return [b"opaque", self.named(kind.__qualname__, kind.__module__)]
@@ -182,11 +189,11 @@ class ContentDigest:
             return [b"global", self.named(made, module_of(value)), self.refer(inner)]
         return [b"instance", *map(self.refer, made)]
 
-    def bytecode(self, code: CodeType) -> list[bytes | memoryview]:
+    def bytecode(self, code: CodeType) -> list[bytes]:
         head = (sys.version_info[:2], code.co_code, code.co_names, code.co_varnames, code.co_flags)
         return [b"code", canonical(head), *map(self.refer, code.co_consts)]
 
-    def reached(self, source: DefinitionSource, scope: Mapping[str, Any]) -> dict[str, Any]:
+    def reached(self, source: DefinitionSource, scope: Mapping[str, Any], defaults: Any = None) -> dict[str, Any]:
         """What a definition refers to: names, attributes of the user's own modules, and imports inside functions."""
         found = {name: scope[name] for name in source.names if name in scope}
         imported = dict(self.imported(source, str(scope.get("__package__") or "")))
@@ -212,12 +219,12 @@ class ContentDigest:
                 yield name, getattr(target, member, None) if member else target
 
     def is_own_module(self, value: Any) -> bool:
-        return isinstance(value, ModuleType) and _is_own(value.__name__, self.home)
+        return isinstance(value, ModuleType) and is_own(value.__name__, self.home)
 
     def is_own(self, value: Any) -> bool:
         """Whether a value is hashed by its content, and not by name and release."""
         module = module_of(value)
-        return _is_own(module, self.home) or (value is self.root and _package(module) == _THIS)
+        return is_own(module, self.home) or (value is self.root and package_of(module) == THIS)
 
 
 def module_of(value: Any) -> str:
@@ -229,17 +236,18 @@ def module_of(value: Any) -> str:
     return getattr(value, "__module__", None) or type(value).__module__
 
 
-def _package(module: str) -> str:
+def package_of(module: str) -> str:
+    """The top-level package of a module."""
     return module.partition(".")[0]
 
 
-_THIS = _package(__name__)
+THIS = package_of(__name__)
 
 
 def _home(root: Any) -> str:
     """The package of a node's function if it is hashed by content: it is not installed, or it uses hexdag_lab."""
     module = module_of(root)
-    return _package(module) if _is_own(module, "") or _uses_this(getattr(root, "__globals__", {})) else ""
+    return package_of(module) if is_own(module, "") or _uses_this(getattr(root, "__globals__", {})) else ""
 
 
 # The id of an installed module's names -> the names, their number, and whether hexdag_lab is used there. Without this
@@ -254,22 +262,21 @@ def _uses_this(names: dict[str, Any]) -> bool:
     if known is not None and known[0] is names and known[1] == len(names):
         return known[2]
     users = (v for v in list(names.values()) if isinstance(v, ModuleType | FunctionType | type))
-    found = any(_package(module_of(v)) == _THIS for v in users)
+    found = any(package_of(module_of(v)) == THIS for v in users)
     if len(_SEARCHED) >= _MAX_SEARCHED:
         _SEARCHED.clear()
     _SEARCHED[id(names)] = (names, len(names), found)  # the reference keeps the id from being used twice
     return found
 
 
-def _is_own(module: str, home: str) -> bool:
+def is_own(module: str, home: str) -> bool:
     """Whether a module is the user's own: the notebook, the package `home`, or a file that is not installed."""
-    package = _package(module)
+    package = package_of(module)
     if package in {"__main__", "__mp_main__", home}:
         return True
-    if package in sys.stdlib_module_names or package == _THIS:
+    if package in sys.stdlib_module_names or package == THIS:
         return False
-    file = getattr(sys.modules.get(module), "__file__", None) or ""
-    return not {"site-packages", "dist-packages"} & set(file.replace("\\", "/").split("/"))
+    return not is_installed(getattr(sys.modules.get(module), "__file__", None) or "")
 
 
 def _named(name: str, module: str) -> bytes:
@@ -278,8 +285,8 @@ def _named(name: str, module: str) -> bytes:
 
 @lru_cache(maxsize=1000)
 def _release(module: str) -> bytes:
-    package = _package(module)
-    version = getattr(sys.modules.get(package), "__version__", None)
+    package = package_of(module)
+    version = OWN_RELEASE if package == THIS else getattr(sys.modules.get(package), "__version__", None)
     if not isinstance(version, str):
         from importlib import metadata  # slow to load, and most packages have `__version__`
 
@@ -290,39 +297,9 @@ def _release(module: str) -> bytes:
     return f"{module}=={version}".encode()
 
 
-_SCALARS = frozenset({type(None), bool, int, float, complex, str, bytes, Fraction})
-_SEQUENCES = frozenset({list, tuple, set, frozenset})
-
-
-def _is_plain(value: Any, depth: int) -> bool:
-    """Whether a value and everything in it is of builtin types."""
-    kind = type(value)
-    if kind in _SCALARS:
-        return True
-    if depth > 50:
-        return False
-    if kind in _SEQUENCES:
-        return all(_is_plain(item, depth + 1) for item in value)
-    return kind is dict and all(_is_plain(part, depth + 1) for pair in value.items() for part in pair)
-
-
-def _reduced(value: Any) -> Any:
-    """What `pickle` would rebuild an object from: a name, or parts; None if it cannot be pickled."""
-    reduce = copyreg.dispatch_table.get(type(value))
-    for _ in range(TRIES):
-        try:
-            made = value.__reduce_ex__(5) if reduce is None else reduce(value)
-            return made if isinstance(made, str) else [list(p) if isinstance(p, Iterator) else p for p in made]
-        except RuntimeError:  # another thread has changed it meanwhile
-            continue
-        except Exception:  # runs code of the user's class
-            break
-    return None
-
-
 def _label(value: Any) -> bytes:
     """A sort key for the items of a set."""
-    if _is_plain(value, 0):
+    if is_plain(value):
         return canonical(value)
     return _named(getattr(value, "__qualname__", type(value).__qualname__), module_of(value))
 

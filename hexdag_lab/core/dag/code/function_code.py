@@ -16,7 +16,9 @@ from typing import Any, NamedTuple
 from ...base.canon import digest
 from ...base.errors import SchemaError
 from .content_digest import SCHEME, ContentDigest, plain_function
-from .reached_names import OWN_SIZE, Names
+from .full_digest import FullDigest
+from .reached_names import OWN_SIZE, own_digest, reached_digests
+from .reading import Reading
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +49,7 @@ class Code:
             stored under the first scheme.
         reached: Short digests of the helpers, constants and packages that it reaches, by name.
         first: Its digest under the first scheme, if that is not `digest`.
+        looks_up: Whether strings in a node's parameters can name globals that it uses. Not journaled.
     """
 
     name: str
@@ -57,6 +60,7 @@ class Code:
     own: bytes = field(default=b"", compare=False, repr=False, kw_only=True)
     reached: tuple[tuple[str, str], ...] = field(default=(), compare=False, repr=False, kw_only=True)
     first: bytes = field(default=b"", compare=False, repr=False, kw_only=True)
+    looks_up: bool = field(default=False, compare=False, repr=False, kw_only=True)
     _shape: Shape | None = field(default=None, init=False, compare=False, repr=False)
 
     @property
@@ -85,10 +89,19 @@ class Code:
         return self.shape.names
 
 
-def code_of(fn: Callable[..., Any], version: str | None = None) -> Code:
-    """The `Code` of a function, class or other callable. With `version`, that is hashed instead of the content.
+def code_of(
+    fn: Callable[..., Any], version: str | None = None, *, reading: Reading | None = None, given: Any = None
+) -> Code:
+    """The `Code` of a function, class or other callable.
 
-    Raises `SchemaError` if `fn` is not callable.
+    Args:
+        fn: The callable.
+        version: Is hashed instead of the content.
+        reading: Shares the work on constants with other calls.
+        given: The values of a node's parameters, whose strings may name globals.
+
+    Raises:
+        SchemaError: If `fn` is not callable.
     """
     fn = plain_function(fn)
     if not callable(fn):
@@ -99,9 +112,36 @@ def code_of(fn: Callable[..., Any], version: str | None = None) -> Code:
     if version is not None:
         whole = digest(SCHEME, b"version", name.encode(), version.encode())
         return Code(name, module, whole, params, own=whole[:OWN_SIZE])
-    content = ContentDigest(fn)
-    whole, names = content.digest(), Names(fn)
-    return Code(name, module, whole, params, content.known, own=names.own(), reached=names.reached())
+    walk = FullDigest(fn, reading or Reading(), given)
+    whole = walk.digest()
+    reached, first = _explained(walk, whole, module)
+    own = own_digest(walk)
+    return Code(name, module, whole, params, walk.known, own=own, reached=reached, first=first, looks_up=walk.looks_up)
+
+
+def class_digest(cls: type) -> bytes:
+    """The digest of a model or of the class of a parameter; empty if some of its content cannot be seen.
+
+    Stored parameters name their classes by it, so it stays that of the first scheme."""
+    walk = ContentDigest(cls, Reading())
+    whole = walk.digest()
+    return whole if walk.known else b""
+
+
+# These take two more walks, and follow from the digest. So code that has not changed is walked once.
+_EXPLAINED: dict[tuple[bytes, str], tuple[tuple[tuple[str, str], ...], bytes]] = {}
+_MAX_EXPLAINED = 10_000
+
+
+def _explained(walk: FullDigest, whole: bytes, module: str) -> tuple[tuple[tuple[str, str], ...], bytes]:
+    """`Code.reached` and `Code.first` after a walk."""
+    found = _EXPLAINED.get((whole, module))
+    if found is None:
+        first = ContentDigest(walk.root, walk.reading).digest() if walk.extended else whole
+        if len(_EXPLAINED) >= _MAX_EXPLAINED:
+            _EXPLAINED.clear()
+        found = _EXPLAINED[whole, module] = reached_digests(walk), b"" if first == whole else first
+    return found
 
 
 def _params(fn: Callable[..., Any]) -> tuple[Param, ...]:

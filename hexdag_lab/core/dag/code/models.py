@@ -12,7 +12,7 @@ from typing import Any
 
 from ...base.errors import SchemaError
 from .annotations import clash, shown
-from .function_code import code_of
+from .function_code import class_digest
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,8 +36,7 @@ class Model:
         found = [
             (info.alias or name, _type_name(info.annotation), info.is_required()) for name, info in described.items()
         ]
-        code = code_of(model)
-        return cls(model.__qualname__, tuple(sorted(found)), code.digest if code.known else b"", model)
+        return cls(model.__qualname__, tuple(sorted(found)), class_digest(model), model)
 
 
 def _type_name(annotation: Any) -> str:

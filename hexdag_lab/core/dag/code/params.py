@@ -17,7 +17,7 @@ from ...base.encoding import composed
 from ...base.errors import SchemaError
 from ...base.frozen import FrozenDict
 from ...base.typed import OBJECT, Typed, kind_of
-from .function_code import code_of
+from .function_code import class_digest
 
 ClassOf = Callable[[Typed], Any]
 """The class of an object, or None if it is not known."""
@@ -70,8 +70,7 @@ def _typed(value: Any, copy: Callable[[Any], Any]) -> Any:
 
 
 def _object(cls: type, data: Any, fields: Any) -> Typed:
-    code = code_of(cls)
-    return Typed(OBJECT, data, fields, f"{cls.__module__}:{cls.__qualname__}", code.digest.hex() * code.known, cls)
+    return Typed(OBJECT, data, fields, f"{cls.__module__}:{cls.__qualname__}", class_digest(cls).hex(), cls)
 
 
 def is_value(cls: type) -> bool:

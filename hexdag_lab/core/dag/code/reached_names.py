@@ -13,7 +13,8 @@ from types import FunctionType
 from typing import Any
 
 from ...base.canon import digest
-from .content_digest import ContentDigest, cells_of, module_of, plain_function
+from .content_digest import cells_of, module_of, plain_function
+from .full_digest import IMPORT, FullDigest
 from .source_text import source_of
 
 OWN_SIZE, NAMED_SIZE = 8, 4  #: bytes of the short digests
@@ -21,52 +22,50 @@ MOST_NAMES = 100  #: names that are kept for one function, the nearest first
 _MOST_WRAPPERS = 20
 
 
-class Names:
-    """The short digests of one function."""
-
-    def __init__(self, root: Any) -> None:
-        self._root, self._written = root, _as_written(root)
-        self._module = module_of(self._written)
-        self._walk = _Alone(self._written, root, self._module)
-        self._own = self._walk.digest()
-
-    def own(self) -> bytes:
-        """The digest of the function's syntax tree, its defaults and the text of its decorators."""
-        arguments = (self._root.args, self._root.keywords) if isinstance(self._root, partial) else ()
-        given = _Alone(arguments, self._root, self._module).digest() if arguments else b""
-        return digest(self._own, _decorators(self._written), given)[:OWN_SIZE]
-
-    def reached(self) -> tuple[tuple[str, str], ...]:
-        """The names that the function reaches with their hexadecimal digests, sorted."""
-        todo = list(self._walk.found)
-        if self._root is not self._written:  # the code of its decorators
-            name = self._root.__code__.co_qualname if isinstance(self._root, FunctionType) else ""
-            todo.append((name.partition(".")[0], self._root))
-        seen: set[tuple[str, int]] = set()
-        found: dict[str, list[bytes]] = {}
-        for name, value in todo:  # grows during the loop
-            if (name, id(value)) in seen or value is self._written or (len(found) >= MOST_NAMES and name not in found):
-                continue
-            seen.add((name, id(value)))
-            walk = _Alone(value, self._root, self._module)
-            mark = walk.digest()
-            if name:
-                found.setdefault(name, []).append(mark)
-            todo += walk.found
-        return tuple((name, digest(*sorted(set(found[name]))).hex()[: 2 * NAMED_SIZE]) for name in sorted(found))
+def own_digest(whole: FullDigest) -> bytes:
+    """The digest of the syntax tree, the defaults and the text of the decorators of a walk's function."""
+    root, written = whole.root, _as_written(whole.root)
+    source = source_of(written) if isinstance(written, FunctionType) else None
+    given: list[Any] = [root.args, root.keywords] if isinstance(root, partial) else []
+    if source is None:
+        given.append(_Alone(written, whole, "").digest())
+    elif written.__defaults__ or written.__kwdefaults__:
+        given += [written.__defaults__, written.__kwdefaults__]
+    text = (source.tree, source.decorators) if source else ()
+    return digest(*text, _Alone(given, whole, "").digest() if given else b"")[:OWN_SIZE]
 
 
-class _Alone(ContentDigest):
+def reached_digests(whole: FullDigest) -> tuple[tuple[str, str], ...]:
+    """The names that a walk's function reaches with their hexadecimal digests, sorted."""
+    root, written = whole.root, _as_written(whole.root)
+    module = module_of(written)
+    todo = [("", written)]
+    if root is not written:  # the code of its decorators
+        todo.append((root.__code__.co_qualname.partition(".")[0] if isinstance(root, FunctionType) else "", root))
+    seen: set[tuple[str, int]] = set()
+    found: dict[str, set[bytes]] = {}
+    for name, value in todo:  # grows during the loop
+        if (name, id(value)) in seen or (seen and value is written) or (len(found) >= MOST_NAMES and name not in found):
+            continue
+        seen.add((name, id(value)))
+        walk = _Alone(value, whole, module)
+        mark = walk.digest()
+        if name:
+            found.setdefault(name, set()).add(mark)
+        todo += walk.found
+    return tuple((name, digest(*sorted(found[name]))[:NAMED_SIZE].hex()) for name in sorted(found))
+
+
+class _Alone(FullDigest):
     """Walks over one value, and stops at whatever has a name. `found` collects those names with their values."""
 
-    def __init__(self, value: Any, root: Any, module: str) -> None:
-        super().__init__(root)
+    def __init__(self, value: Any, whole: FullDigest, module: str) -> None:
+        super().__init__(whole.root, whole.reading, whole.given)
         self.start, self.module = value, module
         self.found: list[tuple[str, Any]] = []
 
     def digest(self) -> bytes:
-        start = self.refer(self.start)
-        return digest(start, *self.described())
+        return self.reading.digest([self.refer_named(self.start), *self.described()])
 
     def label(self, name: str, module: str) -> str:
         return name if module in (self.module, "__main__") else f"{module}.{name}"
@@ -74,7 +73,9 @@ class _Alone(ContentDigest):
     def refer_reached(self, reached: Mapping[str, Any], module: str) -> Iterable[bytes]:
         for name in sorted(reached):
             value = plain_function(reached[name])
-            if self.is_wrapped(value):  # the user does not know the name that a decorator has for it
+            if name.startswith(IMPORT):
+                self.found.append((name.split()[1], value))
+            elif self.is_wrapped(value):  # the user does not know the name that a decorator has for it
                 self.found.append((self.label(value.__code__.co_qualname, module_of(value)), value))
             else:
                 self.found.append((name if "." in name else self.label(name, module), value))
@@ -89,7 +90,7 @@ class _Alone(ContentDigest):
             self.found.append((package, super().release(package)))
         return module.encode()
 
-    def describe(self, value: Any) -> list[bytes | memoryview]:
+    def describe(self, value: Any) -> list[bytes]:
         if value is not self.start and isinstance(value, FunctionType | type) and self.is_own(value):
             name = value.__qualname__ if isinstance(value, type) else value.__code__.co_qualname
             if "<" not in name:

@@ -19,6 +19,7 @@ from typing import Any, NamedTuple
 
 from ...base.canon import canonical
 from .class_values import WrittenAttribute, written_in
+from .lookups import Lookups, lookups_in
 
 
 class DefinitionSource(NamedTuple):
@@ -30,6 +31,7 @@ class DefinitionSource(NamedTuple):
     imports  the imports inside it: (local name, module, level, name in the module or "")
     written  for a class: how its body defines each attribute
     decorators  for a function: the syntax trees of its decorators as bytes, without `@node`
+    lookups  what it reaches in other ways than by loading a name
     """
 
     tree: bytes
@@ -38,6 +40,7 @@ class DefinitionSource(NamedTuple):
     imports: tuple[tuple[str, str, int, str], ...]
     written: Mapping[str, WrittenAttribute] = MappingProxyType({})
     decorators: bytes = b""
+    lookups: Lookups = Lookups()
 
 
 class _File(NamedTuple):
@@ -138,7 +141,7 @@ def _class_source(cls: type, methods: tuple[FunctionType, ...]) -> DefinitionSou
     if len(found) != 1:
         return None
     (tree,) = found
-    return _read(tree, _class_names(tree))._replace(written=written_in(tree))
+    return _read(tree, _class_names(tree))._replace(written=written_in(tree.body, tree.name))
 
 
 def _file(name: str, scope: dict[str, Any]) -> _File | None:
@@ -194,10 +197,10 @@ def _lambda(file: _File, code: CodeType) -> ast.AST | None:
     """The lambda that a code object was made from. Several that start on one line are compiled and compared."""
     here = file.lambdas.get(code.co_firstlineno, [])
     if len(here) > 1:
-        compiled = file.compiled.get(code.co_firstlineno)
-        if compiled is None:
-            compiled = file.compiled[code.co_firstlineno] = list(_compiled_lambdas(file, code.co_firstlineno))
-        here = [tree for tree, made in zip(here, compiled, strict=True) if made and _shape(made) == _shape(code)]
+        codes = file.compiled.get(code.co_firstlineno)
+        if codes is None:
+            codes = file.compiled[code.co_firstlineno] = list(_compiled_lambdas(file, code.co_firstlineno))
+        here = [tree for tree, made in zip(here, codes, strict=True) if made and shape_of(made) == shape_of(code)]
     trees = {tree_bytes(tree): tree for tree in here}
     return next(iter(trees.values())) if len(trees) == 1 else None
 
@@ -211,12 +214,13 @@ def _compiled_lambdas(file: _File, line: int) -> Iterator[CodeType | None]:
     below = len(file.lines) + 1
     for tree in copy.lambdas[line]:
         ast.increment_lineno(tree, below)
-        whole = _compiled(ast.Module(around, []))
+        whole = compiled(ast.Module(around, []))
         yield next((c for c in codes_in(whole) if c.co_firstlineno == line + below), None) if whole else None
         ast.increment_lineno(tree, -below)
 
 
-def _compiled(module: ast.Module) -> CodeType | None:
+def compiled(module: ast.Module) -> CodeType | None:
+    """The code of a module; None if it cannot be compiled."""
     try:
         code: CodeType = compile(module, "<source>", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, dont_inherit=True)
     except (SyntaxError, ValueError, RecursionError):
@@ -224,7 +228,7 @@ def _compiled(module: ast.Module) -> CodeType | None:
     return code
 
 
-def _shape(code: CodeType) -> list[Any]:
+def shape_of(code: CodeType) -> list[Any]:
     """The content of a code object without its position."""
     return [
         (c.co_code, c.co_names, c.co_varnames, c.co_freevars, c.co_cellvars, c.co_flags & 0xFFF, c.co_kwonlyargcount,
@@ -250,7 +254,9 @@ def _read(tree: ast.AST, loaded: set[str]) -> DefinitionSource:
     names &= loaded
     roots = names | {name for name, *_ in imports}
     used = sorted(path for path in paths if path and path[0] in roots)
-    return DefinitionSource(tree_bytes(tree), tuple(sorted(names)), tuple(used), tuple(sorted(imports)))
+    return DefinitionSource(
+        tree_bytes(tree), tuple(sorted(names)), tuple(used), tuple(sorted(imports)), lookups=lookups_in(tree)
+    )
 
 
 def _root(dotted: str) -> str:
@@ -288,7 +294,7 @@ def codes_in(code: CodeType) -> Iterator[CodeType]:
 
 def _class_names(tree: ast.ClassDef) -> set[str]:
     """The names that a class loads: its body and methods, its bases, decorators and the types of its fields."""
-    whole = _compiled(ast.Module([tree], []))
+    whole = compiled(ast.Module([tree], []))
     inside = [c for c in whole.co_consts if isinstance(c, CodeType) and c.co_name == tree.name] if whole else []
     found = {name for code in inside for name in _loaded(code)}
     types = [node.annotation for node in tree.body if isinstance(node, ast.AnnAssign)]

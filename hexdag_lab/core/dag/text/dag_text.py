@@ -22,7 +22,7 @@ from ..code.callback import Callback
 from ..code.function_code import Code
 from ..node import CALLBACKS, NOT_READ, NodeSpec, spec_of
 from ..wiring import Wire
-from .spec_data import Fit, code_to_data, code_to_record, spec_from_data, spec_to_data
+from .spec_data import Fit, code_to_data, spec_from_data, spec_to_data
 from .untyped import Written, fitted, tagged
 
 MAX_NAMES = 8  #: names that an error lists
@@ -47,15 +47,17 @@ Parts = tuple[list[tuple[NodeSpec, tuple[Wire, ...]]], int]
 """The arguments of `Dag.from_entries`: specs with their wires, and the version number."""
 
 
-def dag_to_data(dag: Graph, code: Callable[[Code], Any] = code_to_record) -> dict[str, Any]:
-    """A graph as JSON-able data, nodes and edges sorted; `code` writes the code of a node."""
+def dag_to_data(dag: Graph, code: Callable[[Code], Any] | None = None) -> dict[str, Any]:
+    """A graph as JSON-able data, nodes and edges sorted; `code` as for `spec_to_data`."""
     entries = sorted(dag.entries.items(), key=itemgetter(0))
     nodes = [spec_to_data(entry.spec, code) for _, entry in entries]
     edges = [[up, name, param] for name, entry in entries for up, param in entry.wires]
     return {"schema": SCHEMA, "version": dag.version, "nodes": nodes, "edges": edges}
 
 
-def dag_from_data(data: Any, catalog: Mapping[str, Any] | None = None, fit: Fit | None = None) -> Parts:
+def dag_from_data(
+    data: Any, catalog: Mapping[str, Any] | None = None, fit: Fit | None = None, *, from_file: bool = False
+) -> Parts:
     """The parts of the graph that `dag_to_data` was given; raises `SchemaError` or another `DagError`."""
     data = _upgraded(data) if isinstance(data, dict) else data
     if not isinstance(data, dict) or not isinstance(data.get("nodes"), list):
@@ -70,7 +72,7 @@ def dag_from_data(data: Any, catalog: Mapping[str, Any] | None = None, fit: Fit 
     if type(version) is not int or version < 1:
         raise SchemaError(f"the version of a graph must be a whole number from 1, not {version!r}")
     if catalog is None:
-        specs = [spec_from_data(node, fit) for node in data["nodes"]]
+        specs = [spec_from_data(node, fit, from_file=from_file) for node in data["nodes"]]
     else:
         operations = _Operations(catalog)
         specs = [operations.complete(spec_from_data(node, operations.fit)) for node in data["nodes"]]
@@ -121,7 +123,8 @@ class _Operations:
 
     def __init__(self, catalog: Mapping[str, Any]) -> None:
         self._by_name = {name: spec_of(value) for name, value in catalog.items()}
-        self._by_code = {spec.code.digest: spec for spec in self._by_name.values()}
+        specs = self._by_name.values()
+        self._by_code = {digest: spec for spec in specs for digest in (spec.code.first, spec.code.digest) if digest}
 
     def find(self, code: Code, node: str, *more: str) -> NodeSpec:
         names = (code.name, code.name.rpartition(".")[2], *more)
@@ -143,7 +146,8 @@ class _Operations:
         callbacks = {}
         for name in CALLBACKS:
             wanted, own = getattr(spec, name), getattr(found, name)
-            if wanted is not None and wanted == own:  # the node in the catalog has the same one, with its function
+            if wanted is not None and own is not None and wanted.code.digest in (own.code.digest, own.code.first):
+                # the node in the catalog has the same one, with its function
                 callbacks[name] = own
             elif wanted is not None:
                 other = self.find(wanted.code, spec.name)
@@ -235,7 +239,9 @@ def from_json(text: str | bytes, catalog: Mapping[str, Any] | None = None) -> Pa
         raise SchemaError(f"invalid JSON: data is nested deeper than {MOST_DEPTH} levels; flatten it") from None
     except ValueError as error:
         raise SchemaError(f"invalid JSON: {error}") from error
-    return dag_from_data(_typed_graph(data), catalog, _fit_alone) if ambiguous else dag_from_data(data, catalog)
+    if ambiguous:
+        return dag_from_data(_typed_graph(data), catalog, _fit_alone, from_file=True)
+    return dag_from_data(data, catalog, from_file=True)
 
 
 def _no_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
@@ -264,7 +270,7 @@ def to_yaml(dag: Graph) -> str:
 def from_yaml(text: str | bytes, catalog: Mapping[str, Any] | None = None) -> Parts:
     from . import yaml_text  # imports PyYAML, which nothing else here needs
 
-    return dag_from_data(_typed_graph(yaml_text.loads(_text(text))), catalog, _fit_alone)
+    return dag_from_data(_typed_graph(yaml_text.loads(_text(text))), catalog, _fit_alone, from_file=True)
 
 
 def to_graphviz(dag: Graph) -> Any:

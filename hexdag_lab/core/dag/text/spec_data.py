@@ -50,11 +50,14 @@ def code_to_record(code: Code) -> dict[str, Any]:
     return data
 
 
-def spec_to_data(spec: NodeSpec, code: Callable[[Code], Any] = code_to_record) -> dict[str, Any]:
-    """A spec as JSON-able data; `code` writes its code."""
+def spec_to_data(spec: NodeSpec, code: Callable[[Code], Any] | None = None) -> dict[str, Any]:
+    """A spec as JSON-able data: for the journal, or for a graph file if `code` is given to write its code."""
+    marked, code = code is None and spec.order, code or code_to_record
     data: dict[str, Any] = {"name": spec.name, "code": code(spec.code)}
     if spec.params:
         data["params"] = encode_data(dict(spec.data))
+    if marked:
+        data["ordered"] = True
     if spec.requires:
         data["requires"] = sorted(spec.requires)
     if spec.deps:
@@ -78,9 +81,11 @@ Fit = Callable[[dict[str, Any], Code, str], dict[str, Any]]
 """Converts parameters from text to the types that the code of a node takes; the last argument is the node's name."""
 
 
-def spec_from_data(data: Any, fit: Fit | None = None) -> NodeSpec:
-    """The spec that `spec_to_data` was given, without its function. Raises `SchemaError` or another `DagError`."""
-    if isinstance(data, Mapping) and (unknown := sorted(map(str, data.keys() - _FIELDS))):
+def spec_from_data(data: Any, fit: Fit | None = None, *, from_file: bool = False) -> NodeSpec:
+    """The spec that `spec_to_data` was given, without its function. Raises `SchemaError` or another `DagError`.
+
+    The order in the dicts of its parameters counts, except in records of the first scheme, which keep their digests."""
+    if isinstance(data, Mapping) and (unknown := sorted(map(str, data.keys() - _FIELDS - {"ordered"}))):
         known = ", ".join(sorted(_FIELDS - {"!"}))
         raise SchemaError(f"node {data.get('name')!r}: unknown field {unknown[0]!r}; a node has {known}")
     try:
@@ -96,6 +101,7 @@ def spec_from_data(data: Any, fit: Fit | None = None) -> NodeSpec:
             code=code,
             in_model=_model(data, "in_model"),
             out_model=_model(data, "out_model"),
+            order=None if from_file or data.get("ordered") else b"",
             **more,
         )
     except DagError:

@@ -26,7 +26,7 @@ from .. import events as ev
 from .. import messages as ms
 from ..budget.limits import Purse, purse
 from ..questions.questions import answered, ask
-from ..reuse.cache_inputs import given
+from ..reuse.cache_inputs import first_key, given
 from ..reuse.reuse import index, to_look_up
 from ..state import RunState
 from ..step import Step
@@ -94,7 +94,8 @@ def _submit(step: Step) -> None:
             step.emit(ev.LeasesClaimed, nodes=tuple(portion.claimed.items()))
         if portion.sought:  # the answers come as a message, and with it the next portion
             step.emit(ev.ResultsSought, nodes=tuple(portion.sought.items()))
-            step.act(ef.LookUp(tuple(portion.sought.items())))
+            first = tuple(first_key(step.state, name) for name in portion.sought)
+            step.act(ef.LookUp(tuple(portion.sought.items()), first))
             break
     if tasks:
         step.act(ef.Submit(tuple(tasks)))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hashlib import sha256
 
-from ...dag.keys import KeyedInput, spec_key
+from ...dag.keys import KeyedInput, spec_key, under_first_scheme
 from ...dag.wiring import Wire
 from ...runs.inputs import taken
 from ...runs.reuse import Part, Recipe, recipe
@@ -17,16 +17,21 @@ def given(state: RunState, name: str) -> list[tuple[str, Kept]]:
     return [(key.rpartition(".")[2], state.inputs[key]) for key in taken(state.dag.entries[name], state.inputs)]
 
 
-def recipe_of(state: RunState, name: str) -> Recipe:
-    """The recipe of a node's next attempt."""
+def recipe_of(state: RunState, name: str, *, first: bool = False) -> Recipe:
+    """The recipe of a node's next attempt. With `first`, under the first scheme of digests."""
     entry = state.dag.entries[name]
     parts = [Part(KeyedInput(param, "", kept.sha256)) for param, kept in given(state, name)]
     wires = [w for w in entry.wires if not state.nodes[w.up].void]
-    parts += [Part(KeyedInput(w.param or "", w.up, _digest(state, w)), state.nodes[w.up].fence) for w in wires]
-    return recipe(entry.spec, parts)
+    parts += [Part(KeyedInput(w.param or "", w.up, _digest(state, w, first)), state.nodes[w.up].fence) for w in wires]
+    return recipe(under_first_scheme(entry.spec) if first else entry.spec, parts)
 
 
-def _digest(state: RunState, wire: Wire) -> str:
+def first_key(state: RunState, name: str) -> str:
+    """The action key that the first scheme gives a node; "" for a node that was itself stored under that scheme."""
+    return recipe_of(state, name, first=True).key if state.dag.entries[name].spec.code.own else ""
+
+
+def _digest(state: RunState, wire: Wire, first: bool) -> str:
     """The digest of the input from a wire; "" while there is none.
 
     For an edge without a value, it covers the work of the upstream: its code, files and result and, for a node with
@@ -36,8 +41,9 @@ def _digest(state: RunState, wire: Wire) -> str:
     if wire.param is not None or not found:
         return found
     spec = state.dag.entries[wire.up].spec
+    spec = under_first_scheme(spec) if first else spec
     done = f"{state.run}/{wire.up}#{up.fence}" if spec.effects else spec_key(spec).hex()
-    read = "".join(f" {stamp.digest}" for stamp in up.files.stamps) if up.files else ""
+    read = "".join(f" {stamp.digest}" for stamp in up.files.stamps) if up.files and not first else ""
     return sha256(f"{done} {found}{read}".encode()).hexdigest()
 
 

@@ -72,4 +72,6 @@ def index(step: Step, names: Iterable[str]) -> None:
         if rec.decisions or rec.reuse.origin or rec.rescue:  # it is not of code and inputs alone; or is found already
             continue
         if key := made.key:
-            step.act(ef.Index(key, name, rec.version, rec.seconds, rec.reuse.seq, made, rec.preview, rec.files))
+            code = step.state.dag.nodes[name].code
+            scheme = 2 if code.own or code.digest != made.code else 1
+            step.act(ef.Index(key, name, rec.version, rec.seconds, rec.reuse.seq, made, rec.preview, rec.files, scheme))
