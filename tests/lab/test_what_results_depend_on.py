@@ -28,7 +28,7 @@ def result(lab: hx.Lab, fn: Any, **params: Any) -> tuple[Any, bool]:
 )
 def test_a_name_in_a_string_reaches_the_worker_and_the_cache(text: str, params: dict[str, str]) -> None:
     notebook = notebook_of(FRAME + text)
-    with hx.Lab(pool="inline") as lab:
+    with hx.Lab(pool="inline", store="memory") as lab:
         assert result(lab, notebook["f"], **params) == (3, False)
         assert result(lab, notebook["f"], **params) == (3, True)
         notebook.run("LIMIT = 3")
@@ -44,10 +44,12 @@ def test_the_same_entries_in_another_order_are_another_value() -> None:
         def below(settings): return list(settings)
     """)
     names = ("constant", "parameter", "of_input", "below")
-    with hx.Lab(pool="inline") as lab:
+    with hx.Lab(pool="inline", store="memory") as lab:
         for steps in ({"add": 2, "multiply": 10}, {"multiply": 10, "add": 2}):
             notebook.names["STEPS"] = steps
-            nodes = [hx.NodeSpec(n, notebook[n], {"chosen": steps} if n == "parameter" else {}, cache=True) for n in names]
+            nodes = [
+                hx.NodeSpec(n, notebook[n], {"chosen": steps} if n == "parameter" else {}, cache=True) for n in names
+            ]
             run = lab.start(hx.Dag.of(*nodes, notebook["settings"]), inputs={"given": steps})
             assert [run.wait(20)[name] for name in names] == [list(steps)] * 4
         assert run.set_params("parameter", {"chosen": {"add": 2, "multiply": 10}}).wait(20) == "APPLIED"
@@ -62,7 +64,7 @@ def test_an_entry_of_the_first_scheme_serves_until_the_next_change(order: str, m
 
     notebook = notebook_of(f"STEPS = dict.fromkeys([{order}])\ndef f(): return list(STEPS)\n")
     steps = notebook["f"]()
-    with hx.Lab(pool="inline") as lab:
+    with hx.Lab(pool="inline", store="memory") as lab:
         with monkeypatch.context() as patch:
             patch.setattr("hexdag_lab.core.dag.node.code_of", first_scheme)
             assert result(lab, notebook["f"]) == (steps, False)
