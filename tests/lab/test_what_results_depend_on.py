@@ -1,5 +1,6 @@
 """A cached node gives what a call would give, and entries of the first scheme of digests are still found."""
 
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -17,6 +18,7 @@ def result(lab: hx.Lab, fn: Any, **params: Any) -> tuple[Any, bool]:
     return run.wait(20)["f"], bool(run.state.nodes["f"].reuse.origin)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "params"),
     [
@@ -28,7 +30,7 @@ def result(lab: hx.Lab, fn: Any, **params: Any) -> tuple[Any, bool]:
 )
 def test_a_name_in_a_string_reaches_the_worker_and_the_cache(text: str, params: dict[str, str]) -> None:
     notebook = notebook_of(FRAME + text)
-    with hx.Lab(pool="inline", store="memory") as lab:
+    with hx.Lab(pool="inline", store="memory://") as lab:
         assert result(lab, notebook["f"], **params) == (3, False)
         assert result(lab, notebook["f"], **params) == (3, True)
         notebook.run("LIMIT = 3")
@@ -44,7 +46,7 @@ def test_the_same_entries_in_another_order_are_another_value() -> None:
         def below(settings): return list(settings)
     """)
     names = ("constant", "parameter", "of_input", "below")
-    with hx.Lab(pool="inline", store="memory") as lab:
+    with hx.Lab(pool="inline", store="memory://") as lab:
         for steps in ({"add": 2, "multiply": 10}, {"multiply": 10, "add": 2}):
             notebook.names["STEPS"] = steps
             nodes = [
@@ -57,17 +59,20 @@ def test_the_same_entries_in_another_order_are_another_value() -> None:
 
 
 @pytest.mark.parametrize("order", ["'a', 'b'", "'b', 'a'"])
-def test_an_entry_of_the_first_scheme_serves_until_the_next_change(order: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_entry_of_the_first_scheme_serves_until_the_next_change(
+    order: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def first_scheme(*args: Any, **kwargs: Any) -> Code:
         code = code_of(*args, **kwargs)
         return Code(code.name, code.module, code.first or code.digest, code.params)
 
     notebook = notebook_of(f"STEPS = dict.fromkeys([{order}])\ndef f(): return list(STEPS)\n")
     steps = notebook["f"]()
-    with hx.Lab(pool="inline", store="memory") as lab:
-        with monkeypatch.context() as patch:
-            patch.setattr("hexdag_lab.core.dag.node.code_of", first_scheme)
-            assert result(lab, notebook["f"]) == (steps, False)
+    store = f"sqlite:///{tmp_path}/lab.db"
+    with monkeypatch.context() as patch, hx.Lab(pool="inline", store=store) as lab:
+        patch.setattr("hexdag_lab.core.dag.node.code_of", first_scheme)
+        assert result(lab, notebook["f"]) == (steps, False)
+    with hx.Lab(pool="inline", store=store) as lab:
         assert result(lab, notebook["f"]) == result(lab, notebook["f"]) == (steps, True)
         notebook.run("STEPS = dict.fromkeys(reversed(STEPS))")
         assert result(lab, notebook["f"]) == (steps[::-1], False)
