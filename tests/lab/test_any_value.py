@@ -352,7 +352,7 @@ def test_a_note_that_cannot_be_saved_does_not_keep_the_run_from_ending(lab):
 
 
 def test_a_report_that_is_too_large_for_the_store_fails_its_attempt(lab, monkeypatch):
-    monkeypatch.setattr("hexdag_lab.runtime.stores.LARGEST", 10_000)
+    monkeypatch.setattr("hexdag_lab.runtime.stores.common.LARGEST", 10_000)
     run = lab.start(hx.Dag.of(one, hx.NodeSpec("large", lambda: "x" * 20_000)))
     with pytest.raises(hx.RunFailed, match=r"large.*could not be recorded.*at most 10,000") as failed:
         run.wait(20)

@@ -153,7 +153,7 @@ def test_a_commit_that_fails_leaves_nothing_done_and_tells_everybody(
 
 
 def test_a_graph_that_is_too_large_for_the_store_is_refused_alone(lab: hx.Lab, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("hexdag_lab.runtime.stores.LARGEST", 10_000)
+    monkeypatch.setattr("hexdag_lab.runtime.stores.common.LARGEST", 10_000)
     large = hx.Dag.of(*(hx.NodeSpec(f"n{n}", one) for n in range(200)))
     lab._connection.thread.loop.call_soon_threadsafe(time.sleep, 0.05)  # so that both come in one step
     answers = [

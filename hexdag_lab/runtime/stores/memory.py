@@ -13,7 +13,8 @@ from threading import Lock
 from typing import NamedTuple
 
 from ...ports import CommitRefused, Durability, Lease, Limits, Row, Value
-from . import LARGEST, Wakeups, check_sizes, process_gone, woken
+from ..process_ids import process_gone
+from .common import LARGEST, Wakeups, check_sizes, woken
 
 _NAMED: dict[str, MemoryStore] = {}
 _NAMING = Lock()

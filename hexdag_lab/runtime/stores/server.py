@@ -29,7 +29,8 @@ from urllib.parse import parse_qs, unquote, urlsplit
 from ...core.base.errors import StoreUnavailable
 from ...core.base.urls import HOSTS, without_password
 from ...ports import SHARED, CommitRefused, Durability, Lease, Limits, Row, StoreAway, Value
-from . import check_sizes, process_gone
+from ..process_ids import process_gone
+from .common import check_sizes
 
 T = TypeVar("T")
 Ts = TypeVarTuple("Ts")

@@ -17,7 +17,7 @@ from typing import TypeVar, TypeVarTuple
 
 from ...core.base.errors import StoreUnavailable
 from ...ports import CommitRefused, Durability, Lease, Limits, Row, Value
-from . import LARGEST, Wakeups, check_sizes, woken
+from .common import LARGEST, Wakeups, check_sizes, woken
 from .sqlite_file import BATCH, BUSY_TIMEOUT, SqliteFile
 
 T = TypeVar("T")

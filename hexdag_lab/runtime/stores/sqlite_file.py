@@ -16,7 +16,8 @@ from typing import NamedTuple
 
 from ...core.base.errors import StoreUnavailable
 from ...ports import CommitRefused, Lease, Row, Value
-from . import boot_id, host_clock, process_gone
+from ..process_ids import process_gone
+from .common import boot_id, host_clock
 
 APPLICATION = 0x68784C42  # "hxLB", in the file's header
 SCHEMA = 1
