@@ -15,6 +15,7 @@ from .core.dag.dag import Dag
 from .core.machine.effects import Answer
 from .core.runs.attempt import Task
 from .core.runs.region import Region
+from .core.runs.surroundings import Surroundings
 from .core.runs.worker import Worker
 
 Put = Callable[[str, Any], None]
@@ -372,6 +373,14 @@ class Writing(Protocol):
 
     async def unwritten(self) -> int:
         """How many results still have to be written. Workers that do not answer are not counted."""
+
+
+@runtime_checkable
+class Surrounding(Protocol):
+    """A pool that gives attempts the surroundings of their run, or reports each difference as a `Notice`."""
+
+    def surround(self, run: str, surroundings: Surroundings) -> None:
+        """Use these surroundings for the attempts that are submitted from now on. They hold secrets."""
 
 
 @runtime_checkable

@@ -310,6 +310,7 @@ def submit(
 ) -> ProposalHandle:
     """Propose a changeset whose code is already stored."""
     who, feed = name_of(by or connection.owner), connection.feed(run_id)
+    connection.surroundings.update(run_id)
     while True:
         known = feed.state.proposals
         with connection.proposal_ids.next(run_id, known, len(known)) as id_:

@@ -292,6 +292,7 @@ class Run:
             state = wait(self.feed, _rests, timeout, people_only)  # a node was running with older code
         if remake_lost(self._connection, state):
             wait(self.feed, _has_all, timeout, people_only)
+        self._connection.surroundings.warn(self.id)
         return outcome(self.view)
 
     def __await__(self) -> Generator[Any, None, dict[str, Any]]:
@@ -301,6 +302,7 @@ class Run:
         state = await awaited(self.feed, _rests, people_only)
         if await asyncio.to_thread(remake_lost, self._connection, state):
             await awaited(self.feed, _has_all, people_only)
+        await asyncio.to_thread(self._connection.surroundings.warn, self.id)
         return await asyncio.to_thread(outcome, self.view)
 
     # -- changing the graph

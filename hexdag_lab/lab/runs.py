@@ -68,6 +68,7 @@ def start(
             operations=connection.catalog.listed,
             known=FrozenDict(known or {}),
         )
+        connection.surroundings.start(id_)
         try:
             connection.command(id_, message)
             break
@@ -117,17 +118,19 @@ def load(connection: Connection, run_id: str) -> None:
 def attach(connection: Connection, run_id: str) -> None:
     """Continue a run if it has no leader, and give this lab's agents their seats in it."""
     connection.check_open()
-    _adopt(connection, run_id)
+    _adopt(connection, run_id, hold=True)
     connection.resume(run_id)
     connection.held.add(run_id)
     seat_guests(connection, [run_id])
     check_files(connection, run_id)
 
 
-def _adopt(connection: Connection, run_id: str) -> None:
+def _adopt(connection: Connection, run_id: str, *, hold: bool = False) -> None:
     """Continue a run without a leader, if this process may, and wait for its state."""
     connection.lead_if_free()
     connection.run(summary_of(connection.store, run_id))  # raises if there is no such run
+    if hold:
+        connection.surroundings.hold(run_id)
     connection.client.desk.catalog = connection.catalog
     connection.run(connection.client.adopt(run_id, connection.owner.id), 60)
     if connection.leads or connection.agents:

@@ -168,10 +168,15 @@ class Remote:
     async def register(self, agent: str, functions: Functions) -> None:
         """These are the functions of an agent here; its seat names this desk, which others can see from now on."""
         self.desk.register(agent, functions)
+        await self.presence()
+
+    async def presence(self) -> str:
+        """Return the name of a lease that this process holds until it closes the lab."""
         if not self._present:
             self._present = True
             here = holding(self._store, store_schema.desk(self.desk_id), self._owner, LEASE_SECONDS)
             await self._presence.enter_async_context(here)
+        return store_schema.desk(self.desk_id)
 
     async def _lives(self, desk: str) -> bool:
         return desk == self.desk_id

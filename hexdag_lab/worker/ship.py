@@ -14,6 +14,7 @@ import sysconfig
 import threading
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Mapping
+from contextvars import ContextVar
 from functools import lru_cache
 from hashlib import sha256
 from textwrap import dedent
@@ -126,7 +127,7 @@ def classes_of(spec: NodeSpec) -> dict[tuple[str, str], type]:
 def pack_value(value: Any, what: str, *, given: Any = None) -> bytes:
     """Functions and everything they need, as bytes. Errors call it `what`. Strings in `given` may name globals."""
     parts = value if isinstance(value, tuple) else (value,)
-    own = frozenset(name for name, module in list(sys.modules.items()) if _is_own(name, module))
+    own = frozenset(name for name, module in list(sys.modules.items()) if is_own(name, module))
     named = own & {getattr(part, "__module__", None) or "" for part in parts}
     try:
         try:
@@ -148,10 +149,10 @@ def other_python(data: bytes) -> str:
     return python if data.startswith(_HEADER) and python != _PYTHON else ""
 
 
-def unpack(data: bytes, digest: str, classes: dict[tuple[str, str], type] | None = None) -> Any:
+def unpack(data: bytes, digest: str, classes: dict[tuple[str, str], type] | None = None, scope: str = "") -> Any:
     """The packed value. Raises `SchemaError` unless the bytes have that SHA-256 and come from the same Python version.
 
-    The classes that the pickle includes are added to `classes`."""
+    The classes that the pickle includes are added to `classes`. They are not shared with another `scope`."""
     if sha256(data).hexdigest() != digest:
         raise SchemaError("the code of this node is damaged: its bytes do not match the hash that was approved")
     if not data.startswith(_HEADER):
@@ -162,7 +163,7 @@ def unpack(data: bytes, digest: str, classes: dict[tuple[str, str], type] | None
             "version on both sides"
         )
     try:
-        unpickler = Unpickler(io.BytesIO(data[len(_HEADER) + len(_PYTHON) + 1 :]))
+        unpickler = Unpickler(io.BytesIO(data[len(_HEADER) + len(_PYTHON) + 1 :]), scope=scope)
         found = unpickler.load()
     except Exception as error:  # unpickling imports modules and runs users' code
         raise SchemaError(
@@ -174,28 +175,42 @@ def unpack(data: bytes, digest: str, classes: dict[tuple[str, str], type] | None
     return found
 
 
+class RunCode(NamedTuple):
+    """The run for which code is loaded. `on_load` gets the code and its bytes each time that it is asked for."""
+
+    scope: str
+    on_load: Callable[[Loaded, bytes], None]
+
+
+run_code: ContextVar[RunCode | None] = ContextVar("hexdag_lab_run_code", default=None)
+
+
 class _Loaded:
-    """A cache of the code that this process has loaded, by SHA-256. The least recently used entries are dropped."""
+    """A cache of the code that this process has loaded, by run and SHA-256. The least recently used is dropped."""
 
     def __init__(self, most: int) -> None:
         self._most = most
-        self._found: OrderedDict[str, Loaded] = OrderedDict()
+        self._found: OrderedDict[tuple[str, str], Loaded] = OrderedDict()
         self._lock = threading.Lock()
 
     def __call__(self, data: bytes, digest: str) -> Loaded:
-        """The code of a node, loaded once in each process."""
+        """The code of a node, loaded once for each run, so that no run sees the globals of another."""
+        run = run_code.get()
+        key = ("" if run is None else run.scope, digest)
         with self._lock:  # otherwise two threads could load the same code, with two copies of its global state
-            found = self._found.get(digest)
+            found = self._found.get(key)
             if found is None:
                 classes: dict[tuple[str, str], type] = {}
-                found = Loaded(*unpack(data, digest, classes))
-                found = self._found[digest] = found._replace(
+                found = Loaded(*unpack(data, digest, classes, key[0]))
+                found = self._found[key] = found._replace(
                     parameters=parameters_of(found.fn), has_safe_points=has_safe_points(found.fn), brought=classes
                 )
-            self._found.move_to_end(digest)
+            self._found.move_to_end(key)
             while len(self._found) > self._most:
                 self._found.popitem(last=False)
-            return found
+        if run is not None:
+            run.on_load(found, data)
+        return found
 
 
 load = _Loaded(256)
@@ -243,7 +258,7 @@ def _pickled(value: Any, modules: Iterable[str], given: Any) -> bytes:
     return buffer.getvalue()
 
 
-def _is_own(name: str, module: Any) -> bool:
+def is_own(name: str, module: Any) -> bool:
     """Whether a module is the user's own: not installed, and part of neither Python nor hexdag_lab."""
     known = _known.get(name)
     if known is None or known[0] is not module:

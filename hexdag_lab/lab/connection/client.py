@@ -53,6 +53,9 @@ class LabClient(Protocol):
     async def register(self, agent: str, functions: Functions) -> None:
         """Call an agent's functions in this process."""
 
+    async def presence(self) -> str:
+        """Return the name of a lease that this process holds until it closes the lab."""
+
     async def adopt(self, run: str, by: str) -> None:
         """Continue a run of the store, if this process leads."""
 

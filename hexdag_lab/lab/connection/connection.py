@@ -38,6 +38,7 @@ from .held_runs import HeldRuns
 from .paths import remove
 from .proposal_ids import ProposalIds
 from .succession import Succession
+from .surroundings import SharedSurroundings
 
 T = TypeVar("T")
 
@@ -66,6 +67,7 @@ class Connection:
         guests: The invited agents by name, as they were last read from the store.
         site: Where the lab is, for watching the files of its nodes.
         held: The runs that this process has started or attached.
+        surroundings: Shares this process's directory, variables and settings with the workers of those runs.
         given: By run, the graph that `lab.start` got, if its code had changed by then.
     """
 
@@ -109,6 +111,8 @@ class Connection:
             self.thread.submit(entrance.place.follow(lambda: self.leads))
         self.outlook = Outlook(entrance.store, entrance.region) if entrance.region else None
         self._later: StoreRetry | Outlook = self.outlook or StoreRetry(entrance.store)
+        self.surroundings = SharedSurroundings(self.in_store, lambda: self.client, entrance.shipping.key)
+        self.thread.submit(self.surroundings.keep_warning(self.held))
         if entrance.launch is not None and not self.leads:  # start the leader again if it ends while runs are active
             self.thread.submit(entrance.look_after(lambda: bool(self.held.active()), self.client.fail))
         if self.outlook is not None:  # check whether this region is cut off, and publish the events seen here

@@ -115,6 +115,16 @@ def log(run: str) -> str:
     return f"log/{run}"
 
 
+def surroundings(run: str) -> str:
+    """The key of the process that holds a run, with its directory, variables and settings. It is encrypted."""
+    return f"surroundings/{run}"
+
+
+def notices(run: str) -> str:
+    """The key of the warnings for the process that holds a run."""
+    return f"notices/{run}"
+
+
 def reply_key(command: str) -> str:
     """The key of the answer to a command."""
     return f"reply/{command}"

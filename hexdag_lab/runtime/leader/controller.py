@@ -21,6 +21,7 @@ from ...core.machine import messages as ms
 from ...core.machine.state import RunState
 from ...core.runs.files import Site
 from ...core.runs.region import Region
+from ...core.runs.surroundings import Notice
 from ...core.runs.value import Kept
 from ...core.runs.worker import Worker
 from ...ports import Pool, Regional, Store
@@ -49,6 +50,7 @@ from .led_runs import LedRuns, RunLoader
 from .locks import Sections, claims_of, results_of
 from .pool_commands import drained, serve
 from .regions import Census
+from .surroundings import RunSurroundings
 from .timers import Timers
 
 BATCH_WINDOW = 0.016  #: seconds that reports wait for others while the workers are busy anyway
@@ -72,6 +74,7 @@ class Controller:
         self._site = site
         self._runs = LedRuns()
         self._timers = Timers()
+        self._surroundings = RunSurroundings(store, pool, shipping.key)
         self._unanswered: set[Future[Any]] = set()
         self._tasks: set[asyncio.Task[None]] = set()
         self._closing = False
@@ -93,7 +96,9 @@ class Controller:
         self._sections = Sections(self._store, self._lead.owner, self.put)
         self._results = Results(self._pool, self._shipping, self._loop, lambda run: self.feed(run).state)
         cache = Cache(self._store, self._journal, self._shipping, self._site)
-        self._effects = EffectHandlers(self._pool, self.desk, self._shipping, cache, self.put, self._site)
+        self._effects = EffectHandlers(
+            self._pool, self.desk, self._shipping, cache, self.put, self._site, self._surroundings
+        )
         self._code = ProposedCode(self._shipping.accept, self._task, self._inbox.put_back)
         self._loader = RunLoader(
             self._store, self._journal, self._shipping, self._runs, self._consumer, self.desk, self._inbox, self.command
@@ -153,6 +158,10 @@ class Controller:
     async def register(self, agent: str, functions: Functions) -> None:
         """Call these functions for an agent of this process."""
         self.desk.register(agent, functions)
+
+    async def presence(self) -> str:
+        """Return the name of a lease that this process holds until it closes the lab."""
+        return store_schema.LEADER
 
     async def _desk_lives(self, desk: str) -> bool:
         return await self._store.holder(store_schema.desk(desk)) is not None
@@ -387,6 +396,9 @@ class Controller:
             case Note() | Notes():
                 self.feed(item.run).note(message)
                 return
+            case Notice():
+                self._surroundings.add(item.run, message)
+                return
             case store_schema.Fetch() | store_schema.Drain():
                 self._task(serve(item, self._pool, self._results, self._inbox.put, self._tell_health))
                 return
@@ -400,6 +412,8 @@ class Controller:
         if isinstance(message, Refused):
             batch.replies.append((item, message))
             return
+        if item.reply is not None or item.command:
+            self._surroundings.expire(item.run)
         rested = batch.state(item.run).resting
         batch.apply(item.run, message, item)
         if rested and not batch.state(item.run).resting and self._runs.offered is not None:
@@ -419,6 +433,7 @@ class Controller:
         if batch.offset > self._consumer.offset:
             puts[store_schema.OFFSET] = str(batch.offset).encode()
         for run in batch.events:
+            self._surroundings.write(run, puts)
             if batch.state(run).resting:  # readers who see the end of a run also see its last output
                 self.feed(run).log.write(store_schema.log(run), puts)
         if not append and not puts:
@@ -440,7 +455,7 @@ class Controller:
 
 def _is_journaled(item: Item) -> bool:
     """Whether a message has to be decided again after a failed commit. The others have had their effect."""
-    return not isinstance(item.message, (Note, Notes, *store_schema.REQUESTS))
+    return not isinstance(item.message, (Note, Notes, Notice, *store_schema.REQUESTS))
 
 
 def _is_progress(item: Item) -> bool:

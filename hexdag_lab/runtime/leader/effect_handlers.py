@@ -29,6 +29,7 @@ from ..agents.agent_runner import Desk
 from ..artifacts.cache import Cache
 from ..artifacts.shipping import Shipping
 from ..thread import cancelled
+from .surroundings import RunSurroundings
 
 QUICK_TURNS = 10  #: turns of the event loop in which work is done that waits for nothing outside this process
 _log = logging.getLogger(__name__)
@@ -41,10 +42,17 @@ class EffectHandlers:
     """Performs effects with a pool and a desk, in order for each run. `put` sends the outcomes to the controller."""
 
     def __init__(
-        self, pool: Pool, desk: Desk, shipping: Shipping, cache: Cache, put: Callable[[str, Any], None], site: Site
+        self,
+        pool: Pool,
+        desk: Desk,
+        shipping: Shipping,
+        cache: Cache,
+        put: Callable[[str, Any], None],
+        site: Site,
+        surroundings: RunSurroundings,
     ) -> None:
         self._pool, self._desk, self._shipping, self._cache, self._put = pool, desk, shipping, cache, put
-        self._site = site
+        self._site, self._surroundings = site, surroundings
         self.queues = RunQueues()  #: a slow pool, cache or blob store delays only the run that needs it
 
     def begin(self, run: str, effects: Sequence[ef.Effect], state: RunState, events: Iterable[AnyEvent]) -> None:
@@ -98,6 +106,7 @@ class EffectHandlers:
     async def _submit(self, run: str, tasks: Iterable[Task]) -> None:
         fit = [made for task in tasks if (made := await self._fit(run, task._replace(site=self._site))) is not None]
         try:
+            await self._surroundings.update(run)
             await self._pool.submit(fit, self._shipping.code)
         except Exception as error:  # a pool is the edge of the world
             _log.exception("run %s: the pool did not take %s attempts", run, len(fit))

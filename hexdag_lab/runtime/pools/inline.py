@@ -7,11 +7,14 @@ has finished, without asking the controller, so the controller needs only a few 
 from __future__ import annotations
 
 import logging
+import os
 import queue
+import secrets
 import socket
 import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 from functools import partial
 from heapq import heappop, heappush
 from itertools import count as count_up
@@ -25,11 +28,14 @@ from ...core.dag.dag import Dag
 from ...core.machine.effects import Answer
 from ...core.machine.messages import Failed, Lost, PoolChanged, Succeeded, Suspended, Unbegun
 from ...core.runs.attempt import AttemptId, Task
+from ...core.runs.surroundings import Surroundings
 from ...core.runs.worker import Worker, WorkerState
 from ...ports import Blobs, Put, ReadCode
 from ...worker.dask.resources import UNLIMITED, offered
-from ...worker.execute import NOTHING, AttemptOutcome, Services, execute
+from ...worker.execute import NOTHING, AttemptOutcome, Services
 from ...worker.safepoint import Answers
+from ...worker.surroundings.attempt import execute_watched
+from ...worker.surroundings.process import here
 from ...worker.versions import Versions
 from .priority import FIRST, Priorities, Priority
 
@@ -69,6 +75,7 @@ class InlinePool:
         self._priorities = Priorities()
         self._busy: dict[AttemptId, str] = {}
         self._answers = Answers()
+        self._id = secrets.token_hex(6)  # other labs of this process may have runs with the same names
         self._nodes, self._keeping = _Threads("hexdag-node", slots), _Threads("hexdag-keep", 1)
 
     async def open(self, put: Put) -> None:
@@ -85,6 +92,16 @@ class InlinePool:
 
     async def publish(self, run: str, version: int, change: Dag | Changeset) -> None:
         self._published[run, version] = change
+
+    def surround(self, run: str, surroundings: Surroundings) -> None:
+        if (surroundings.host, surroundings.pid) == (socket.gethostname(), os.getpid()):
+            if not surroundings.settings.get("sklearn"):  # the only ones that threads do not share
+                return
+            found = replace(surroundings, settings={**surroundings.settings, "sklearn": {}})
+        else:
+            found = here(of_main_thread=False)
+        for notice in surroundings.differences(found.described()):
+            self._put(run, notice)
 
     async def submit(self, tasks: Sequence[Task], code: ReadCode) -> None:
         for task in tasks:
@@ -199,7 +216,9 @@ class InlinePool:
         upstream = {name: above.outcome or NOTHING for name, above in held.upstream.items()}
         self._busy[attempt] = task.node
         try:
-            outcome = execute(task, held.code, upstream, say, self._world())
+            outcome = execute_watched(
+                task, held.code, upstream, say, self._world(), scope=f"{self._id}/{task.run}", alone=False
+            )
         finally:
             del self._busy[attempt]
         held.upstream = {}  # otherwise a chain would keep the values of all its upstreams in memory

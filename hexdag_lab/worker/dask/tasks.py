@@ -25,7 +25,7 @@ from ...core.dag.changeset import Changeset
 from ...core.dag.dag import Dag
 from ...core.machine.messages import Failed, Lost, Skipped, Started, Succeeded, Suspended, Unbegun
 from ...core.runs.attempt import Task
-from ..execute import NOTHING, AttemptOutcome, Services, execute
+from ..execute import NOTHING, AttemptOutcome, Services
 from ..failures import failure_of
 from ..results.blobs import FileBlobs
 from ..safepoint import Answers
@@ -36,6 +36,7 @@ from .lab_worker import LabWorker, executing, pause
 from .outbox import Outbox
 from .paused import hold, holding
 from .start_log import Trail
+from .surroundings import Host
 
 POLL_INTERVAL = 0.1  #: seconds between checks whether other tasks still run on this worker
 VERSION_POLL_INTERVAL = 0.005  #: seconds between checks whether a requested graph version has arrived
@@ -67,32 +68,37 @@ def run_task(topic: str, payload: bytes, code: bytes, *upstream: AttemptOutcome 
 
     It never raises, because Dask would then retry it or fail the tasks that depend on it."""
     task: Task
-    task, blobs_url = pickle.loads(payload)
+    task, blobs_url, surroundings = pickle.loads(payload)
     reporter = _reporter(topic, blobs_url, get_worker())
-    return _attempt(reporter, task, code, upstream)
+    return _attempt(reporter, task, code, upstream, surroundings)
 
 
 def run_bundle(topic: str, payload: bytes, codes: list[bytes]) -> Outcomes:
     """Run several attempts on this Dask worker, one after the other. `payload` refers to `codes` by index.
 
     If Dask starts the bundle a second time, nothing runs, because only the lab knows which attempts have ended."""
-    tasks: tuple[tuple[Task, int], ...]
+    tasks: tuple[tuple[Task, int, str], ...]
     key, tasks, blobs_url = pickle.loads(payload)
     reporter, made = _reporter(topic, blobs_url, get_worker()), {}
-    attempts = [(task.run, task.node, task.fence) for task, _ in tasks]
+    attempts = [(task.run, task.node, task.fence) for task, *_ in tasks]
     if reporter.has_begun(tasks[0][0].run, key):
         reporter.say(attempts[0][0], Rerun(key))
         return Outcomes({})
     pending.arrive(attempts)
-    for attempt, (task, number) in zip(attempts, tasks, strict=True):
+    for attempt, (task, number, surroundings) in zip(attempts, tasks, strict=True):
         if pending.begins(attempt):
-            made[attempt[1:]] = _attempt(reporter, task, codes[number], (), hurry=False)
+            made[attempt[1:]] = _attempt(reporter, task, codes[number], (), surroundings, hurry=False)
     reporter.flush()
     return Outcomes(made)
 
 
 def _attempt(
-    reporter: _Reporter, task: Task, code: bytes, upstream: Sequence[AttemptOutcome | Outcomes], hurry: bool = True
+    reporter: _Reporter,
+    task: Task,
+    code: bytes,
+    upstream: Sequence[AttemptOutcome | Outcomes],
+    surroundings: str,
+    hurry: bool = True,
 ) -> AttemptOutcome:
     say = reporter.sayer(task, hurry)
     if holding.holds((reporter.topic, task.run, task.node, task.fence)):
@@ -105,7 +111,7 @@ def _attempt(
             return NOTHING
         wanted = [wanted for wanted in task.inputs if wanted.from_pool]
         given = {w.up: picked(outcome, w.up, w.fence) for w, outcome in zip(wanted, upstream, strict=True)}
-        outcome = execute(task, code, given, say, reporter.world)
+        outcome = reporter.host.execute(task, code, given, say, surroundings)
     except Exception as error:  # a bug, or a report that cannot be encoded
         say(Failed(time.time(), task.node, task.fence, 0.0, failure_of(error), reporter.world.worker))
         outcome = NOTHING
@@ -180,6 +186,7 @@ class _Reporter:
             answers=answers,
             stray=self._stray,
         )
+        self.host = Host(topic, worker, self.world)
         hold(topic, sync(worker.loop, worker.scheduler.get_metadata, keys=held_keys(topic), default=()))
         self._hears_ends = self._listen()
 

@@ -76,10 +76,12 @@ def _named(module: str, name: str) -> Any:
 class Unpickler(pickle.Unpickler):
     """Reads pickles that include classes. `named` returns an existing class to use instead of an included one, or None.
 
-    `made`: the included classes that were created, by module and qualified name."""
+    `made`: the included classes that were created, by module and qualified name. A class is created once for each
+    `scope`."""
 
-    def __init__(self, file: io.BytesIO, buffers: Iterable[Any] = (), named: Any = None) -> None:
+    def __init__(self, file: io.BytesIO, buffers: Iterable[Any] = (), named: Any = None, *, scope: str = "") -> None:
         super().__init__(file, buffers=buffers)
+        self._scope = scope
         self._named = named or (lambda *_: None)
         self._found: set[type] = set()
         self.made: dict[tuple[str, str], type] = {}
@@ -90,11 +92,13 @@ class Unpickler(pickle.Unpickler):
         }.get(name)  # fmt: skip
         return own if own is not None and module == inner.__name__ else super().find_class(module, name)
 
-    def _class(self, kind: Any, name: str, bases: Any, more: dict[str, Any], *rest: Any) -> Any:
+    def _class(self, kind: Any, name: str, bases: Any, more: dict[str, Any], id_: str, *rest: Any) -> Any:
         place = str(more.get("__module__")), str(more.get("__qualname__", name))
-        return self._taken(place, False) or self._made(
-            place, inner._make_skeleton_class(kind, name, bases, more, *rest)
-        )
+        if taken := self._taken(place, False):
+            return taken
+        made = inner._make_skeleton_class(kind, name, bases, more, id_ + self._scope, *rest)
+        inner._DYNAMIC_CLASS_TRACKER_BY_CLASS[made] = id_  # equal results of two runs must have equal pickles
+        return self._made(place, made)
 
     def _enum(self, bases: Any, name: str, qualname: str, members: Any, module: str, *rest: Any) -> Any:
         place = module, qualname

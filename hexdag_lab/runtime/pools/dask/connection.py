@@ -11,6 +11,7 @@ import secrets
 import time
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from ....core.base.errors import HexdagError, PoolUnavailable
@@ -147,6 +148,11 @@ class DaskConnection:
             return False
         client = self._client
         return client is not None and client.status == "running" and client.scheduler_comm is self._stream
+
+    @property
+    def private_folder(self) -> Path | None:
+        """The folder of the lab's own cluster, if each of its workers runs one attempt at a time."""
+        return self._own.folder if self._own is not None and self._own.threads == 1 else None
 
     def kill_workers(self) -> None:
         """Kill the workers of the lab's own cluster after its scheduler has died, because they can no longer report."""

@@ -34,6 +34,7 @@ from ....core.machine.messages import (
     WorkerSeen,
 )
 from ....core.runs.attempt import AttemptId, Task
+from ....core.runs.surroundings import Surroundings, WorkerSurroundings
 from ....core.runs.worker import Worker, WorkerState
 from ....ports import Put, ReadCode
 from ....worker.dask import internals, lab_worker
@@ -47,6 +48,7 @@ from .attempts import AttemptRecord, Attempts
 from .bundler import Bundler
 from .connection import DaskConnection
 from .graph_versions import GraphVersions
+from .surroundings import PoolSurroundings
 from .tasks import TaskBuilder
 from .worker_commands import WorkerCommands
 from .worker_table import WorkerTable
@@ -70,7 +72,8 @@ class DaskPool:
         self._bundler = Bundler(grouping)
         self._table = WorkerTable(self._connection.shared)
         self._topic = f"hexdag-{secrets.token_hex(6)}"  # unique, because other labs may use the same scheduler
-        self._builder = TaskBuilder(self._topic, self._connection)
+        self._surroundings = PoolSurroundings(self._connection)
+        self._builder = TaskBuilder(self._topic, self._connection, self._surroundings)
         self._priorities = Priorities()  # Dask's own `priority` would also overtake the tasks of other users
         self._commands = WorkerCommands(self._connection, self._table, self._topic)
         self._up = False
@@ -136,6 +139,9 @@ class DaskPool:
 
     async def publish(self, run: str, version: int, change: Dag | Changeset) -> None:
         self._versions.add(run, version, change)
+
+    def surround(self, run: str, surroundings: Surroundings) -> None:
+        self._surroundings.set(run, surroundings)
 
     async def submit(self, tasks: Sequence[Task], code: ReadCode) -> None:
         self._read_code = code
@@ -263,6 +269,9 @@ class DaskPool:
         """Handle a worker's message, and send it to the controller if it is for that."""
         if isinstance(message, Rerun):
             self._rerun(message.key)
+        elif isinstance(message, WorkerSurroundings):
+            for notice in self._surroundings.differences(run, message):
+                self._put(run, notice)
         elif isinstance(message, VersionWanted):
             self._commands.begin(self._versions.show(run, message.version))
         elif isinstance(message, Started | Succeeded | Failed | Skipped | Suspended | Lost | Unbegun):

@@ -11,6 +11,7 @@ from ....core.runs.attempt import Task
 from ....ports import ReadCode
 from ....worker.dask.tasks import run_bundle, run_task
 from .connection import DaskConnection
+from .surroundings import PoolSurroundings
 
 LARGE_CODE = 16 * 1024  #: bytes; larger code is sent once per worker, not with each task
 MOST_CODE = 64  #: pieces of large code that are cached on the cluster
@@ -19,8 +20,8 @@ MOST_CODE = 64  #: pieces of large code that are cached on the cluster
 class TaskBuilder:
     """Builds the tasks of one lab, which its topic identifies."""
 
-    def __init__(self, topic: str, connection: DaskConnection) -> None:
-        self._topic, self._connection = topic, connection
+    def __init__(self, topic: str, connection: DaskConnection, surroundings: PoolSurroundings) -> None:
+        self._topic, self._connection, self._surroundings = topic, connection, surroundings
         self._code: dict[str, Any] = {}
 
     def key(self, group: Sequence[Task]) -> str:
@@ -31,13 +32,13 @@ class TaskBuilder:
 
     def single(self, task: Task, upstream: list[Any], code: ReadCode) -> tuple[Any, ...]:
         """The task of one attempt; `upstream`: the keys or futures of its inputs in the pool."""
-        payload = pickle.dumps((task, self._connection.blobs), protocol=5)
+        payload = pickle.dumps((task, self._connection.blobs, self._surroundings.name(task.run)), protocol=5)
         return run_task, self._topic, payload, self._shipped(code(task.code), task.code), *upstream
 
     def bundle(self, key: str, group: Sequence[Task], code: ReadCode) -> tuple[Any, ...]:
         """The task of a bundle. It contains the code of each function once."""
         kinds = {reference: number for number, reference in enumerate(dict.fromkeys(task.code for task in group))}
-        tasks = tuple((task, kinds[task.code]) for task in group)
+        tasks = tuple((task, kinds[task.code], self._surroundings.name(task.run)) for task in group)
         # The key is pickled, because Dask would take a plain one for a dependency.
         payload = pickle.dumps((key, tasks, self._connection.blobs), protocol=5)
         return run_bundle, self._topic, payload, [self._shipped(code(kind), kind) for kind in kinds]

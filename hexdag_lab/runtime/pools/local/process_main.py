@@ -86,6 +86,7 @@ def _become(options: dict[str, Any], directory: str, parent: int) -> None:
         os.dup2(handle, number)
     if role == "worker":
         _print_into(directory)
+        os.environ["MPLBACKEND"] = "agg"  # nodes do not run in the main thread, which a GUI needs
     own = directory if role == "scheduler" else None
     for watch in (lambda: _end_of_input(asked), lambda: _end_of(parent)):
         threading.Thread(target=_leave_after, args=(watch, own), daemon=True).start()

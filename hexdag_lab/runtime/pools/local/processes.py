@@ -4,8 +4,7 @@ A Dask process needs about a second to start, mostly for imports. So one process
 which makes each start a hundred times faster. Forking after these imports is only known to work on Linux; on other
 systems each process is a new interpreter. `process_main` is the program that they run.
 
-So environment variables that are set after the cluster's start do not reach workers that start later, and the standard
-input of a node is empty.
+So all workers start with the environment variables of the cluster's start. The standard input of a node is empty.
 """
 
 from __future__ import annotations

@@ -40,9 +40,10 @@ from ....core.machine.messages import (
 )
 from ....core.runs.attempt import AttemptId, Input, Task
 from ....core.runs.region import LABEL, Region
+from ....core.runs.surroundings import Surroundings
 from ....core.runs.value import Kept
 from ....core.runs.worker import Worker
-from ....ports import Blobs, Pool, Put, ReadCode, Writing
+from ....ports import Blobs, Pool, Put, ReadCode, Surrounding, Writing
 from ....worker.results import values
 from ...thread import cancelled
 from .load import Load
@@ -113,6 +114,11 @@ class Federation:
     async def publish(self, run: str, version: int, change: Dag | Changeset) -> None:
         for member in self._members.values():
             member.ask(partial(member.pool.publish, run, version, change))
+
+    def surround(self, run: str, surroundings: Surroundings) -> None:
+        for member in self._members.values():
+            if isinstance(member.pool, Surrounding):
+                member.pool.surround(run, surroundings)
 
     async def submit(self, tasks: Sequence[Task], code: ReadCode) -> None:
         self._send(_HeldAttempt(task, code) for task in tasks)

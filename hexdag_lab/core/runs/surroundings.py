@@ -1,0 +1,92 @@
+"""`Surroundings`: the state of a process that a node's code sees besides its arguments.
+
+They hold secrets, so they are not a record: they cannot be written to the journal, and their `repr` shows no variable.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from hashlib import sha256
+
+from ..base.codec import record
+
+MOST_NAMES = 5  #: that one sentence lists
+
+
+@dataclass(frozen=True, slots=True)
+class Surroundings:
+    """The surroundings of a process at one moment.
+
+    Attributes:
+        directory: The working directory; empty if it was deleted.
+        environment: All environment variables.
+        changed: The variables that the program has set or removed since it started.
+        path: `sys.path`.
+        settings: For each imported library, its settings that differ from the defaults, each as a pickle.
+        host: The name of the machine.
+        python: `sys.prefix`.
+        pid: The id of the process.
+    """
+
+    directory: str
+    environment: Mapping[str, str] = field(repr=False)
+    changed: tuple[str, ...]
+    path: tuple[str, ...]
+    settings: Mapping[str, Mapping[str, bytes]] = field(repr=False)
+    host: str
+    python: str
+    pid: int
+
+    def described(self) -> WorkerSurroundings:
+        """Return what is needed to compare these surroundings with others."""
+        variables = [_mark(name, value) for name, value in self.environment.items()]
+        settings = [_mark(key, value) for values in self.settings.values() for key, value in values.items()]
+        return WorkerSurroundings(self.directory, tuple(self.environment), (*variables, *settings))
+
+    def differences(self, found: WorkerSurroundings) -> Iterator[Notice]:
+        """Yield a notice for each part of these surroundings that a worker lacks."""
+        if found.directory != self.directory:
+            text = f"nodes run in the working directory {found.directory}, not in {self.directory}"
+            yield Notice("directory", f"{text}; use absolute paths")
+        if names := [name for name in self.changed if self._lacks(found, name)]:
+            text = f"nodes do not see this program's changes of the environment variables {_listed(names)}"
+            yield Notice(f"variables {names}", f"{text}; set them where the workers start")
+        for library, values in self.settings.items():
+            if names := [key for key, value in values.items() if _mark(key, value) not in found.marks]:
+                text = f"nodes do not see this program's settings of {library} ({_listed(names)})"
+                yield Notice(f"{library} {names}", f"{text}; set them inside the node")
+
+    def _lacks(self, found: WorkerSurroundings, variable: str) -> bool:
+        if variable in self.environment:
+            return _mark(variable, self.environment[variable]) not in found.marks
+        return variable in found.variables
+
+
+@record
+class WorkerSurroundings:
+    """A worker's report of its own surroundings. `marks` are hashes of its variables and settings with their values."""
+
+    directory: str
+    variables: tuple[str, ...]
+    marks: tuple[str, ...]
+
+
+@record
+class Notice:
+    """A warning for the process that holds a run. It is shown once for each `key`, and is not journaled.
+
+    `if_seeded` names a module. If it is given, the notice applies only if that module's generator was seeded."""
+
+    key: str
+    text: str
+    if_seeded: str = ""
+
+
+def _mark(name: str, value: str | bytes) -> str:
+    return sha256(ascii((name, value)).encode()).hexdigest()[:16]
+
+
+def _listed(names: list[str]) -> str:
+    more = len(names) - MOST_NAMES
+    return ", ".join(names[:MOST_NAMES]) + (f" and {more} more" if more > 0 else "")

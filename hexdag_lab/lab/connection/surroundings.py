@@ -1,0 +1,147 @@
+"""`SharedSurroundings`: shares the surroundings of this process with the workers of its runs, and shows their notices.
+
+A run belongs to the process that started it. A process that attaches it takes it over only when that one has closed
+its lab or ended. So a second notebook that watches, votes or proposes does not move the nodes to its own folder.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import threading
+import time
+import warnings
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from typing import Any, Protocol, TypeVar
+
+from ...core.base.errors import HexdagError, StoreUnavailable
+from ...core.runs.surroundings import Notice, Surroundings
+from ...ports import CommitRefused, Store
+from ...runtime.artifacts.surroundings import Holder, holder_of, notices_for
+from ...runtime.journal import store_schema
+from ...runtime.journal.hmac_key import Seal
+from ...runtime.stores import owner_id
+from ...worker.surroundings.process import here
+from ...worker.surroundings.seeds import is_seeded
+from ...worker.surroundings.settings import remember_main_thread
+from ..kernel import current_shell
+from .client import LabClient
+from .held_runs import HeldRuns
+
+T = TypeVar("T")
+
+POLL_INTERVAL = 0.5  #: seconds between two looks for notices of the runs that have moved on
+START_TIMEOUT = 2.0  #: seconds to wait for another process that is starting a run with the same id
+_log = logging.getLogger(__name__)
+
+
+class InStore(Protocol):
+    """The type of `Connection.in_store`."""
+
+    def __call__(self, work: Callable[[Store], Coroutine[Any, Any, T]]) -> T: ...
+
+
+class SharedSurroundings:
+    """The holder's side of `artifacts.surroundings`. `client` returns the lab's current client."""
+
+    def __init__(self, in_store: InStore, client: Callable[[], LabClient], seal: Seal) -> None:
+        self._in_store, self._client, self._seal = in_store, client, seal
+        self._process = owner_id()
+        self._runs: set[str] = set()  # started or attached here
+        self._heard: set[str] = set()
+        self._passed: set[tuple[str, str]] = set()  # by run, notices about generators that were not seeded
+        self._warning = threading.RLock()
+        events = getattr(current_shell(), "events", None)
+        if events is not None and remember_main_thread not in events.callbacks["post_run_cell"]:
+            events.register("post_run_cell", remember_main_thread)
+
+    def start(self, run: str) -> None:
+        """Share the current surroundings with a run that is about to start."""
+        give_up = time.monotonic() + START_TIMEOUT
+        while not self.hold(run, take_over=time.monotonic() > give_up):
+            if self._in_store(lambda store: store.get(store_schema.summary(run))) is not None:
+                self._runs.discard(run)
+                return  # the start is going to be refused
+            time.sleep(0.01)
+
+    def hold(self, run: str, *, take_over: bool = False) -> bool:
+        """Share the current surroundings with a run, unless another live process holds it. Returns whether it did."""
+        self._runs.add(run)
+        wanted = here()
+        shared = self._in_store(partial(self._share, run, wanted, take_over))
+        if shared is not None and shared != wanted:
+            names = sorted(wanted.environment.keys() - shared.environment.keys())
+            lost = ", ".join(
+                [*names, *(f"the settings of {name}" for name in wanted.settings.keys() - shared.settings)]
+            )
+            self._show(
+                run, [Notice(lost, f"nodes do not see what is too large for the lab's store: {lost}; use a file")]
+            )
+        return shared is not None
+
+    def update(self, run: str) -> None:
+        """Share the current surroundings with a run that was started or attached here."""
+        if run in self._runs:
+            with suppress(StoreUnavailable):  # the change itself reports that
+                self.hold(run)
+
+    async def _share(self, run: str, surroundings: Surroundings, take_over: bool, store: Store) -> Surroundings | None:
+        """Return the surroundings as they are stored, or None if the run is another process's."""
+        while True:
+            old, revision = await holder_of(store, run, self._seal)
+            if old is not None and old.process != self._process and not take_over and await old.is_alive(store):
+                return None
+            new = Holder(self._process, await self._client().presence(), surroundings)
+            if new == old:
+                return surroundings
+            new, data = self._fitted(new, run, store.limits.value)
+            key = store_schema.surroundings(run)
+            if not isinstance(await store.commit({key: revision}, {key: data}), CommitRefused):
+                return new.surroundings
+
+    def _fitted(self, holder: Holder, run: str, limit: int) -> tuple[Holder, bytes]:
+        """Leave out the longest variables, and then the settings, until the store takes the rest."""
+        while len(data := holder.encrypted(run, self._seal)) > limit:
+            found = holder.surroundings
+            sizes = {name: len(value) for name, value in found.environment.items()}
+            if sum(sizes.values()) > limit // 2:
+                longest = max(sizes, key=sizes.__getitem__)
+                found = replace(found, environment={k: v for k, v in found.environment.items() if k != longest})
+            elif found.settings:
+                found = replace(found, settings={})
+            else:
+                break
+            holder = holder._replace(surroundings=found)
+        return holder, data
+
+    def warn(self, run: str) -> None:
+        """Show the new notices of a run as warnings."""
+        if run in self._runs:
+            with suppress(HexdagError):  # the lab is closed, or its store is away
+                self._show(run, self._in_store(lambda store: notices_for(store, run, self._process)))
+
+    def _show(self, run: str, notices: list[Notice]) -> None:
+        with self._warning:  # a caller returns only after another thread has shown what it took
+            for notice in notices:
+                if notice.key in self._heard or (run, notice.key) in self._passed:
+                    continue
+                if notice.if_seeded and not is_seeded(notice.if_seeded):
+                    self._passed.add((run, notice.key))
+                else:
+                    self._heard.add(notice.key)
+                    warnings.warn(notice.text, stacklevel=4)
+
+    async def keep_warning(self, held: HeldRuns) -> None:
+        """Show the notices of runs that nobody waits for. Runs until it is cancelled."""
+        seen: dict[str, int] = {}
+        while True:
+            await asyncio.sleep(POLL_INTERVAL)
+            before, seen = seen, {run: state.seq for run, state in held.states().items()}
+            for run in [run for run, seq in seen.items() if before.get(run) != seq]:
+                try:
+                    await asyncio.to_thread(self.warn, run)
+                except Warning as warning:  # a filter has made it an error, and there is no caller to raise it to
+                    _log.warning("%s", warning)

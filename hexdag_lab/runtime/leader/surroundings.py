@@ -1,0 +1,60 @@
+"""`RunSurroundings`: passes the surroundings of each run to the pool, and notices to the process that holds the run."""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+
+from ...core.base.errors import StoreUnavailable
+from ...core.base.field_types import checked
+from ...core.runs.surroundings import Notice
+from ...ports import Pool, Store, Surrounding
+from ..artifacts.surroundings import holder_of, pack_notices
+from ..journal import store_schema
+from ..journal.hmac_key import Seal
+
+FRESH = 1.0  #: seconds until surroundings are read again, because a follower can attach without a command
+MOST_NOTICES = 40  #: of one run
+LONGEST_TEXT = 600  #: characters of a notice
+
+
+class RunSurroundings:
+    """The leader's side of `artifacts.surroundings`."""
+
+    def __init__(self, store: Store, pool: Pool, seal: Seal) -> None:
+        self._store, self._seal = store, seal
+        self._pool = pool if isinstance(pool, Surrounding) else None
+        self._read_at: dict[str, float] = {}
+        self._holders: dict[str, str] = {}
+        self._notices: dict[str, dict[str, Notice]] = {}
+        self._unwritten: set[str] = set()
+
+    def expire(self, run: str) -> None:
+        """Read the surroundings of a run again before its next attempt."""
+        self._read_at.pop(run, None)
+
+    async def update(self, run: str) -> None:
+        """Give the pool the current surroundings of a run. If the store is away, the last ones stay."""
+        now = time.monotonic()
+        if self._pool is None or now - self._read_at.get(run, now - FRESH - 1) < FRESH:
+            return
+        self._read_at[run] = now
+        with suppress(StoreUnavailable):
+            holder, _ = await holder_of(self._store, run, self._seal)
+            if holder is not None:
+                if self._holders.get(run) != holder.process:
+                    self._holders[run], self._notices[run] = holder.process, {}
+                self._pool.surround(run, holder.surroundings)
+
+    def add(self, run: str, notice: Notice) -> None:
+        """Keep a notice for the holder of a run, unless it has one with that key."""
+        notices, key = self._notices.get(run), checked(notice).key[: LONGEST_TEXT // 3]
+        if notices is not None and key not in notices and len(notices) < MOST_NOTICES:
+            notices[key] = Notice(key, notice.text[:LONGEST_TEXT], notice.if_seeded)
+            self._unwritten.add(run)
+
+    def write(self, run: str, puts: dict[str, bytes | None]) -> None:
+        """Add the new notices of a run to a commit, so that they are there when the node's result is."""
+        if run in self._unwritten:
+            self._unwritten.remove(run)
+            puts[store_schema.notices(run)] = pack_notices(self._holders[run], self._notices[run].values())

@@ -1,0 +1,60 @@
+"""`execute_watched`: runs an attempt with its run's copy of the code, and reports draws from shared generators."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from ...core.machine.messages import Succeeded
+from ...core.runs.attempt import Task
+from ..context import Say
+from ..execute import AttemptOutcome, Services, execute
+from ..ship import Loaded, RunCode, run_code
+from .generators import Draws, Reach
+
+MOST_KNOWN = 256  #: functions whose reach is remembered
+_log = logging.getLogger(__name__)
+_known: dict[int, tuple[Callable[..., Any], Reach]] = {}  # keeps the functions alive, so that their ids are not reused
+
+
+def execute_watched(
+    task: Task,
+    code: bytes,
+    upstream: Mapping[str, AttemptOutcome],
+    say: Say,
+    world: Services,
+    *,
+    scope: str,
+    alone: bool,
+) -> AttemptOutcome:
+    """Like `execute`. `scope` identifies the run across labs. `alone`: no other code runs in this process."""
+    draws = Draws(alone)
+
+    def watch(loaded: Loaded, data: bytes) -> None:
+        draws.watch(_reach(loaded.fn, data))
+
+    def say_notices_first(message: Any) -> None:
+        if type(message) is Succeeded:
+            for notice in draws.notices(task.node, task.label):
+                say(notice)
+        say(message)
+
+    token = run_code.set(RunCode(scope, watch))
+    try:
+        return execute(task, code, upstream, say_notices_first, world)
+    finally:
+        run_code.reset(token)
+
+
+def _reach(fn: Callable[..., Any], data: bytes) -> Reach:
+    if (known := _known.get(id(fn))) is None:
+        try:
+            reach = Reach.of(fn) if b"andom" in data else Reach()
+        except Exception as error:  # looking at users' objects runs their code
+            _log.info("cannot search the code of a node for random generators: %r", error)
+            reach = Reach()
+        if len(_known) >= MOST_KNOWN:
+            _known.clear()
+        known = _known[id(fn)] = fn, reach
+    return known[1]

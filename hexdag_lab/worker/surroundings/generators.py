@@ -1,0 +1,205 @@
+"""Finds out whether an attempt draws from a random generator of the notebook that it has not seeded itself.
+
+A generator in a global variable is copied with each node's code, so all nodes draw the same numbers from it. The global
+generators of `random` and NumPy are not copied, so a seed in a cell has no effect. Both show in a change of state.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import pickle
+import random
+import sys
+from collections import deque
+from collections.abc import Callable, Iterator
+from copy import deepcopy
+from dataclasses import dataclass, field
+from functools import partial
+from types import BuiltinMethodType, FunctionType, MethodType, ModuleType
+from typing import Any
+
+from ...core.dag.code.content_digest import cells_of, plain_function
+from ...core.dag.code.source_text import codes_in
+from ...core.runs.surroundings import Notice
+from ..ship import is_own
+from .seeds import is_seeded
+
+MOST_OBJECTS = 2000  #: that are searched for generators
+MOST_ITEMS = 50  #: of a container; a larger one is data
+STATE_BYTES = 625 * 4  #: of NumPy's MT19937: its words and its position
+NUMPY = "numpy.random"
+_RESTORES = frozenset({"setstate", "set_state", "set_bit_generator"})
+_SEEDS = _RESTORES | frozenset({"seed", "set_seed", "set_random_seed", "seed_everything"})
+_MAKES_ITS_OWN = frozenset({"default_rng", "Generator", "RandomState", "Random", "SystemRandom"})
+
+
+@dataclass(frozen=True)
+class Reach:
+    """What a node's code refers to: generators by name, names of globals and attributes, and modules.
+
+    `reported` has the generators that were reported for this code, and need not be watched again."""
+
+    generators: dict[str, Any] = field(default_factory=dict)
+    names: frozenset[str] = frozenset()
+    modules: frozenset[str] = frozenset()
+    reported: set[str] = field(default_factory=set)
+
+    @classmethod
+    def of(cls, fn: object) -> Reach:
+        """Search a function, and the user's functions and objects that it refers to."""
+        generators, names, modules = dict[str, Any](), set[str](), set[str]()
+        seen, left = dict[int, object](), deque([("", fn)])
+        while left and len(seen) < MOST_OBJECTS:
+            name, value = left.popleft()
+            if id(value) in seen:
+                continue
+            seen[id(value)] = value
+            if _is_generator(value):
+                generators[name] = value
+            elif isinstance(value, ModuleType):
+                modules.add(value.__name__)
+            elif isinstance(value, FunctionType) and _is_users(value):
+                used = {used for code in codes_in(value.__code__) for used in code.co_names}
+                names |= {key for key in used if not isinstance(value.__globals__.get(key), int)}  # as in seed = 7
+                left += [(key, value.__globals__[key]) for key in sorted(used) if key in value.__globals__]
+                left += [*cells_of(value).items(), *_defaults(value)]
+            else:
+                left += _parts(name, value)
+        return cls(generators, frozenset(names), frozenset(modules))
+
+    @property
+    def seeds(self) -> bool:
+        """Whether the code sets the state of a generator."""
+        return not self.names.isdisjoint(_SEEDS)
+
+    @property
+    def restores(self) -> bool:
+        """Whether the code sets a state in another way than by a seed."""
+        return not self.names.isdisjoint(_RESTORES)
+
+    def uses(self, module: str) -> bool:
+        """Whether the code itself seems to use the global generator of a module."""
+        if module == NUMPY:
+            return NUMPY in self.modules or ("random" in self.names and not self.names & _MAKES_ITS_OWN)
+        return "random" in self.modules or ("random" in self.names and "numpy" not in self.modules)
+
+
+def _is_generator(value: object) -> bool:
+    numpy = sys.modules.get(NUMPY)
+    kinds = (numpy.Generator, numpy.RandomState, numpy.BitGenerator) if numpy is not None else ()
+    return isinstance(value, (random.Random, *kinds)) and not isinstance(value, random.SystemRandom)
+
+
+def _is_users(value: Any) -> bool:
+    name = value.__module__ or ""
+    return name == "__main__" or name not in sys.modules or is_own(name, sys.modules[name])
+
+
+def _defaults(fn: FunctionType) -> list[tuple[str, Any]]:
+    names = reversed(fn.__code__.co_varnames[: fn.__code__.co_argcount])
+    return [*zip(names, reversed(fn.__defaults__ or ()), strict=False), *(fn.__kwdefaults__ or {}).items()]
+
+
+def _parts(name: str, value: Any) -> list[tuple[str, Any]]:
+    if isinstance(value, MethodType | BuiltinMethodType):
+        return [(name, value.__self__), (name, getattr(value, "__func__", None))]
+    if isinstance(value, partial):
+        return [(name, value.func), (name, value.args), *value.keywords.items()]
+    if isinstance(value, dict | list | tuple):
+        items = value.items() if isinstance(value, dict) else enumerate(value)
+        return [(f"{name}[{key!r}]", item) for key, item in items] if len(value) <= MOST_ITEMS else []
+    if isinstance(value, type) and not _is_users(value):
+        return []
+    attributes = [(f"{name}.{key}".lstrip("."), item) for key, item in getattr(value, "__dict__", {}).items()]
+    return [(name, plain_function(value)), (name, type(value)), *attributes]
+
+
+class Draws:
+    """Watches the generators during one attempt. `alone`: no other code uses this process's global generators."""
+
+    def __init__(self, alone: bool) -> None:
+        self._alone = alone
+        self._reach: Reach | None = None
+        self._before: list[tuple[str, Callable[[], object], object]] = []  # a name, how to read its state, the state
+
+    def watch(self, reach: Reach) -> None:
+        """Note the state of the generators that some code can reach, before it runs."""
+        self._reach = self._reach or reach
+        for name, generator in reach.generators.items():
+            if not (reach.seeds and hasattr(generator, "seed")):
+                self._watch(name, partial(pickle.dumps, generator))
+        if reach.uses("random") and not reach.seeds:  # other changes are from Dask or a library, as to delay a retry
+            if self._alone:
+                random.seed()
+            self._watch("random", random.getstate)
+        if self._alone:
+            _numpy.unseed()
+        if not reach.restores if self._alone else reach.uses(NUMPY) and not reach.seeds:
+            self._watch(NUMPY, _numpy.state)
+
+    def _watch(self, name: str, state: Callable[[], object]) -> None:
+        if self._reach is not None and name not in self._reach.reported:
+            self._before.append((name, state, state()))
+
+    def notices(self, node: str, function: str) -> Iterator[Notice]:
+        """Yield a notice for each generator that the attempt has drawn from without seeding it."""
+        for name, state, before in self._before:
+            if state() == before or self._reach is None:
+                continue
+            module = name if name in ("random", NUMPY) else ""
+            if module and self._alone and is_seeded(module):
+                continue
+            if before == b"" and not _numpy.was_used():  # the attempt has imported it
+                continue
+            self._reach.reported.add(name)
+            yield Notice(f"{function} {name}", _text(node, name, module), if_seeded=module)
+
+
+def _text(node: str, name: str, module: str) -> str:
+    made = "random.Random" if module == "random" else "np.random.default_rng"
+    fix = f"create a generator inside the node, with a seed of its own, as in rng = {made}(42)"
+    if not module:
+        return (
+            f"node {node!r} draws from the global random generator `{name}`. Each node gets a copy of it, so nodes "
+            f"repeat each other's numbers; {fix}"
+        )
+    return (
+        f"node {node!r} draws from the global generator of {module} without seeding it, and a call of "
+        f"{module.replace('numpy', 'np')}.seed() outside of the node does not make its result repeatable; {fix}, "
+        "or pass random_state= to the library that draws"
+    )
+
+
+class _NumpyGenerator:
+    """NumPy's global generator, if `numpy.random` is imported."""
+
+    def __init__(self) -> None:
+        self._viewed: Any = None  # a bit generator, which has to live as long as the view of its memory
+        self._memory: Any = b""
+
+    def _current(self) -> Any:
+        get = getattr(sys.modules.get(NUMPY), "get_bit_generator", None)
+        return get and get()
+
+    def unseed(self) -> None:
+        """Undo the seed of an earlier attempt, and the state that forked workers have in common."""
+        generator = self._current()
+        if generator is not None and (generator is not self._viewed or generator.seed_seq is None):
+            sys.modules[NUMPY].set_bit_generator(sys.modules[NUMPY].MT19937())
+            self.state()
+
+    def state(self) -> bytes:
+        """Return its state, or nothing. It is read from memory, because `get_state` takes longer than a short node."""
+        if (generator := self._current()) is not self._viewed:
+            self._viewed, self._memory = generator, b""
+            if generator is not None and type(generator) is sys.modules[NUMPY].MT19937:
+                self._memory = (ctypes.c_char * STATE_BYTES).from_address(generator.ctypes.state_address)
+        return bytes(self._memory)
+
+    def was_used(self) -> bool:
+        """Return whether anything was drawn from it since it was created."""
+        generator = self._current()
+        return bool((deepcopy(generator).random_raw(2) != type(generator)(generator.seed_seq).random_raw(2)).any())
+
+
+_numpy = _NumpyGenerator()

@@ -1,0 +1,141 @@
+"""Reads the surroundings of this process, and gives a worker process those of a notebook."""
+
+from __future__ import annotations
+
+import importlib
+import os
+import pickle
+import socket
+import sys
+import tempfile
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from functools import cache, lru_cache
+from hashlib import sha256
+from pathlib import Path
+
+import psutil
+
+from ...core.runs.surroundings import Notice, Surroundings
+from . import settings
+from .modules import OwnModules
+
+FILE_PREFIX = "surroundings-"
+#: prefixes of variables that IPython, pytest and libraries set for themselves
+_NOT_THE_USERS = (
+    "CLICOLOR", "FORCE_COLOR", "GIT_PAGER", "KMP_", "LC_CTYPE", "MPLBACKEND", "PAGER", "PYDEVD_", "PYTEST_", "TERM",
+)  # fmt: skip
+
+
+def here(*, of_main_thread: bool = True) -> Surroundings:
+    """Return the surroundings of this process. Some settings differ by thread: see `of_main_thread`."""
+    environment, at_start = dict(os.environ), _environment_at_start()
+    changed = {name for name, _ in environment.items() ^ at_start.items() if not name.startswith(_NOT_THE_USERS)}
+    return Surroundings(
+        directory=_directory(),
+        environment=environment,
+        changed=tuple(sorted(changed)),
+        path=tuple(entry for entry in sys.path if isinstance(entry, str)),
+        settings=settings.read(of_main_thread=of_main_thread),
+        host=socket.gethostname(),
+        python=sys.prefix,
+        pid=os.getpid(),
+    )
+
+
+def _directory() -> str:
+    try:
+        return str(Path.cwd())
+    except OSError:  # it was deleted
+        return ""
+
+
+@cache
+def _environment_at_start() -> Mapping[str, str]:
+    try:
+        return psutil.Process().environ()
+    except psutil.Error:
+        return dict(os.environ)
+
+
+def save(surroundings: Surroundings, folder: Path) -> str:
+    """Write surroundings to a file that only this user can read, and return its name."""
+    data = pickle.dumps(surroundings)
+    path = folder / f"{FILE_PREFIX}{sha256(data).hexdigest()[:24]}"
+    if not path.exists():
+        with tempfile.NamedTemporaryFile(dir=folder, delete=False) as file:
+            file.write(data)
+        Path(file.name).replace(path)
+    return path.name
+
+
+@lru_cache(maxsize=32)
+def saved(folder: str, name: str) -> Surroundings:
+    """Read the surroundings that `save` has written."""
+    found: Surroundings = pickle.loads(Path(folder, name).read_bytes())
+    return found
+
+
+class WorkerProcess:
+    """A process that runs one attempt at a time, so that each can have its own surroundings."""
+
+    def __init__(self) -> None:
+        self._initial = here()
+        self._current: Surroundings | None = None
+        self._variables: dict[object, object] = {}
+        self._path: list[str] = []
+        self._folder: os.stat_result | None = None
+        self._settings, self._modules = settings.WorkerSettings(), OwnModules()
+
+    def enter(self, wanted: Surroundings | None, scope: str) -> Notice | None:
+        """Undo what earlier attempts have changed, and take these surroundings; None: those that it started with.
+
+        `scope` identifies the run. Returns a notice if the working directory is gone."""
+        wanted = wanted or self._initial
+        other, self._current = wanted is not self._current, wanted
+        if other or _raw_environment() != self._variables:
+            _set_environment({**wanted.environment, "MPLBACKEND": settings.BACKEND})
+            self._variables = dict(_raw_environment())
+        notice = self._change_directory(wanted.directory, other)
+        if other or sys.path != self._path:
+            first = wanted.path if wanted.python == sys.prefix else self._initial.path  # do not mix installations
+            sys.path[:] = self._path = list(dict.fromkeys((*first, *wanted.path)))
+            importlib.invalidate_caches()
+        self._modules.enter((scope, wanted.directory, wanted.path))
+        self._settings.apply(wanted.settings)
+        return notice
+
+    def leave(self) -> None:
+        """Call this when an attempt has ended."""
+        self._modules.leave()
+
+    def _change_directory(self, directory: str, other: bool) -> Notice | None:
+        try:
+            os.chdir(directory)
+        except OSError as error:
+            if not other and self._folder is not None and os.path.samestat(self._folder, Path().stat()):
+                return None  # it was renamed, and this process has moved with it, like the notebook
+            self._folder = None
+            with suppress(OSError), tempfile.TemporaryDirectory() as nowhere:
+                os.chdir(nowhere)  # relative paths must fail, and not find the files of another run
+            text = f"nodes cannot enter the working directory {directory or '(deleted)'} ({error.strerror})"
+            return Notice(f"no directory {directory}", f"{text}; call os.chdir() and run them again")
+        if other or self._folder is None:
+            self._folder = Path().stat()
+        return None
+
+
+def _raw_environment() -> dict[object, object]:
+    """The dict behind `os.environ`, which is a hundred times faster to compare."""
+    found: dict[object, object] = os.environ._data  # type: ignore[attr-defined]
+    return found
+
+
+def _set_environment(wanted: Mapping[str, str]) -> None:
+    zone = os.environ.get("TZ")
+    for name in os.environ.keys() - wanted.keys():
+        del os.environ[name]
+    os.environ.update({name: value for name, value in wanted.items() if os.environ.get(name) != value})
+    if zone != wanted.get("TZ") and hasattr(time, "tzset"):
+        time.tzset()
