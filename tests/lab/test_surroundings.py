@@ -9,6 +9,7 @@ import sys
 import warnings
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from random import uniform
 from typing import Any
 
 import numpy as np
@@ -246,7 +247,11 @@ class TestGenerators:
         def roll():
             return config["dice"].random()
 
-        first, second = warned(either, noise, roll, noise)
+        def imported():
+            return uniform(0, 1)
+
+        first, second, third = warned(either, noise, roll, noise, imported)
+        assert "`uniform`" in third
         assert "'noise' draws from the global random generator `rng`" in first
         assert "default_rng(42)" in first
         assert "`config['dice']`" in second

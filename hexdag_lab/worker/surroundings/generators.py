@@ -127,7 +127,7 @@ class Draws:
         self._reach = self._reach or reach
         for name, generator in reach.generators.items():
             if not (reach.seeds and hasattr(generator, "seed")):
-                self._watch(name, partial(pickle.dumps, generator))
+                self._watch(f"`{name}`", partial(pickle.dumps, generator))
         if reach.uses("random") and not reach.seeds:  # other changes are from Dask or a library, as to delay a retry
             if self._alone:
                 random.seed()
@@ -160,7 +160,7 @@ def _text(node: str, name: str, module: str) -> str:
     fix = f"create a generator inside the node, with a seed of its own, as in rng = {made}(42)"
     if not module:
         return (
-            f"node {node!r} draws from the global random generator `{name}`. Each node gets a copy of it, so nodes "
+            f"node {node!r} draws from the global random generator {name}. Each node gets a copy of it, so nodes "
             f"repeat each other's numbers; {fix}"
         )
     return (
