@@ -8,8 +8,10 @@ import subprocess
 import sys
 import warnings
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from random import uniform
+from types import SimpleNamespace
 from typing import Any
 
 import numpy as np
@@ -315,6 +317,33 @@ class TestGenerators:
         with warnings.catch_warnings(record=True, action="always") as caught:
             lab.start(hx.Dag.of(hx.node(lambda: rng.random(), name="noise")))
             until(lambda: any("`rng`" in str(warning.message) for warning in caught))
+
+
+@pytest.mark.dask
+@pytest.mark.slow
+def test_a_notebook_shares_settings_from_any_thread_and_is_warned_at_the_end_of_a_cell(monkeypatch):
+    import sklearn
+    from IPython.core.events import EventManager, available_events
+
+    def output():
+        import sklearn
+
+        return [sklearn.get_config()["transform_output"], rng.random()]
+
+    rng = np.random.default_rng(7)
+    shell = SimpleNamespace(events=EventManager(None, available_events))
+    monkeypatch.setattr("hexdag_lab.lab.connection.surroundings.current_shell", lambda: shell)
+    with hx.Lab(workers=1, store="memory://", owner="notebook") as lab, ThreadPoolExecutor(1) as timer:
+        with sklearn.config_context(transform_output="pandas"):
+            shell.events.trigger("post_run_cell", None)
+            run = timer.submit(lab.start, hx.Dag.of(hx.node(output))).result()
+        with warnings.catch_warnings(record=True, action="always") as caught:
+            until(
+                lambda: shell.events.trigger("post_run_cell", None) or any("`rng`" in str(w.message) for w in caught),
+                60,
+            )
+        assert run.wait(60)["output"][0] == "pandas"
+    assert shell.events.callbacks["post_run_cell"] == []
 
 
 @pytest.mark.parametrize("seed", [0, 42, 2**70, "text", 0.5])

@@ -112,7 +112,7 @@ class Connection:
         self.outlook = Outlook(entrance.store, entrance.region) if entrance.region else None
         self._later: StoreRetry | Outlook = self.outlook or StoreRetry(entrance.store)
         self.surroundings = SharedSurroundings(self.in_store, lambda: self.client, entrance.shipping.key)
-        self.thread.submit(self.surroundings.keep_warning(self.held))
+        self.thread.submit(self.surroundings.keep_warning(self.held, entrance.store))
         if entrance.launch is not None and not self.leads:  # start the leader again if it ends while runs are active
             self.thread.submit(entrance.look_after(lambda: bool(self.held.active()), self.client.fail))
         if self.outlook is not None:  # check whether this region is cut off, and publish the events seen here
@@ -306,6 +306,7 @@ class Connection:
     def close(self) -> None:
         """Close everything that was opened here, and let another process lead."""
         self._announced.taken_back()
+        self.surroundings.close()
         try:
             self.run(self._shut(), 30)
         finally:

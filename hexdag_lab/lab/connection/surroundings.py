@@ -11,6 +11,7 @@ import logging
 import threading
 import time
 import warnings
+from collections import deque
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from dataclasses import replace
@@ -53,10 +54,11 @@ class SharedSurroundings:
         self._runs: set[str] = set()  # started or attached here
         self._heard: set[str] = set()
         self._passed: set[tuple[str, str]] = set()  # by run, notices about generators that were not seeded
-        self._warning = threading.RLock()
-        events = getattr(current_shell(), "events", None)
-        if events is not None and remember_main_thread not in events.callbacks["post_run_cell"]:
-            events.register("post_run_cell", remember_main_thread)
+        self._pending: deque[tuple[str, Notice]] = deque()
+        self._showing = threading.RLock()
+        self._events = getattr(current_shell(), "events", None)
+        if self._events is not None:
+            self._events.register("post_run_cell", self._cell_ended)
 
     def start(self, run: str) -> None:
         """Share the current surroundings with a run that is about to start."""
@@ -77,9 +79,10 @@ class SharedSurroundings:
             lost = ", ".join(
                 [*names, *(f"the settings of {name}" for name in wanted.settings.keys() - shared.settings)]
             )
-            self._show(
-                run, [Notice(lost, f"nodes do not see what is too large for the lab's store: {lost}; use a file")]
+            self._pending.append(
+                (run, Notice(lost, f"nodes do not see what is too large for the lab's store: {lost}; use a file"))
             )
+            self.show()
         return shared is not None
 
     def update(self, run: str) -> None:
@@ -121,11 +124,17 @@ class SharedSurroundings:
         """Show the new notices of a run as warnings."""
         if run in self._runs:
             with suppress(HexdagError):  # the lab is closed, or its store is away
-                self._show(run, self._in_store(lambda store: notices_for(store, run, self._process)))
+                self._in_store(partial(self._fetch, run))
+            self.show()
 
-    def _show(self, run: str, notices: list[Notice]) -> None:
-        with self._warning:  # a caller returns only after another thread has shown what it took
-            for notice in notices:
+    async def _fetch(self, run: str, store: Store) -> None:
+        self._pending.extend((run, notice) for notice in await notices_for(store, run, self._process))
+
+    def show(self) -> None:
+        """Show the notices that were fetched, unless they were shown before."""
+        with self._showing:  # a caller returns only after another thread has shown what it took
+            while self._pending:
+                run, notice = self._pending.popleft()
                 if notice.key in self._heard or (run, notice.key) in self._passed:
                     continue
                 if notice.if_seeded and not is_seeded(notice.if_seeded):
@@ -134,14 +143,30 @@ class SharedSurroundings:
                     self._heard.add(notice.key)
                     warnings.warn(notice.text, stacklevel=4)
 
-    async def keep_warning(self, held: HeldRuns) -> None:
-        """Show the notices of runs that nobody waits for. Runs until it is cancelled."""
+    async def keep_warning(self, held: HeldRuns, store: Store) -> None:
+        """Show the notices of runs that nobody waits for. Runs until it is cancelled.
+
+        A notebook gets them at the end of a cell, because a thread's output would stand below a cell that ran long ago.
+        """
         seen: dict[str, int] = {}
         while True:
             await asyncio.sleep(POLL_INTERVAL)
-            before, seen = seen, {run: state.seq for run, state in held.states().items()}
-            for run in [run for run, seq in seen.items() if before.get(run) != seq]:
+            with suppress(HexdagError):  # the store is away
+                now = {run: state.seq for run, state in held.states().items() if run in self._runs}
+                for run, _ in now.items() - seen.items():
+                    await self._fetch(run, store)
+                seen = now
+            if self._pending and self._events is None:
                 try:
-                    await asyncio.to_thread(self.warn, run)
+                    await asyncio.to_thread(self.show)
                 except Warning as warning:  # a filter has made it an error, and there is no caller to raise it to
                     _log.warning("%s", warning)
+
+    def close(self) -> None:
+        """Stop listening to the cells of a notebook."""
+        if self._events is not None and self._cell_ended in self._events.callbacks["post_run_cell"]:
+            self._events.unregister("post_run_cell", self._cell_ended)
+
+    def _cell_ended(self, _: object) -> None:
+        remember_main_thread()
+        self.show()

@@ -52,12 +52,12 @@ class Cache:
     def __init__(self, store: Store, journal: Journal, shipping: Shipping, site: Site) -> None:
         self._store, self._journal, self._shipping, self._site = store, journal, shipping, site
 
-    async def find(self, node: str, key: str, first: str = "") -> Found:
+    async def find(self, node: str, key: str, first: str = "", *, folder: str = "") -> Found:
         """A stored result by its action key. On a miss, the inputs of the node's last result, if known.
 
-        `first` is the key under the first scheme of digests: see `_entry`."""
+        `first` is the key under the first scheme of digests: see `_entry`. `folder` is the run's working directory."""
         try:
-            return await self._found(node, key, first) or Found(node, key, None, *await self._before(node))
+            return await self._found(node, key, first, folder) or Found(node, key, None, *await self._before(node))
         except Exception as error:  # the cache is optional, so the node runs instead
             _log.warning("the cached result of %s cannot be used, so the node runs: %s", node, error)
             return Found(node, key)
@@ -78,7 +78,7 @@ class Cache:
                 return row
         return None
 
-    async def _found(self, wanted: str, key: str, first: str) -> Found | None:
+    async def _found(self, wanted: str, key: str, first: str, folder: str) -> Found | None:
         row = await self._entry(key, first)
         if row is None:
             return None
@@ -89,7 +89,7 @@ class Cache:
             return None
         files = loads(row["files"]) if "files" in row else None
         if files is not None and files.stamps:
-            changed = await asyncio.to_thread(Disk(self._site).change_for_reuse, files, working_directory())
+            changed = await asyncio.to_thread(Disk(self._site).change_for_reuse, files, folder or working_directory())
             if changed:
                 return Found(wanted, key, changed_file=changed)
             files = files if changed is not None else None

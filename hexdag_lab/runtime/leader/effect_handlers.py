@@ -98,9 +98,14 @@ class EffectHandlers:
         except Exception:  # a pool is the edge of the world
             _log.exception("run %s: the pool could not be told that it rests", run)
 
+    async def _look_up(self, run: str, sought: Iterable[tuple[str, str]]) -> None:
+        await self._surroundings.update(run)
+
     async def _look_up(self, run: str, effect: ef.LookUp) -> None:
         sought = zip(effect.sought, effect.first, strict=True)
-        found = await asyncio.gather(*(self._cache.find(node, key, first) for (node, key), first in sought))
+        found = await asyncio.gather(
+            *(self._cache.find(node, key, first, folder=folder) for (node, key), first in sought)
+        )
         self._put(run, ms.LookedUp(time.time(), tuple(found)))
 
     async def _submit(self, run: str, tasks: Iterable[Task]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 import time
 from contextlib import suppress
 
@@ -26,6 +27,7 @@ class RunSurroundings:
         self._pool = pool if isinstance(pool, Surrounding) else None
         self._read_at: dict[str, float] = {}
         self._holders: dict[str, str] = {}
+        self._directories: dict[str, str] = {}
         self._notices: dict[str, dict[str, Notice]] = {}
         self._unwritten: set[str] = set()
 
@@ -44,7 +46,13 @@ class RunSurroundings:
             if holder is not None:
                 if self._holders.get(run) != holder.process:
                     self._holders[run], self._notices[run] = holder.process, {}
-                self._pool.surround(run, holder.surroundings)
+                found = holder.surroundings
+                self._directories[run] = found.directory if found.host == socket.gethostname() else ""
+                self._pool.surround(run, found)
+
+    def directory(self, run: str) -> str:
+        """Return the working directory of a run on this machine; empty if it has none."""
+        return self._directories.get(run, "")
 
     def add(self, run: str, notice: Notice) -> None:
         """Keep a notice for the holder of a run, unless it has one with that key."""

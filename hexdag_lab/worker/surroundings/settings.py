@@ -143,7 +143,7 @@ def _changed(name: str) -> dict[str, Any] | None:
         return None
 
 
-def remember_main_thread(_: object = None) -> None:
+def remember_main_thread() -> None:
     """Note the settings that only the main thread sees, so that other threads can read them for a notebook."""
     if threading.current_thread() is threading.main_thread():
         _in_main_thread.clear()
