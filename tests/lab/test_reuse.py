@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import uuid
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -154,13 +155,10 @@ def test_two_stores_know_nothing_of_each_other(lab: hx.Lab, witness: Path, tmp_p
 
 def test_a_result_that_differs_each_time_is_a_miss_below_and_no_error(lab: hx.Lab, witness: Path) -> None:
     class Odd:
-        """Its pickle has a number that counts up."""
-
-        made = 0
+        """Its pickle has a new number each time."""
 
         def __reduce__(self) -> Any:
-            Odd.made += 1
-            return int, (Odd.made,)
+            return int, (uuid.uuid4().int,)
 
     def odd(witness: str) -> Any:
         ran(witness, "odd")

@@ -197,7 +197,7 @@ def test_code_of_another_release_is_not_loaded(data: bytes) -> None:
 
 def test_code_is_loaded_once_in_a_process_and_forgotten_in_the_end(monkeypatch: pytest.MonkeyPatch) -> None:
     loads = []
-    monkeypatch.setattr(ship, "unpack", lambda data, digest, classes: loads.append(digest) or (None, None, None))
+    monkeypatch.setattr(ship, "unpack", lambda data, digest, *_: loads.append(digest) or (None, None, None))
     few = ship._Loaded(2)
     for digest in ("a", "a", "b", "c", "b", "a"):
         few(b"", digest)

@@ -31,11 +31,11 @@ _NOT_THE_USERS = (
 def here(*, of_main_thread: bool = True) -> Surroundings:
     """Return the surroundings of this process. Some settings differ by thread: see `of_main_thread`."""
     environment, at_start = dict(os.environ), _environment_at_start()
-    changed = {name for name, _ in environment.items() ^ at_start.items() if not name.startswith(_NOT_THE_USERS)}
+    names = {name for name in environment.keys() | at_start.keys() if not name.startswith(_NOT_THE_USERS)}
     return Surroundings(
         directory=_directory(),
         environment=environment,
-        changed=tuple(sorted(changed)),
+        changed=tuple(sorted(name for name in names if environment.get(name) != at_start.get(name))),
         path=tuple(entry for entry in sys.path if isinstance(entry, str)),
         settings=settings.read(of_main_thread=of_main_thread),
         host=socket.gethostname(),
