@@ -109,6 +109,7 @@ class LiveGraph(FollowingRun):
         if old is not None:
             old.stop()
         self._claim = NotebookClaim(connection, run_id, self.notebook, take_over=take_over)
+        connection.surroundings.hold(run_id, take_over=True)
         followers.append(self)
         self._listeners = {"pre_run_cell": self._cell_begins, "post_run_cell": self._cell_ended}
         for event, function in self._listeners.items():
