@@ -64,6 +64,7 @@ def awaited_result(connection: Connection, run_id: str, name: str, timeout: floa
     state = wait(feed, settled, timeout, people_only)
     if name in lost(state) and remake_lost(connection, state):
         state = wait(feed, lambda state: settled(state) and name not in lost(state), timeout, people_only)
+    connection.surroundings.warn(run_id)
     if name not in state.nodes and name not in state.gone:
         raise UnknownNode(f"there is no node {name!r} in run {run_id}; run its cell first")
     if name in state.nodes and state.nodes[name].state in (NodeState.FAILED, NodeState.BLOCKED):

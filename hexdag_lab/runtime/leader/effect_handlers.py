@@ -98,10 +98,9 @@ class EffectHandlers:
         except Exception:  # a pool is the edge of the world
             _log.exception("run %s: the pool could not be told that it rests", run)
 
-    async def _look_up(self, run: str, sought: Iterable[tuple[str, str]]) -> None:
-        await self._surroundings.update(run)
-
     async def _look_up(self, run: str, effect: ef.LookUp) -> None:
+        await self._surroundings.update(run)
+        folder = self._surroundings.directory(run)
         sought = zip(effect.sought, effect.first, strict=True)
         found = await asyncio.gather(
             *(self._cache.find(node, key, first, folder=folder) for (node, key), first in sought)
