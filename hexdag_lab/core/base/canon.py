@@ -45,6 +45,8 @@ def canonical(value: Any) -> bytes:
 
 def order_of(value: Any) -> bytes:
     """What `canonical` leaves out: the order of the keys in the dicts of a value. Empty if they are all sorted text."""
+    if isinstance(value, dict) and len(value) < 2 and _IMMUTABLE.issuperset(map(type, value.values())):
+        return b""  # the parameters of most nodes
     orders, is_sorted, todo = [], True, [value]
     for item in todo:  # grows during the loop
         if type(item) in _IMMUTABLE:

@@ -118,7 +118,7 @@ class NodeSpec:
             put(self, "_data", data)
             put(self, "params", params)
         if self.order is None:
-            put(self, "order", order_of(self._data) if self._data else b"")
+            put(self, "order", order_of(self._data))
         if type(self.deps) is not tuple:
             put(self, "deps", names_of(self.deps))
         if type(self.requires) is not frozenset:

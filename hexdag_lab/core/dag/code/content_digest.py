@@ -32,6 +32,7 @@ from .source_text import DefinitionSource, codes_in, functions_in, parts_of, sou
 SCHEME = b"hexdag/code/1"  #: part of every code hash; a new scheme only costs re-runs
 LIMIT = 20_000  #: objects that one digest describes; beyond that `known` is False
 OWN_RELEASE = "0.1.0"  #: stands for every release of hexdag_lab, so that an upgrade repeats no work
+_NONE = b"=" + canonical(None)
 
 if sys.version_info >= (3, 14):  # annotations are evaluated on access and may contain names that do not exist
     from annotationlib import Format
@@ -75,6 +76,8 @@ class ContentDigest:
 
     def refer(self, value: Any) -> bytes:
         """Plain data by value, anything else by its index in the walk."""
+        if value is None:  # the defaults of most functions
+            return _NONE
         value = plain_function(value)
         if plain := self.reading.plain(value):
             return self.by_value(plain)
@@ -137,7 +140,7 @@ class ContentDigest:
         defaults = list(map(self.refer, given))
         source = source_of(fn)
         if source is not None:
-            reached = self.reached(source, ChainMap(cells, fn.__globals__), given)
+            reached = self.reached(source, ChainMap(cells, fn.__globals__) if cells else fn.__globals__, given)
             return [b"function", source.tree, *defaults, *self.refer_reached(reached, module_of(fn))]
         self.known = False
         names = {name for code in codes_in(fn.__code__) for name in code.co_names}
@@ -196,7 +199,7 @@ class ContentDigest:
     def reached(self, source: DefinitionSource, scope: Mapping[str, Any], defaults: Any = None) -> dict[str, Any]:
         """What a definition refers to: names, attributes of the user's own modules, and imports inside functions."""
         found = {name: scope[name] for name in source.names if name in scope}
-        imported = dict(self.imported(source, str(scope.get("__package__") or "")))
+        imported = dict(self.imported(source, str(scope.get("__package__") or ""))) if source.imports else {}
         found |= {name: value for name, value in imported.items() if not isinstance(value, ModuleType)}
         roots = found | imported
         for path in source.paths:

@@ -38,25 +38,28 @@ class FullDigest(ContentDigest):
     Attributes:
         extended: Whether anything was found that the first scheme misses.
         looks_up: Whether the digest can depend on `given`.
+        latest: What the definition that was described last uses by name.
     """
 
     def __init__(self, root: Any, reading: Reading, given: Any = None) -> None:
         super().__init__(root, reading)
         self.given = given
         self.extended = self.looks_up = False
+        self.latest: Mapping[str, Any] = {}
         self._members: dict[str, dict[str, Any]] = {}
 
     def refer(self, value: Any) -> bytes:
         if isinstance(value, ModuleType) and self.is_own_module(value):  # held as a value, so any member may be used
             self.extended = True
             value = self.members_of(value)
-        return super().refer(value)
+        return self.refer_named(value)
 
     def refer_named(self, value: Any) -> bytes:
         """A reference to the value of a name. The members of a module that are used have names of their own."""
-        return super().refer(value)
+        return ContentDigest.refer(self, value)
 
     def refer_reached(self, reached: Mapping[str, Any], module: str) -> Iterable[bytes]:
+        self.latest = reached
         return [part for name in sorted(reached) for part in (name.encode(), self.refer_named(reached[name]))]
 
     def by_value(self, plain: Plain) -> bytes:
@@ -66,7 +69,7 @@ class FullDigest(ContentDigest):
     def describe(self, value: Any) -> list[bytes]:
         parts = super().describe(value)
         keys = list(value) if type(value) is dict else []
-        if all(type(key) is str for key in keys) and keys != sorted(keys):
+        if keys and all(type(key) is str for key in keys) and keys != sorted(keys):
             self.extended = True
             parts.append(canonical(keys))
         return parts
@@ -96,10 +99,10 @@ class FullDigest(ContentDigest):
         return super().imported(source._replace(imports=tuple(rest)), package) if rest else iter(())
 
     def reached(self, source: DefinitionSource, scope: Mapping[str, Any], defaults: Any = None) -> dict[str, Any]:
-        found, module = super().reached(source, scope), str(scope.get("__name__", ""))
-        if not self.is_users(module):
+        found, lookups = super().reached(source, scope), source.lookups
+        if not (lookups.any or any(map(_may_lead_on, found.values()))) or not self.is_users(scope.get("__name__", "")):
             return found
-        package, lookups = str(scope.get("__package__") or ""), source.lookups
+        package = str(scope.get("__package__") or "")
         hidden = self.hidden(lookups, scope, [defaults, *found.values()])
         roots = found | dict(self.imported(source, package)) if source.imports else found
         more = hidden | dict(self.attributes(lookups.chains, roots))
@@ -182,6 +185,11 @@ def hidden_globals(fn: FunctionType, given: Any = None) -> dict[str, Any]:
         return {}
     loaded = ContentDigest.reached(walk, source, ChainMap(cells_of(fn), fn.__globals__))
     return walk.hidden(source.lookups, fn.__globals__, [(fn.__defaults__, fn.__kwdefaults__), *loaded.values()])
+
+
+def _may_lead_on(value: Any) -> bool:
+    """Whether a value is a module, or a string that may name a global."""
+    return isinstance(value, ModuleType) or (type(value) is str and "@" in value)
 
 
 def _texts_in(values: list[Any]) -> Iterator[str]:

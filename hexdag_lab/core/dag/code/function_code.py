@@ -17,7 +17,7 @@ from ...base.canon import digest
 from ...base.errors import SchemaError
 from .content_digest import SCHEME, ContentDigest, plain_function
 from .full_digest import FullDigest
-from .reached_names import OWN_SIZE, own_digest, reached_digests
+from .reached_names import OWN_SIZE, decorators_of, own_digest, reached_digests
 from .reading import Reading
 
 
@@ -114,8 +114,7 @@ def code_of(
         return Code(name, module, whole, params, own=whole[:OWN_SIZE])
     walk = FullDigest(fn, reading or Reading(), given)
     whole = walk.digest()
-    reached, first = _explained(walk, whole, module)
-    own = own_digest(walk)
+    own, reached, first = _details(walk, whole, module)
     return Code(name, module, whole, params, walk.known, own=own, reached=reached, first=first, looks_up=walk.looks_up)
 
 
@@ -128,19 +127,25 @@ def class_digest(cls: type) -> bytes:
     return whole if walk.known else b""
 
 
-# These take two more walks, and follow from the digest. So code that has not changed is walked once.
-_EXPLAINED: dict[tuple[bytes, str], tuple[tuple[tuple[str, str], ...], bytes]] = {}
-_MAX_EXPLAINED = 10_000
+class _Details(NamedTuple):
+    own: bytes
+    reached: tuple[tuple[str, str], ...]
+    first: bytes
 
 
-def _explained(walk: FullDigest, whole: bytes, module: str) -> tuple[tuple[tuple[str, str], ...], bytes]:
-    """`Code.reached` and `Code.first` after a walk."""
-    found = _EXPLAINED.get((whole, module))
+# These take more walks, and follow from the digest and the decorators. So code that has not changed is walked once.
+_DETAILS: dict[tuple[bytes, str, bytes], _Details] = {}
+_MAX_DETAILS = 10_000
+
+
+def _details(walk: FullDigest, whole: bytes, module: str) -> _Details:
+    key = (whole, module, decorators_of(walk.root))
+    found = _DETAILS.get(key)
     if found is None:
         first = ContentDigest(walk.root, walk.reading).digest() if walk.extended else whole
-        if len(_EXPLAINED) >= _MAX_EXPLAINED:
-            _EXPLAINED.clear()
-        found = _EXPLAINED[whole, module] = reached_digests(walk), b"" if first == whole else first
+        if len(_DETAILS) >= _MAX_DETAILS:
+            _DETAILS.clear()
+        found = _DETAILS[key] = _Details(own_digest(walk), reached_digests(walk), b"" if first == whole else first)
     return found
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import re
+import sys
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -49,6 +50,11 @@ class Lookups(NamedTuple):
     evaluates: bool = False
     queries: bool = False
 
+    @property
+    def any(self) -> bool:
+        """Whether there is more than `chains`."""
+        return bool(self.imports or self.names or self.guesses or self.evaluates or self.queries)
+
 
 def lookups_in(tree: ast.AST) -> Lookups:
     """The lookups of a syntax tree. The decorators of an outermost function do not run with it, and are left out."""
@@ -70,13 +76,17 @@ def lookups_in(tree: ast.AST) -> Lookups:
     guesses = {word for text in texts for word in (WORD if evaluates else QUERIED).findall(text)}
     return Lookups(
         chains=tuple(chains),
-        imports=tuple(sorted(imports)),
+        imports=tuple(sorted(part for part in imports if part.level or not _is_pythons(part.module))),
         names=frozenset(names),
         guesses=frozenset({*guesses, *_in_other_languages(parts, texts)}),
         patterns=tuple(patterns),
         evaluates=evaluates,
         queries=any(_text(part) is None for part in queried),
     )
+
+
+def _is_pythons(module: str) -> bool:
+    return module.partition(".")[0] in sys.stdlib_module_names
 
 
 def aliases_in(parts: list[ast.AST]) -> Iterator[tuple[str, Import]]:

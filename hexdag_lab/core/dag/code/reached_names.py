@@ -35,8 +35,16 @@ def own_digest(whole: FullDigest) -> bytes:
     return digest(*text, _Alone(given, whole, "").digest() if given else b"")[:OWN_SIZE]
 
 
+def decorators_of(fn: Any) -> bytes:
+    """The syntax trees of the decorators that made a callable, without `@node`."""
+    return _decorators(_as_written(fn))
+
+
 def reached_digests(whole: FullDigest) -> tuple[tuple[str, str], ...]:
     """The names that a walk's function reaches with their hexadecimal digests, sorted."""
+    if len(whole.met) == 1 and not whole.extended:  # it uses plain data at most, like the many nodes of a loop
+        used = sorted(whole.latest.items())[:MOST_NAMES]
+        return tuple((name, _short({whole.reading.digest([whole.refer(value)])})) for name, value in used)
     root, written = whole.root, _as_written(whole.root)
     module = module_of(written)
     todo = [("", written)]
@@ -53,7 +61,11 @@ def reached_digests(whole: FullDigest) -> tuple[tuple[str, str], ...]:
         if name:
             found.setdefault(name, set()).add(mark)
         todo += walk.found
-    return tuple((name, digest(*sorted(found[name]))[:NAMED_SIZE].hex()) for name in sorted(found))
+    return tuple((name, _short(found[name])) for name in sorted(found))
+
+
+def _short(digests: set[bytes]) -> str:
+    return digest(*sorted(digests))[:NAMED_SIZE].hex()
 
 
 class _Alone(FullDigest):
@@ -101,6 +113,8 @@ class _Alone(FullDigest):
 
 def _as_written(fn: Any) -> Any:
     """The function that the user wrote, under its decorators."""
+    if type(fn) is FunctionType and not fn.__closure__ and not fn.__dict__:
+        return fn
     for _ in range(_MOST_WRAPPERS):
         inner = next(_wrapped(fn), None)
         if inner is None:
@@ -115,7 +129,7 @@ def _wrapped(fn: Any) -> Iterator[Any]:
     elif hasattr(fn, "__wrapped__"):
         yield fn.__wrapped__
     elif isinstance(fn, FunctionType) and fn.__closure__ and not _decorators(fn):  # a wrapper without `functools.wraps`
-        yield from (value for value in cells_of(fn).values() if _decorators(value))
+        yield from filter(_decorators, cells_of(fn).values())
 
 
 def _decorators(fn: Any) -> bytes:
