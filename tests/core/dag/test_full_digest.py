@@ -242,6 +242,10 @@ class TestOrder:
         text = f"STEPS = {form}\ndef f(): return STEPS\n" % "'a': 1, 'b': 2"
         assert cause(text, "'a': 1, 'b': 2", "'b': 2, 'a': 1") == ("STEPS",)
 
+    def test_of_an_attribute_that_was_set_from_outside(self) -> None:
+        text = "class Plan:\n    steps = {'a': 1, 'b': 2}\n    def of(self): ...\ndef f(): return Plan.steps\n"
+        assert code(text) != code(text + "Plan.steps = {'b': 2, 'a': 1}\n")
+
     @pytest.mark.parametrize("keys", [("a", "b"), (1, 2)])
     def test_of_a_parameter_counts_also_after_it_was_stored(self, keys: tuple[Any, ...]) -> None:
         one, two = (NodeSpec("n", steps, {"chosen": [dict.fromkeys(order)]}) for order in (keys, keys[::-1]))

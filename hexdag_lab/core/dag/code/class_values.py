@@ -15,7 +15,7 @@ from enum import Enum
 from types import BuiltinMethodType, CodeType, FunctionType, MappingProxyType
 from typing import Any, NamedTuple
 
-from ...base.canon import canonical
+from ...base.canon import canonical, order_of
 from ...base.errors import SchemaError
 
 _EFFECTLESS = frozenset({
@@ -168,7 +168,7 @@ def _alike(one: Any, two: Any) -> bool:
     if one is two or type(one) is not type(two):
         return one is two
     try:
-        return canonical(one) == canonical(two)
+        return canonical(one) == canonical(two) and order_of(one) == order_of(two)
     except SchemaError:  # not plain data
         return bool(one == two) and repr(one) == repr(two)
 
