@@ -1,1 +1,3 @@
-"""The tools with which an agent reads and changes a lab. The MCP server and `LLMAgent` are both built on them."""
+"""The tools with which an agent reads and changes a lab.
+
+They stand below `mcp` and `llm`, so both can use them."""

@@ -55,7 +55,7 @@ def wait(
                 return future.result(slice_)
             except TimeoutError:
                 if give_up is not None and time.monotonic() >= give_up:
-                    raise
+                    raise TimeoutError(f"still waiting after {timeout:g} s; run {feed.state.run} continues") from None
             if guarded and (people := stuck(feed.state)):
                 raise _would_block(people)
     finally:

@@ -32,7 +32,7 @@ from .journal import store_schema
 from .journal.agent_keys import Keys
 from .journal.event_list import Past
 from .journal.hmac_key import Seal
-from .journal.store_schema import Request
+from .journal.store_schema import LeaderRequest
 from .leader.health import health
 from .leader.leader_lease import LEASE_SECONDS, holding, led
 from .leader.regions import regions_seen
@@ -51,7 +51,7 @@ class Unanswered(StoreUnavailable):
     """There was no answer to a command in time. The command is in the inbox, and counts when its run continues."""
 
 
-async def sent(store: Store, run: str, message: Message | Request, seal: Seal) -> str:
+async def sent(store: Store, run: str, message: Message | LeaderRequest, seal: Seal) -> str:
     """The id of a command, once it is in the store's inbox."""
     id_, data = store_schema.pack_command(run, message, seal)
     outcome = await store.commit(append={store_schema.INBOX: [data]})
@@ -81,7 +81,7 @@ class Remote:
         self._runs = FollowedRuns(store, shipping, loop, self._ask, lambda state: bool(self._seats(state)))
         self.broken: Exception | None = None
 
-    def command(self, run: str, message: Message | Request) -> Future[Any]:
+    def command(self, run: str, message: Message | LeaderRequest) -> Future[Any]:
         """Ask the leader for something; the future gets its answer."""
         if self.broken is not None:
             refused: Future[Any] = Future()
@@ -102,12 +102,12 @@ class Remote:
                 return
             await asyncio.sleep(LONGEST_PAUSE)
 
-    def _signed(self, run: str, message: Message | Request) -> Message | Request:
+    def _signed(self, run: str, message: Message | LeaderRequest) -> Message | LeaderRequest:
         if isinstance(message, Signable) and message.proof is None:  # an agent of this process has sent it
             return self._keys.signed(self.feed(run).state, message)
         return message
 
-    async def _command(self, run: str, message: Message | Request) -> Any:
+    async def _command(self, run: str, message: Message | LeaderRequest) -> Any:
         try:
             return await self._asked_leader(run, message)
         except (HexdagError, asyncio.CancelledError):
@@ -115,7 +115,7 @@ class Remote:
                 raise self.broken from None
             raise
 
-    async def _asked_leader(self, run: str, message: Message | Request) -> Any:
+    async def _asked_leader(self, run: str, message: Message | LeaderRequest) -> Any:
         id_ = await self._sent(run, message)
         began, pause = time.monotonic(), SOONEST
         while (waited := time.monotonic() - began) < TIMEOUT:
@@ -133,7 +133,7 @@ class Remote:
             f"the command is saved, and counts when the run is continued (hexdag-lab attach {run})"
         )
 
-    async def _sent(self, run: str, message: Message | Request) -> str:
+    async def _sent(self, run: str, message: Message | LeaderRequest) -> str:
         return await sent(self._store, run, self._signed(run, message), self._shipping.key)
 
     async def _answer(self, command: str) -> Any:

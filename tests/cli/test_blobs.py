@@ -153,6 +153,13 @@ def test_doctor_and_audit_name_a_missing_blob(shell: Shell, lost: str) -> None:
     assert lost in json.loads(shell("audit", "r", "--json", code=1))["findings"][0]["text"]
 
 
+def test_audit_names_a_blob_that_was_cut(shell: Shell) -> None:
+    work(".hexdag", blobs="bucket")
+    name = names("bucket")[1]
+    next(Path("bucket").rglob(f"*{name[8:]}*")).write_bytes(b"cut")
+    assert f"(blob {name}) is missing or damaged" in shell("audit", "r", code=1)
+
+
 def test_a_parameter_that_looks_like_a_reference_is_not_a_missing_blob(shell: Shell) -> None:
     node = hx.NodeSpec("echo", lambda blob: blob, params={"blob": f"{'a' * 64}.{'b' * 64}"})
     with hx.Lab(pool="inline") as lab:

@@ -109,6 +109,10 @@ def test_only_a_person_whose_yes_would_be_enough_may_do_it(lab):
     with pytest.raises(hx.NotAllowed, match="only a person who is a member of this run"):
         p.try_out(by="critic")
     p.vote("arun", "approve")
+    lab.add_agent(hx.HumanAgent("marie", role="observer"))
+    with pytest.raises(hx.NotAllowed):
+        p.try_out(by="marie")
+    lab.add_agent(hx.HumanAgent("marie"))
     assert p.try_out(by="marie").wait(20) == {"more": 1}
     run.cancel()
 

@@ -38,7 +38,8 @@ def add(commands: Commands) -> None:
     serve.add_argument(
         "--login", action="append", default=[], metavar="LOGIN=AGENT", help="the agent for a login; repeatable"
     )
-    serve.add_argument("--cookie-secret", metavar="TEXT", help="keep people logged in after a restart")
+    text = "keep people logged in after a restart; default: the environment variable PANEL_COOKIE_SECRET"
+    serve.add_argument("--cookie-secret", metavar="TEXT", help=text)
     text = "also allow pages from this HOST:PORT, such as a proxy"
     serve.add_argument("--allow-origin", action="append", metavar="HOST:PORT", help=text)
     inbox = commands.add("inbox", _inbox, "list open proposals and questions, the most urgent first")

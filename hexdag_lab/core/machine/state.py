@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from fractions import Fraction
 from typing import NamedTuple
 
@@ -51,7 +51,7 @@ class Version(NamedTuple):
     proposal: str | None = None
     at: float = 0.0
     nodes: Overlay[NodeRecord] = Overlay({})
-    inputs: Mapping[str, Kept] = FrozenDict()
+    inputs: FrozenDict[Kept] = FrozenDict()
 
     @property
     def digest(self) -> bytes:

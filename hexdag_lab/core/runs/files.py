@@ -6,7 +6,7 @@ from typing import Literal, NamedTuple
 
 from ..base.codec import record
 
-Kind = Literal["file", "database", "listing", "matches", "tree", "trees"]
+StampKind = Literal["file", "database", "listing", "matches", "tree", "trees"]
 """What a stamp covers: the content of a file; that of an SQLite file with its log; the names in a folder; the names
 that match a glob pattern; all files below a folder; or all files that match a pattern or are below a match."""
 PATTERNS = ("matches", "trees")  #: the kinds whose path is a glob pattern
@@ -20,7 +20,7 @@ class Stamp:
         path: Relative to the attempt's working directory if it is below it, else absolute.
         digest: Identifies the content. Empty if the file was absent.
         stat: Identifies sizes, times and inodes. While it stays the same, the content is not read again.
-        kind: A `Kind`.
+        kind: A `StampKind`.
     """
 
     path: str

@@ -107,8 +107,8 @@ async def audited(
         audit.since(saved, links, head)
     audit.notes += audit.unchained(links)
     chained = links[0].after + 1 if links else 0
-    lost = [] if blobs is None else await asyncio.to_thread(missing_blobs, rows, blobs)
-    missing = tuple(Finding(blob.seq, f"{blob} is missing") for blob in lost)
+    lost = [] if blobs is None else await asyncio.to_thread(missing_blobs, rows, blobs, verify=True)
+    missing = tuple(Finding(blob.seq, f"{blob} is missing or damaged") for blob in lost)
     findings = tuple(sorted({*audit.findings, *missing}))
     outcomes = {
         p.id: ProposalOutcome(p.changeset.summary, p.state.value, p.decided_by, p.version)
@@ -167,7 +167,7 @@ class _Audit:
             return self.wrong(covered[0], f"{_rows(covered[0], link.seq)} missing: the tail was cut off")
         for seq in covered:
             if seq not in by_seq:
-                self.wrong(seq, "it is missing")
+                self.wrong(seq, "it is missing or damaged")
         if len(data) == len(covered) and hash_chain.linked(before._replace(seq=link.after), data).hash != link.hash:
             what = "it is" if len(covered) == 1 else _rows(covered[0], link.seq)
             self.wrong(covered[0], f"{what} not as written: changed, swapped or inserted")
@@ -180,7 +180,7 @@ class _Audit:
             self.summary = json.loads(data)
             if "head" not in self.summary:
                 if end is not None:
-                    self.wrong(end.seq, "the signed head of the chain is missing")
+                    self.wrong(end.seq, "the signed head of the chain is missing or damaged")
                 return None
             head = hash_chain.unpacked_head(self.summary["head"])
         except (ValueError, TypeError, RecursionError) as error:
@@ -244,7 +244,7 @@ class _Audit:
     def _replay(self, row: Row) -> Finding | None:
         """Replay one row. Returns a finding if that is not possible."""
         if row.seq != self.state.seq + 1:
-            return Finding(self.state.seq + 1, "it is missing")
+            return Finding(self.state.seq + 1, "it is missing or damaged")
         try:
             event = loads(row.data)
             if event.seq != row.seq:

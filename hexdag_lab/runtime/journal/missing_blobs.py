@@ -6,11 +6,14 @@ code, and values that are marked as blobs.
 
 from __future__ import annotations
 
+import hashlib
 import json
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
+from ...core.base.errors import StoreUnavailable
 from ...ports import Blobs, Row
 
 FIX = "restore the files from a copy; or run.reload(function) restores code, and run.rerun(node) a result"
@@ -31,8 +34,10 @@ class Reference(NamedTuple):
         return f"{self.what} (blob {self.sha256})"
 
 
-def missing_blobs(rows: Iterable[Row], blobs: Blobs) -> list[Reference]:
-    """Return the blobs that these rows of a journal refer to, and that do not exist."""
+def missing_blobs(rows: Iterable[Row], blobs: Blobs, *, verify: bool = False) -> list[Reference]:
+    """Return the blobs that these rows of a journal refer to, and that do not exist.
+
+    With `verify`, each blob is read, and a damaged one counts as missing."""
     found: dict[str, Reference] = {}
     for row in rows:
         if _MAY_REFER.search(row.data):
@@ -41,7 +46,15 @@ def missing_blobs(rows: Iterable[Row], blobs: Blobs) -> list[Reference]:
                     found.setdefault(sha256, Reference(sha256, what, row.seq))
             except (ValueError, RecursionError):
                 continue  # the audit reports damaged rows
-    return [reference for reference in found.values() if not blobs.has(reference.sha256)]
+    exists = partial(_is_whole, blobs) if verify else blobs.has
+    return [reference for reference in found.values() if not exists(reference.sha256)]
+
+
+def _is_whole(blobs: Blobs, sha256: str) -> bool:
+    try:
+        return blobs.has(sha256) and hashlib.sha256(blobs.get(sha256)).hexdigest() == sha256
+    except StoreUnavailable:
+        return False
 
 
 def listed(missing: Sequence[Reference]) -> str:

@@ -153,7 +153,7 @@ class ContinueRun:
     by: str
 
 
-Request = Fetch | Drain | ContinueRun
+LeaderRequest = Fetch | Drain | ContinueRun
 REQUESTS = (Fetch, Drain, ContinueRun)  #: commands that the leader executes itself, without a run or a journal
 
 
@@ -163,10 +163,10 @@ class Command(NamedTuple):
 
     id: str
     run: str
-    message: Message | Request | Refused
+    message: Message | LeaderRequest | Refused
 
 
-def pack_command(run: str, message: Message | Request, seal: Seal) -> tuple[str, bytes]:
+def pack_command(run: str, message: Message | LeaderRequest, seal: Seal) -> tuple[str, bytes]:
     """A command's id, and its signed text for the inbox."""
     id_ = secrets.token_hex(ID_BYTES)
     body = json.dumps({"id": id_, "run": run, "message": dumps(message).decode()})
@@ -190,7 +190,7 @@ def unpack_command(data: bytes, seal: Seal) -> Command:
             )
         if not isinstance(message, (*COMMANDS, *ANSWERS, *REQUESTS)):
             raise SchemaError(f"{type(message).__name__} is not a command")
-        return Command(id_, str(inner["run"]), cast("Message | Request", message))
+        return Command(id_, str(inner["run"]), cast("Message | LeaderRequest", message))
     except (ValueError, LookupError, TypeError, AttributeError, SchemaError, RecursionError) as error:
         return Command(id_, "", Refused(f"this command cannot be read: {error}", rule="unreadable-command"))
 

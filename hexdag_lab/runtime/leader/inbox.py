@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 from ...core.base.errors import Refused
 from ...core.machine.messages import Message
 from ...worker.context import Note, Notes
-from ..journal.store_schema import Request
+from ..journal.store_schema import LeaderRequest
 
 
 class Item(NamedTuple):
@@ -20,7 +20,7 @@ class Item(NamedTuple):
     the id and the place in the store's inbox of a command that came from another process."""
 
     run: str
-    message: Message | Request | Note | Notes | Refused | bool  # the last two are answers to a request
+    message: Message | LeaderRequest | Note | Notes | Refused | bool  # the last two are answers to a request
     reply: Future[Any] | None = None
     command: str = ""
     offset: int = 0

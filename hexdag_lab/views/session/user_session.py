@@ -18,7 +18,8 @@ VERBS = ("pause", "resume", "cancel", "finish")
 DRAIN_TIMEOUT = 0.5  #: seconds to wait for a refusal; after that the drain continues in the background
 ACTIVE = ("RUNNING", "PAUSED")
 NOT_SIGNED_IN = (
-    "You cannot {} because you are not signed in. Open the address that `hexdag-lab serve` printed, or log in."
+    "You cannot {} because you are not signed in as a member. Open the address that `hexdag-lab serve` printed, or "
+    "log in under a name that the lab knows."
 )
 
 

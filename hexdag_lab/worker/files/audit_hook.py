@@ -18,7 +18,7 @@ from typing import Any, Self
 from urllib.parse import unquote, urlsplit
 from weakref import WeakKeyDictionary
 
-from ...core.runs.files import Kind
+from ...core.runs.files import StampKind
 from .stamps import fixed_part, is_below, signature_of
 
 _WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT
@@ -36,7 +36,7 @@ class Accesses:
     """
 
     def __init__(self) -> None:
-        self.read: dict[tuple[str, Kind], str] = {}
+        self.read: dict[tuple[str, StampKind], str] = {}
         self.written: set[str] = set()
         self.scratch: set[str] = set()
         self._globbed: set[str] = set()
@@ -59,7 +59,7 @@ class Accesses:
         """Whether a path is in a folder that the attempt has created as a temporary one, or removed."""
         return any(is_below(path, folder) for folder in tuple(self.scratch))
 
-    def _reads(self, path: str, kind: Kind) -> None:
+    def _reads(self, path: str, kind: StampKind) -> None:
         if (path, kind) not in self.read:
             self.read[path, kind] = signature_of(path, kind)
 

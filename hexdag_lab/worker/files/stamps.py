@@ -18,7 +18,7 @@ from stat import S_ISREG
 from typing import BinaryIO
 
 from ...core.base.field_types import encodable
-from ...core.runs.files import PATTERNS, Files, Kind, Site, Stamp
+from ...core.runs.files import PATTERNS, Files, Site, Stamp, StampKind
 
 MOST_BYTES = 2**30  #: that are hashed for one attempt; further files are compared by size and time
 MOST_STAMPS = 1500  #: of one result, so that its event fits into every store; also the most files hashed in a tree
@@ -28,7 +28,7 @@ BY_TIME = "t"  #: the first letter of a digest of sizes and times
 _BLOCK = 2**20
 _TICK = 20_000_000  #: nanoseconds within which a second write may leave a file's times as they are
 
-Members = list[tuple[str, os.stat_result | None]]
+FolderMembers = list[tuple[str, os.stat_result | None]]
 """The files that a stamp covers. Those of which only the name counts have no `stat`."""
 
 
@@ -45,7 +45,7 @@ def signature(found: os.stat_result | None) -> str:
     return "" if found is None else f"{found.st_size}:{found.st_mtime_ns}:{found.st_ctime_ns}:{found.st_ino}"
 
 
-def signature_of(path: str, kind: Kind) -> str:
+def signature_of(path: str, kind: StampKind) -> str:
     """The `signature` of a file now; of a database, with that of its log."""
     log = status(f"{path}-wal") if kind == "database" else None
     return signature(status(path)) + signature(log if log and log.st_size else None)
@@ -62,7 +62,7 @@ class Disk:
     def __init__(self, site: Site) -> None:
         self._site, self._own, self._bytes_left = site, frozenset(site.own), MOST_BYTES
 
-    def stamp(self, path: str, kind: Kind, *, name: str) -> Stamp:
+    def stamp(self, path: str, kind: StampKind, *, name: str) -> Stamp:
         """The stamp of an absolute path as it is now, under another `name`."""
         members = self.members(path, kind)
         size = sum(_bytes_to_read(found) for _, found in members if found)
@@ -89,11 +89,11 @@ class Disk:
         others = [stamp for stamp in files.stamps if self.members(_located(stamp, folder), stamp.kind)]
         return self._changes(others, files, folder)
 
-    def members(self, path: str, kind: str) -> Members:
+    def members(self, path: str, kind: str) -> FolderMembers:
         """The files that a stamp of an absolute path covers now."""
         if kind in ("file", "database"):
             found = status(path)
-            members: Members = [(path, found)] if found and S_ISREG(found.st_mode) else []
+            members: FolderMembers = [(path, found)] if found and S_ISREG(found.st_mode) else []
             if kind == "database" and (log := status(f"{path}-wal")) and log.st_size:
                 members.append((f"{path}-wal", log))
             return members
@@ -195,7 +195,7 @@ def _is_settled(found: os.stat_result) -> bool:
     return abs(time.time_ns() - found.st_ctime_ns) > tick
 
 
-def _size(members: Members) -> int:
+def _size(members: FolderMembers) -> int:
     return sum(found.st_size for _, found in members if found)
 
 
@@ -208,13 +208,13 @@ def _short(text: str) -> str:
     return sha256(os.fsencode(text)).hexdigest()[:32]
 
 
-def _stat(members: Members) -> str:
+def _stat(members: FolderMembers) -> str:
     if len(members) == 1:
         return signature(members[0][1])
     return _short("\0".join([f"{path}\0{signature(found)}" for path, found in members]))
 
 
-def _digest(top: str, kind: str, members: Members, by_time: bool) -> str:
+def _digest(top: str, kind: str, members: FolderMembers, by_time: bool) -> str:
     """The total size, and a hash of the contents or times with the names below `top`."""
     if not members:
         return ""

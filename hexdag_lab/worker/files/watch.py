@@ -15,7 +15,7 @@ from stat import S_ISDIR, S_ISREG
 from typing import Any
 
 from ...core.runs.attempt import Task
-from ...core.runs.files import NO_FILES, PATTERNS, Files, Kind, Site, Stamp
+from ...core.runs.files import NO_FILES, PATTERNS, Files, Site, Stamp, StampKind
 from .audit_hook import Accesses
 from .ignored import is_ignored
 from .mentions import Mentions, mentions_of
@@ -36,7 +36,7 @@ _ENDING = re.compile(r"\.\w{1,10}")
 _FILE_NAME = re.compile(r"[^\s{}%*]*\w\.[A-Za-z]\w{0,9}")
 _log = logging.getLogger(__name__)
 
-Read = tuple[str, Kind]
+FileRead = tuple[str, StampKind]
 """An absolute path or pattern, and what of it counts."""
 
 
@@ -123,14 +123,14 @@ class Watch(Accesses):
         stamps += [disk.stamp(path, kind, name=self._name(path, kind)) for path, kind in steady]
         return tuple(sorted(stamps, key=lambda stamp: (stamp.path, stamp.kind)))
 
-    def _counts(self, read: Read, disk: Disk) -> bool:
+    def _counts(self, read: FileRead, disk: Disk) -> bool:
         path = fixed_part(read[0]) if read[1] in PATTERNS else read[0]
         written = self.has_written(path) if read[1] in ("file", "database") else self.is_scratch(path)
         return not (written or path in self._mentions.sources or disk.is_own(path) or is_ignored(path, self._folder))
 
-    def _observed(self, observed: Mapping[Read, str], disk: Disk) -> dict[Read, bool]:
+    def _observed(self, observed: Mapping[FileRead, str], disk: Disk) -> dict[FileRead, bool]:
         """The observed reads, each with whether the file has changed since it was opened."""
-        found: dict[Read, bool] = {}
+        found: dict[FileRead, bool] = {}
         for (path, kind), before in observed.items():
             if kind in ("listing", "matches"):
                 names = disk.members(path, kind) if self.written else []
@@ -144,13 +144,13 @@ class Watch(Accesses):
                 found[path, kind] = False
         return found
 
-    def _mentioned(self, disk: Disk, observed: list[str]) -> list[Read]:
+    def _mentioned(self, disk: Disk, observed: list[str]) -> list[FileRead]:
         """The files that the call mentions, and the folders of which it mentions no file."""
         said = self._mentions
         named = {path: found for path, found in self._named.items() if self._counts((path, "file"), disk)}
         paths = {self._absolute_path(path) for path in said.paths}
         files = [path for path, found in named.items() if found and S_ISREG(found.st_mode)]
-        reads: list[Read] = [(path, "file") for path in files]
+        reads: list[FileRead] = [(path, "file") for path in files]
         if said.tests:
             wanted = paths | {self._absolute_path(text) for text in said.texts if _FILE_NAME.fullmatch(text)}
             reads += [(path, "file") for path in wanted if named.get(path, True) is None and not status(path)]
@@ -173,7 +173,7 @@ class Watch(Accesses):
                 reads += [] if said.writes and any(self._is_new(path) for path, _ in inside) else inside
         return reads
 
-    def _declared(self, disk: Disk) -> Iterable[Read]:
+    def _declared(self, disk: Disk) -> Iterable[FileRead]:
         for text in self._task.files:
             path = self._absolute_path(text)
             if self._is_pattern(text):
@@ -183,12 +183,12 @@ class Watch(Accesses):
             else:
                 yield path, "file"
 
-    def _expanded(self, top: str, kind: Kind, disk: Disk) -> list[Read]:
+    def _expanded(self, top: str, kind: StampKind, disk: Disk) -> list[FileRead]:
         """A folder or a pattern as single files, so that a change can be named; as a whole if there are too many."""
         files = list(islice(disk.files_of(top, kind), MOST_STAMPS))
         if len(files) == MOST_STAMPS:
             return [(top, kind)]
-        reads: list[Read] = [(path, "file") for path in files]
+        reads: list[FileRead] = [(path, "file") for path in files]
         if kind == "trees":
             reads.append((top, "matches"))
         tops = disk.matches(top) if kind == "trees" else [top]
@@ -217,12 +217,12 @@ class Watch(Accesses):
         """Whether a file that changed during the call is taken as its output, and not as an input that was replaced."""
         return self._mentions.writes or not (self._mentions.native or self._task.files)
 
-    def _name(self, path: str, kind: Kind) -> str:
+    def _name(self, path: str, kind: StampKind) -> str:
         folder = glob.escape(self._folder) if kind in PATTERNS else self._folder
         return (path[len(folder) :].lstrip(os.sep) or os.curdir) if is_below(path, folder) else path
 
 
-def _grouped(reads: list[Read], folder: str) -> list[Read]:
+def _grouped(reads: list[FileRead], folder: str) -> list[FileRead]:
     """At most `MOST_STAMPS` reads that cover these: patterns take the place of the largest groups of similar paths."""
     for parts in (4, 3, 2):
         if len(reads) <= MOST_STAMPS:
@@ -240,13 +240,13 @@ def _grouped(reads: list[Read], folder: str) -> list[Read]:
     return reads
 
 
-def _group_of(path: str, kind: Kind, folder: str) -> tuple[Kind, bool, str, tuple[str, ...]]:
+def _group_of(path: str, kind: StampKind, folder: str) -> tuple[StampKind, bool, str, tuple[str, ...]]:
     inside, parent = is_below(path, folder), os.path.dirname(path)
     top = parent[len(folder) :].split(os.sep)[:2] if inside else parent.split(os.sep)[:4]
     return kind, inside, os.path.splitext(path)[1], tuple(top)
 
 
-def _covering(group: list[Read]) -> Read:
+def _covering(group: list[FileRead]) -> FileRead:
     if group[0][1] == "listing":
         return os.path.join(glob.escape(os.path.commonpath([path for path, _ in group])), "**"), "matches"
     parents, endings = {os.path.dirname(path) for path, _ in group}, {os.path.splitext(path)[1] for path, _ in group}

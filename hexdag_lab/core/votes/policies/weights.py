@@ -74,7 +74,7 @@ def _share(value: Any, what: str) -> Fraction:
     return share
 
 
-Base = Literal["all", "cast"]
+CountedVotes = Literal["all", "cast"]
 """Whose weight a share refers to: that of all voters, or of the yes and no votes."""
 ORCHESTRATORS: frozenset[str] = frozenset({"orchestrator"})
 
@@ -104,7 +104,7 @@ class Supermajority(Policy):
     """
 
     q: Fraction = Fraction(2, 3)
-    base: Base = "all"
+    base: CountedVotes = "all"
     voters: frozenset[str] = ORCHESTRATORS
     name: str = "supermajority"
     strict: bool = False
@@ -115,7 +115,7 @@ class Supermajority(Policy):
         def __init__(
             self,
             q: float | Fraction = ...,
-            base: Base = ...,
+            base: CountedVotes = ...,
             voters: Iterable[str] = ...,
             name: str = ...,
             strict: bool = ...,
@@ -153,7 +153,7 @@ class Supermajority(Policy):
         return yes > needed if self.strict else yes >= needed
 
 
-def Majority(voters: Iterable[str] = ORCHESTRATORS, base: Base = "cast", sealed: bool = False) -> Policy:
+def Majority(voters: Iterable[str] = ORCHESTRATORS, base: CountedVotes = "cast", sealed: bool = False) -> Policy:
     """Return a policy that accepts if more than half of the weight votes yes.
 
     Args:
