@@ -36,7 +36,7 @@ def here(*, of_main_thread: bool = True) -> Surroundings:
         directory=_directory(),
         environment=environment,
         changed=tuple(sorted(name for name in names if environment.get(name) != at_start.get(name))),
-        path=tuple(entry for entry in sys.path if isinstance(entry, str)),
+        path=tuple(entry for entry in sys.path if isinstance(entry, str)),  # type: ignore[redundant-expr]
         settings=settings.read(of_main_thread=of_main_thread),
         host=socket.gethostname(),
         python=sys.prefix,
