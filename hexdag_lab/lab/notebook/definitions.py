@@ -45,6 +45,10 @@ class Defined(NamedTuple):
         """Whether no cell has made the node again since `other` was found."""
         return other is not None and all(a is b for a, b in zip(self.origin, other.origin, strict=True))
 
+    def has_cell_of(self, other: Defined | None) -> bool:
+        """Whether the same execution of a cell has made both, though their function may have been edited since."""
+        return other is not None and self.origin[0] is other.origin[0]
+
 
 @dataclass
 class _Cell:

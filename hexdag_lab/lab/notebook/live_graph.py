@@ -167,7 +167,7 @@ class LiveGraph(FollowingRun):
         """Look for the notebook's nodes, and note those whose cells have run."""
         found = {name: one for name, one in self._definitions.scan().items() if not one.by_hand or name in self._given}
         made = [name for name, one in found.items() if not one.is_from(self.defined.get(name))]
-        self._made += made
+        self._made += [name for name in made if not found[name].has_cell_of(self.defined.get(name))]
         self._wanted.update(made)
         self._retried.update(self._ever.intersection(made))  # after a restart, a failure is not repeated
         self._ever.update(found)
