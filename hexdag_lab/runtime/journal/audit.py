@@ -167,7 +167,7 @@ class _Audit:
             return self.wrong(covered[0], f"{_rows(covered[0], link.seq)} missing: the tail was cut off")
         for seq in covered:
             if seq not in by_seq:
-                self.wrong(seq, "it is missing or damaged")
+                self.wrong(seq, "it is missing")
         if len(data) == len(covered) and hash_chain.linked(before._replace(seq=link.after), data).hash != link.hash:
             what = "it is" if len(covered) == 1 else _rows(covered[0], link.seq)
             self.wrong(covered[0], f"{what} not as written: changed, swapped or inserted")
@@ -180,7 +180,7 @@ class _Audit:
             self.summary = json.loads(data)
             if "head" not in self.summary:
                 if end is not None:
-                    self.wrong(end.seq, "the signed head of the chain is missing or damaged")
+                    self.wrong(end.seq, "the signed head of the chain is missing")
                 return None
             head = hash_chain.unpacked_head(self.summary["head"])
         except (ValueError, TypeError, RecursionError) as error:
@@ -244,7 +244,7 @@ class _Audit:
     def _replay(self, row: Row) -> Finding | None:
         """Replay one row. Returns a finding if that is not possible."""
         if row.seq != self.state.seq + 1:
-            return Finding(self.state.seq + 1, "it is missing or damaged")
+            return Finding(self.state.seq + 1, "it is missing")
         try:
             event = loads(row.data)
             if event.seq != row.seq:
