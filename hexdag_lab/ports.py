@@ -377,7 +377,7 @@ class Writing(Protocol):
 
 @runtime_checkable
 class Surrounding(Protocol):
-    """A pool that gives attempts the surroundings of their run, or reports each difference as a `Notice`."""
+    """A pool that gives attempts the surroundings of their run, or reports each difference as a `RunNotice`."""
 
     def surround(self, run: str, surroundings: Surroundings) -> None:
         """Use these surroundings for the attempts that are submitted from now on. They hold secrets."""

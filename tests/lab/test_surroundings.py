@@ -223,7 +223,9 @@ class TestOtherPools:
         assert "sklearn (transform_output)" in said
 
 
-def test_no_run_sees_what_another_did_to_its_globals(either):
+@pytest.mark.dask
+@pytest.mark.slow
+def test_no_run_sees_what_another_did_to_its_globals(own):
     seen = []
 
     class Counter:
@@ -234,8 +236,8 @@ def test_no_run_sees_what_another_did_to_its_globals(either):
         Counter.count += 1
         return [len(seen), Counter.count]
 
-    first = either.start(hx.Dag.of(hx.node(count)))
-    assert first.wait(60)["count"] == result(either, count) == result(either, count) == [1, 1]
+    first = own.start(hx.Dag.of(hx.node(count)))
+    assert first.wait(60)["count"] == result(own, count) == result(own, count) == [1, 1]
 
 
 class TestGenerators:

@@ -206,7 +206,7 @@ CODE = {
     "positional": "bfcd4647579d5c50",
     "strings": "78f11a64f62c1a15",
     "matching": "0bcd1f7630354754",
-    "walrus": "6fa5323f48dc2d6e",
+    "walrus": "82b25d2a97a8de7d",
     "comprehensions": "b3f62cc40993341f",
     "statements": "8cb0f70e2665f626",
     "groups": "3c5bee70a6fca0ba",
@@ -276,6 +276,12 @@ def test_code(name: str) -> None:
     code = code_of(FUNCTIONS[name])
     assert code.known
     assert code.digest.hex()[:16] == CODE[name]
+
+
+def test_code_with_an_unsorted_dict_still_knows_the_digest_under_which_its_results_were_stored() -> None:
+    first = code_of(walrus).first
+    assert first is not None
+    assert first.hex()[:16] == "6fa5323f48dc2d6e"
 
 
 @pytest.mark.parametrize("name", OTHERS)

@@ -36,6 +36,7 @@ def test_all_pages_and_panes_are_sent_as_declared_and_every_declared_part_is_sen
             for page in PAGES:
                 screen.go(page=page)
                 until(lambda page=page: screen.parts["place"]["page"] == page)
+                until(lambda page=page: page == "Run" or page.lower() in screen.parts)
         finally:
             screen.bench.stop()
             gates.reset()

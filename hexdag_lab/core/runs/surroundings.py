@@ -44,18 +44,18 @@ class Surroundings:
         settings = [_mark(key, value) for values in self.settings.values() for key, value in values.items()]
         return WorkerSurroundings(self.directory, tuple(self.environment), (*variables, *settings))
 
-    def differences(self, found: WorkerSurroundings) -> Iterator[Notice]:
+    def differences(self, found: WorkerSurroundings) -> Iterator[RunNotice]:
         """Yield a notice for each part of these surroundings that a worker lacks."""
         if found.directory != self.directory:
             text = f"nodes run in the working directory {found.directory}, not in {self.directory}"
-            yield Notice("directory", f"{text}; use absolute paths")
+            yield RunNotice("directory", f"{text}; use absolute paths")
         if names := [name for name in self.changed if self._lacks(found, name)]:
             text = f"nodes do not see this program's changes of the environment variables {_listed(names)}"
-            yield Notice(f"variables {names}", f"{text}; set them where the workers start")
+            yield RunNotice(f"variables {names}", f"{text}; set them where the workers start")
         for library, values in self.settings.items():
             if names := [key for key, value in values.items() if _mark(key, value) not in found.marks]:
                 text = f"nodes do not see this program's settings of {library} ({_listed(names)})"
-                yield Notice(f"{library} {names}", f"{text}; set them inside the node")
+                yield RunNotice(f"{library} {names}", f"{text}; set them inside the node")
 
     def _lacks(self, found: WorkerSurroundings, variable: str) -> bool:
         if variable in self.environment:
@@ -73,7 +73,7 @@ class WorkerSurroundings:
 
 
 @record
-class Notice:
+class RunNotice:
     """A warning for the process that holds a run. It is shown once for each `key`, and is not journaled.
 
     `if_seeded` names a module. If it is given, the notice applies only if that module's generator was seeded."""

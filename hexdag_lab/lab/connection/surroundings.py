@@ -19,7 +19,7 @@ from functools import partial
 from typing import Any, Protocol, TypeVar
 
 from ...core.base.errors import HexdagError, StoreUnavailable
-from ...core.runs.surroundings import Notice, Surroundings
+from ...core.runs.surroundings import RunNotice, Surroundings
 from ...ports import CommitRefused, Store
 from ...runtime.artifacts.surroundings import Holder, holder_of, notices_for
 from ...runtime.journal import store_schema
@@ -54,7 +54,7 @@ class SharedSurroundings:
         self._runs: set[str] = set()  # started or attached here
         self._heard: set[str] = set()
         self._passed: set[tuple[str, str]] = set()  # by run, notices about generators that were not seeded
-        self._pending: deque[tuple[str, Notice]] = deque()
+        self._pending: deque[tuple[str, RunNotice]] = deque()
         self._showing = threading.RLock()
         self._events = getattr(current_shell(), "events", None)
         if self._events is not None:
@@ -80,7 +80,7 @@ class SharedSurroundings:
                 [*names, *(f"the settings of {name}" for name in wanted.settings.keys() - shared.settings)]
             )
             self._pending.append(
-                (run, Notice(lost, f"nodes do not see what is too large for the lab's store: {lost}; use a file"))
+                (run, RunNotice(lost, f"nodes do not see what is too large for the lab's store: {lost}; use a file"))
             )
             self.show()
         return shared is not None

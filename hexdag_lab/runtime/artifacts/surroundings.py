@@ -16,7 +16,7 @@ from typing import NamedTuple
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from ...core.runs.surroundings import Notice, Surroundings
+from ...core.runs.surroundings import RunNotice, Surroundings
 from ...ports import Store
 from ..journal import store_schema
 from ..journal.hmac_key import Seal
@@ -57,15 +57,15 @@ def _cipher(seal: Seal) -> AESGCM:
     return AESGCM(bytes.fromhex(seal.mac("aes-gcm", "surroundings")))
 
 
-def pack_notices(process: str, notices: Iterable[Notice]) -> bytes:
+def pack_notices(process: str, notices: Iterable[RunNotice]) -> bytes:
     """Return the notices for a process as the store keeps them."""
     return json.dumps({process: [(notice.key, notice.text, notice.if_seeded) for notice in notices]}).encode()
 
 
-async def notices_for(store: Store, run: str, process: str) -> list[Notice]:
+async def notices_for(store: Store, run: str, process: str) -> list[RunNotice]:
     """Return the notices of a run for a process."""
     value = await store.get(store_schema.notices(run))
     try:
-        return [] if value is None else [Notice(*row) for row in json.loads(value.data).get(process, ())]
+        return [] if value is None else [RunNotice(*row) for row in json.loads(value.data).get(process, ())]
     except (ValueError, TypeError, AttributeError):  # nothing depends on them
         return []

@@ -21,7 +21,7 @@ from ...core.machine import messages as ms
 from ...core.machine.state import RunState
 from ...core.runs.files import Site
 from ...core.runs.region import Region
-from ...core.runs.surroundings import Notice
+from ...core.runs.surroundings import RunNotice
 from ...core.runs.value import Kept
 from ...core.runs.worker import Worker
 from ...ports import Pool, Regional, Store
@@ -396,7 +396,7 @@ class Controller:
             case Note() | Notes():
                 self.feed(item.run).note(message)
                 return
-            case Notice():
+            case RunNotice():
                 self._surroundings.add(item.run, message)
                 return
             case store_schema.Fetch() | store_schema.Drain():
@@ -455,7 +455,7 @@ class Controller:
 
 def _is_journaled(item: Item) -> bool:
     """Whether a message has to be decided again after a failed commit. The others have had their effect."""
-    return not isinstance(item.message, (Note, Notes, Notice, *store_schema.REQUESTS))
+    return not isinstance(item.message, (Note, Notes, RunNotice, *store_schema.REQUESTS))
 
 
 def _is_progress(item: Item) -> bool:

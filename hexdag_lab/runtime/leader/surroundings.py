@@ -8,7 +8,7 @@ from contextlib import suppress
 
 from ...core.base.errors import StoreUnavailable
 from ...core.base.field_types import checked
-from ...core.runs.surroundings import Notice
+from ...core.runs.surroundings import RunNotice
 from ...ports import Pool, Store, Surrounding
 from ..artifacts.surroundings import holder_of, pack_notices
 from ..journal import store_schema
@@ -28,7 +28,7 @@ class RunSurroundings:
         self._read_at: dict[str, float] = {}
         self._holders: dict[str, str] = {}
         self._directories: dict[str, str] = {}
-        self._notices: dict[str, dict[str, Notice]] = {}
+        self._notices: dict[str, dict[str, RunNotice]] = {}
         self._unwritten: set[str] = set()
 
     def expire(self, run: str) -> None:
@@ -54,11 +54,11 @@ class RunSurroundings:
         """Return the working directory of a run on this machine; empty if it has none."""
         return self._directories.get(run, "")
 
-    def add(self, run: str, notice: Notice) -> None:
+    def add(self, run: str, notice: RunNotice) -> None:
         """Keep a notice for the holder of a run, unless it has one with that key."""
         notices, key = self._notices.get(run), checked(notice).key[: LONGEST_TEXT // 3]
         if notices is not None and key not in notices and len(notices) < MOST_NOTICES:
-            notices[key] = Notice(key, notice.text[:LONGEST_TEXT], notice.if_seeded)
+            notices[key] = RunNotice(key, notice.text[:LONGEST_TEXT], notice.if_seeded)
             self._unwritten.add(run)
 
     def write(self, run: str, puts: dict[str, bytes | None]) -> None:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import logging
 import os
 import queue
-import secrets
 import socket
 import threading
 import time
@@ -75,7 +74,6 @@ class InlinePool:
         self._priorities = Priorities()
         self._busy: dict[AttemptId, str] = {}
         self._answers = Answers()
-        self._id = secrets.token_hex(6)  # other labs of this process may have runs with the same names
         self._nodes, self._keeping = _Threads("hexdag-node", slots), _Threads("hexdag-keep", 1)
 
     async def open(self, put: Put) -> None:
@@ -216,9 +214,8 @@ class InlinePool:
         upstream = {name: above.outcome or NOTHING for name, above in held.upstream.items()}
         self._busy[attempt] = task.node
         try:
-            outcome = execute_watched(
-                task, held.code, upstream, say, self._world(), scope=f"{self._id}/{task.run}", alone=False
-            )
+            # Runs share their globals here: programs for the inline pool count calls in them.
+            outcome = execute_watched(task, held.code, upstream, say, self._world(), scope="", alone=False)
         finally:
             del self._busy[attempt]
         held.upstream = {}  # otherwise a chain would keep the values of all its upstreams in memory

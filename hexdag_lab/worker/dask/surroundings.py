@@ -1,4 +1,4 @@
-"""`Host`: runs attempts on a Dask worker, in the surroundings of their run if the worker is one of the lab's own."""
+"""`AttemptRunner`: runs attempts on a Dask worker. On the lab's own workers they get the surroundings of their run."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from .lab_worker import LabWorker
 _process = cache(WorkerProcess)
 
 
-class Host:
+class AttemptRunner:
     """One for each lab and worker."""
 
     def __init__(self, topic: str, worker: Worker, world: Services) -> None:

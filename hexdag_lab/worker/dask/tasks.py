@@ -36,7 +36,7 @@ from .lab_worker import LabWorker, executing, pause
 from .outbox import Outbox
 from .paused import hold, holding
 from .start_log import Trail
-from .surroundings import Host
+from .surroundings import AttemptRunner
 
 POLL_INTERVAL = 0.1  #: seconds between checks whether other tasks still run on this worker
 VERSION_POLL_INTERVAL = 0.005  #: seconds between checks whether a requested graph version has arrived
@@ -111,7 +111,7 @@ def _attempt(
             return NOTHING
         wanted = [wanted for wanted in task.inputs if wanted.from_pool]
         given = {w.up: picked(outcome, w.up, w.fence) for w, outcome in zip(wanted, upstream, strict=True)}
-        outcome = reporter.host.execute(task, code, given, say, surroundings)
+        outcome = reporter.runner.execute(task, code, given, say, surroundings)
     except Exception as error:  # a bug, or a report that cannot be encoded
         say(Failed(time.time(), task.node, task.fence, 0.0, failure_of(error), reporter.world.worker))
         outcome = NOTHING
@@ -186,7 +186,7 @@ class _Reporter:
             answers=answers,
             stray=self._stray,
         )
-        self.host = Host(topic, worker, self.world)
+        self.runner = AttemptRunner(topic, worker, self.world)
         hold(topic, sync(worker.loop, worker.scheduler.get_metadata, keys=held_keys(topic), default=()))
         self._hears_ends = self._listen()
 

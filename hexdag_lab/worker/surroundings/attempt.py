@@ -11,11 +11,13 @@ from ...core.runs.attempt import Task
 from ..context import Say
 from ..execute import AttemptOutcome, Services, execute
 from ..ship import Loaded, RunCode, run_code
-from .generators import Draws, Reach
+from .generators import DrawWatch, References
 
 MOST_KNOWN = 256  #: functions whose reach is remembered
 _log = logging.getLogger(__name__)
-_known: dict[int, tuple[Callable[..., Any], Reach]] = {}  # keeps the functions alive, so that their ids are not reused
+_known: dict[
+    int, tuple[Callable[..., Any], References]
+] = {}  # keeps the functions alive, so that their ids are not reused
 
 
 def execute_watched(
@@ -28,8 +30,8 @@ def execute_watched(
     scope: str,
     alone: bool,
 ) -> AttemptOutcome:
-    """Like `execute`. `scope` identifies the run across labs. `alone`: no other code runs in this process."""
-    draws = Draws(alone)
+    """Like `execute`. Runs with the same `scope` share globals. `alone`: no other code runs in this process."""
+    draws = DrawWatch(alone)
 
     def watch(loaded: Loaded, data: bytes) -> None:
         draws.watch(_reach(loaded.fn, data))
@@ -47,13 +49,13 @@ def execute_watched(
         run_code.reset(token)
 
 
-def _reach(fn: Callable[..., Any], data: bytes) -> Reach:
+def _reach(fn: Callable[..., Any], data: bytes) -> References:
     if (known := _known.get(id(fn))) is None:
         try:
-            reach = Reach.of(fn) if b"andom" in data else Reach()
+            reach = References.of(fn) if b"andom" in data else References()
         except Exception as error:  # looking at users' objects runs their code
             _log.info("cannot search the code of a node for random generators: %r", error)
-            reach = Reach()
+            reach = References()
         if len(_known) >= MOST_KNOWN:
             _known.clear()
         known = _known[id(fn)] = fn, reach

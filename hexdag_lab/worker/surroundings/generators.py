@@ -20,7 +20,7 @@ from typing import Any
 
 from ...core.dag.code.content_digest import cells_of, plain_function
 from ...core.dag.code.source_text import codes_in
-from ...core.runs.surroundings import Notice
+from ...core.runs.surroundings import RunNotice
 from ..ship import is_own
 from .seeds import is_seeded
 
@@ -34,7 +34,7 @@ _MAKES_ITS_OWN = frozenset({"default_rng", "Generator", "RandomState", "Random",
 
 
 @dataclass(frozen=True)
-class Reach:
+class References:
     """What a node's code refers to: generators by name, names of globals and attributes, and modules.
 
     `reported` has the generators that were reported for this code, and need not be watched again."""
@@ -45,7 +45,7 @@ class Reach:
     reported: set[str] = field(default_factory=set)
 
     @classmethod
-    def of(cls, fn: object) -> Reach:
+    def of(cls, fn: object) -> References:
         """Search a function, and the user's functions and objects that it refers to."""
         generators, names, modules = dict[str, Any](), set[str](), set[str]()
         seen, left = dict[int, object](), deque([("", fn)])
@@ -114,15 +114,15 @@ def _parts(name: str, value: Any) -> list[tuple[str, Any]]:
     return [(name, plain_function(value)), (name, type(value)), *attributes]
 
 
-class Draws:
+class DrawWatch:
     """Watches the generators during one attempt. `alone`: no other code uses this process's global generators."""
 
     def __init__(self, alone: bool) -> None:
         self._alone = alone
-        self._reach: Reach | None = None
+        self._reach: References | None = None
         self._before: list[tuple[str, Callable[[], object], object]] = []  # a name, how to read its state, the state
 
-    def watch(self, reach: Reach) -> None:
+    def watch(self, reach: References) -> None:
         """Note the state of the generators that some code can reach, before it runs."""
         self._reach = self._reach or reach
         for name, generator in reach.generators.items():
@@ -141,7 +141,7 @@ class Draws:
         if self._reach is not None and name not in self._reach.reported:
             self._before.append((name, state, state()))
 
-    def notices(self, node: str, function: str) -> Iterator[Notice]:
+    def notices(self, node: str, function: str) -> Iterator[RunNotice]:
         """Yield a notice for each generator that the attempt has drawn from without seeding it."""
         for name, state, before in self._before:
             if state() == before or self._reach is None:
@@ -152,7 +152,7 @@ class Draws:
             if before == b"" and not _numpy.was_used():  # the attempt has imported it
                 continue
             self._reach.reported.add(name)
-            yield Notice(f"{function} {name}", _text(node, name, module), if_seeded=module)
+            yield RunNotice(f"{function} {name}", _text(node, name, module), if_seeded=module)
 
 
 def _text(node: str, name: str, module: str) -> str:

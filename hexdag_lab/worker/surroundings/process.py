@@ -17,7 +17,7 @@ from pathlib import Path
 
 import psutil
 
-from ...core.runs.surroundings import Notice, Surroundings
+from ...core.runs.surroundings import RunNotice, Surroundings
 from . import settings
 from .modules import OwnModules
 
@@ -88,7 +88,7 @@ class WorkerProcess:
         self._folder: os.stat_result | None = None
         self._settings, self._modules = settings.WorkerSettings(), OwnModules()
 
-    def enter(self, wanted: Surroundings | None, scope: str) -> Notice | None:
+    def enter(self, wanted: Surroundings | None, scope: str) -> RunNotice | None:
         """Undo what earlier attempts have changed, and take these surroundings; None: those that it started with.
 
         `scope` identifies the run. Returns a notice if the working directory is gone."""
@@ -110,7 +110,7 @@ class WorkerProcess:
         """Call this when an attempt has ended."""
         self._modules.leave()
 
-    def _change_directory(self, directory: str, other: bool) -> Notice | None:
+    def _change_directory(self, directory: str, other: bool) -> RunNotice | None:
         try:
             os.chdir(directory)
         except OSError as error:
@@ -120,7 +120,7 @@ class WorkerProcess:
             with suppress(OSError), tempfile.TemporaryDirectory() as nowhere:
                 os.chdir(nowhere)  # relative paths must fail, and not find the files of another run
             text = f"nodes cannot enter the working directory {directory or '(deleted)'} ({error.strerror})"
-            return Notice(f"no directory {directory}", f"{text}; call os.chdir() and run them again")
+            return RunNotice(f"no directory {directory}", f"{text}; call os.chdir() and run them again")
         if other or self._folder is None:
             self._folder = Path().stat()
         return None

@@ -11,7 +11,7 @@ import socket
 from collections.abc import Iterable
 from pathlib import Path
 
-from ....core.runs.surroundings import Notice, Surroundings, WorkerSurroundings
+from ....core.runs.surroundings import RunNotice, Surroundings, WorkerSurroundings
 from ....worker.surroundings.process import save
 from .connection import DaskConnection
 
@@ -41,6 +41,6 @@ class PoolSurroundings:
             known = self._names[run] = folder, name
         return known[1]
 
-    def differences(self, run: str, found: WorkerSurroundings) -> Iterable[Notice]:
+    def differences(self, run: str, found: WorkerSurroundings) -> Iterable[RunNotice]:
         """Compare the surroundings of a worker with those of a run."""
         return self._wanted[run].differences(found) if run in self._wanted else ()
