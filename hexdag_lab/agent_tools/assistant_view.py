@@ -95,12 +95,13 @@ class AssistantView:
             columns = [{"name": c["name"], "type": c["type"].partition("categories=")[0].rstrip("(")}
                        for c in preview.data["columns"]]  # fmt: skip
             return Preview("table", preview.text, {"columns": columns, "rows": []}, metrics)
-        return Preview(preview.kind, self._text(node, preview), None, metrics)
+        kind = "text" if preview.kind == "parts" else preview.kind  # only their outline is shown
+        return Preview(kind, self._text(node, preview), None, metrics)
 
     def _text(self, node: str, preview: Preview) -> str:
         if preview.kind in ("number", "image", "chart"):  # the text of a picture only names its kind
             return preview.text
-        if preview.kind != "text":
+        if preview.kind not in ("text", "parts"):
             return ""
         if node in self.view.dag and _template_in(self.view.dag.nodes[node].params) is not None:
             return preview.text  # somebody's answer, perhaps to this assistant

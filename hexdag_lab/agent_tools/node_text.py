@@ -13,7 +13,7 @@ from ..agents.prompt_context import TOKENS, WORDS, framed, framed_lines, node_li
 from ..core.dag.code_text import undecorated
 from ..core.machine.explain.outdated import outdated
 from ..lab import Run
-from ..worker.results.preview import Preview
+from ..worker.results.preview import Preview, parts_of
 from .assistant_view import AssistantView
 
 NodePart = Literal["error", "source", "inputs", "result", "metrics", "log", "story"]
@@ -71,14 +71,20 @@ def preview_text(shown: Preview, name: str, tokens: int, full: bool) -> str:
     """A preview as text: of a table the size and the columns with their types, and in `full` also its rows."""
     if not shown.text and shown.data is None:
         return "nothing that is shown"
+    if full and (parts := parts_of(shown)):
+        return "\n  ".join(
+            f"{framed(key, f'part of {name}', 60)} is {preview_text(part, name, tokens // len(parts), full)}"
+            for key, part in parts
+        ) + (f"\n  and {more:,} more" if (more := shown.data["more"]) else "")
     text = framed(shown.text, f"result of {name}", min(WORDS, max(40, 3 * tokens)))
     if shown.kind != "table" or not isinstance(shown.data, Mapping):
         return text
     columns = [f"{column['name']} {column['type']}" for column in shown.data["columns"]]
-    lines = [
-        ", ".join(columns),
-        *(json.dumps(row, default=str, ensure_ascii=False) for row in shown.data["rows"] if full),
-    ]
+    rows = shown.data["rows"] if full else []
+    if rows and (index := shown.data.get("index")):
+        columns = [*(f"{level} (index)".lstrip() for level in index["names"]), *columns]
+        rows = [[*labels, *row] for labels, row in zip(index["rows"], rows, strict=True)]
+    lines = [", ".join(columns), *(json.dumps(row, default=str, ensure_ascii=False) for row in rows)]
     room = tokens - tokens_of(text)
     return f"{text} {framed_lines(chr(10).join(lines), f'table of {name}', room)}" if room > 0 else text
 

@@ -37,7 +37,7 @@ def render(value: object, screen: Screen) -> Any:
             from .render.report import report
 
             lab = lab_of(run)
-            return report(run.events(), run.log(), lab.standings(run.agents), lab.owner.id)
+            return report(run.events(), run.log(), lab.standings(run.agents), lab.owner.id, view=run.view)
         case "cells", Lab():
             from .notebook.reload_offers import watch_cells
 

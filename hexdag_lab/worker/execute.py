@@ -37,7 +37,7 @@ from .files.watch import Watch
 from .results import values
 from .results.original import Handle, Original, original
 from .results.pickling import made_of
-from .results.preview import MOST, NONE, preview_of
+from .results.preview import NONE, preview_of
 from .safepoint import Answers, Displaced, SafePoints, driven
 from .ship import Loaded, load, parameters_of
 from .source import SourceText
@@ -258,8 +258,6 @@ def _preview(loaded: Loaded, value: Any, made: Original | Handle, ctx: RunContex
     shown = NONE if option is False else preview_of(made.copy() if option else value, option or None)
     shown = shown._replace(metrics={**numbers.last, **shown.metrics}, curves=numbers.curves)
     kept = values.encode(shown._asdict())
-    if kept.size > MOST and shown.kind != "image":
-        kept = values.encode(shown._replace(kind="none", data=None, text=shown.text[:200])._asdict())
     return _blob(kept, world) if kept.size > SMALL_PREVIEW and world.keep is not None else kept
 
 

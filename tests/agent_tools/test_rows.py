@@ -62,7 +62,10 @@ def held(container, more=0):
         "frames": lambda: (pd.DataFrame([row]), pd.Series([pay])), "series": lambda: pd.Series({name: pay}),
         "index": lambda: pd.Index([name]), "categorical": lambda: pd.Categorical([name]),
         "array": lambda: np.array([pay]), "text_array": lambda: np.array([[name]]),
-        "arrays": lambda: {"x": np.array([pay])},
+        "arrays": lambda: {"x": np.array([pay])}, "grouped": lambda: pd.DataFrame([row]).groupby("patient").count(),
+        "frames_by_name": lambda: {name: pd.DataFrame({"visits": [1]})},
+        "labelled_parts": lambda: {"visits": pd.Series({name: 1}), "pay": pay},
+        "xarray": lambda: pd.Series({name: 1}).to_xarray(),
     }[container]()  # fmt: skip
 
 
@@ -70,7 +73,7 @@ CONTAINERS = (
     "records", "record", "one_record", "many_records", "columns", "by_name", "records_by_name", "by_id", "pairs",
     "tuples", "set", "numbers", "text", "bytes", "dataclass", "dataclasses", "named_tuple", "object", "deque",
     "ordered", "unprintable", "nested", "frame", "frames", "series", "index", "categorical", "array", "text_array",
-    "arrays",
+    "arrays", "grouped", "frames_by_name", "labelled_parts", "xarray",
 )  # fmt: skip
 
 

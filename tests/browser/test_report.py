@@ -111,3 +111,16 @@ def test_of_a_long_run_the_slider_stops_at_some_moments_and_at_the_last(monkeypa
         assert len(frames) <= 5
         assert frames[-1]["seq"] == run.seq
         assert state == run.feed.state
+
+
+def test_results_follow_the_slider_and_the_selection(file: Path, pages: Pages) -> None:
+    page = pages.open(file.as_uri())
+    page.locator("#results").get_by_text("third").wait_for()
+    shown = {section.inner_text().replace("\n", "") for section in page.locator("#results section").all()}
+    assert shown == {"first1", "second2", "third3"}
+    page.get_by_role("button", name="Table").click()
+    page.get_by_role("button", name="second").click()
+    page.get_by_text("Result of second").wait_for()
+    assert page.locator("#results pre").all_inner_texts() == ["2"]
+    slide(page, "Home")
+    page.get_by_text("No results yet").wait_for()

@@ -14,6 +14,7 @@ from ...core.runs.metrics import NodeMetrics, leading
 from ...core.runs.run import NodeState
 from ...runtime.publish.node_output import Line
 from ...runtime.publish.run_view import RunView
+from ...worker.results.preview import EXACT
 from . import run_panel, wording
 
 MOST_PEERS, MOST_INPUTS, MOST_CELLS = 40, 20, 2000
@@ -44,8 +45,17 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
 
 def shown_as_data(shown: Any) -> dict[str, Any]:
     """A preview as plain data."""
-    data = {"kind": shown.kind, "text": shown.text, "data": shown.data}
+    data = {"kind": shown.kind, "text": shown.text, "data": _exact(shown.data)}
     return data | {"metrics": dict(shown.metrics), "curves": dict(shown.curves)}
+
+
+def _exact(data: Any) -> Any:
+    """Write as text the integers that a browser would round. A chart needs its numbers as numbers."""
+    if isinstance(data, dict):
+        return {key: item if key == "specification" else _exact(item) for key, item in data.items()}
+    if isinstance(data, list):
+        return [_exact(item) for item in data]
+    return str(data) if isinstance(data, int) and abs(data) >= EXACT else data
 
 
 def _short(view: RunView, name: str) -> str:

@@ -3,10 +3,13 @@
 import { render } from "./graph/graph.js";
 
 const data = JSON.parse(document.getElementById("data").textContent);
-const { frames, events, lines } = data;
+const { pieces, events, lines } = data;
+const packed = new Blob([Uint8Array.from(atob(data.frames), (letter) => letter.charCodeAt(0))]);
+let frames = [];
+const joined = (numbers) => numbers.map((number) => pieces[number]).join("");
 const byId = (id) => document.getElementById(id);
 const MOST = 300; // lines of a list
-let frame = frames.length - 1, node = null, playing = 0, sent = 0, tell = () => {};
+let frame = 0, node = null, playing = 0, sent = 0, tell = () => {};
 
 // The graph at a frame: the latest full message until then, with all later changes applied.
 function graphAt(number) {
@@ -36,8 +39,8 @@ function show(number) {
   frame = number;
   const { seq, at, head } = frames[frame];
   byId("slider").value = frame;
-  byId("head").innerHTML = head;
-  const cards = last("cards", frame);
+  byId("head").innerHTML = joined(head);
+  const cards = joined(last("cards", frame));
   if (byId("cards").innerHTML !== cards) byId("cards").innerHTML = cards;
   byId("when").textContent = `event ${seq}, ${new Date(at * 1000).toLocaleTimeString()}`;
   const [from, to] = data.time;
@@ -56,6 +59,24 @@ function read(seq, at) {
   const said = lines.filter((l) => l[0] <= at && (node === null || l[1] === node)).slice(-MOST);
   byId("lines").textContent = said.map(([, name, text]) => `${name} | ${text}`).join("\n");
   byId("of").textContent = node === null ? "Events" : `Events of ${node}`;
+  results();
+}
+
+// The previews at this frame: of the selected node, or of all nodes in the order in which they first had one.
+function results() {
+  const numbers = new Map(frames.slice(0, frame + 1).flatMap((each) => Object.entries(each.results ?? {})));
+  const previews = byId("previews").children;
+  const found = [...numbers].filter(([name, number]) => number !== null && previews[number].content.hasChildNodes() && (node === null || name === node));
+  const made = (tag, properties) => Object.assign(document.createElement(tag), properties);
+  const shown = found.slice(0, MOST).map(([name, number]) => {
+    const section = made("section"), body = made("div", { className: "wide", tabIndex: 0 });
+    body.append(previews[number].content.cloneNode(true));
+    section.append(made("h3", { textContent: name }), body);
+    return section;
+  });
+  if (found.length > MOST) shown.push(made("p", { textContent: `and ${found.length - MOST} more: select a node in the graph to see its result` }));
+  byId("results").replaceChildren(...(shown.length ? shown : ["No results yet."]));
+  byId("results-of").textContent = node === null ? "Results" : `Result of ${node}`;
 }
 
 const model = {
@@ -68,14 +89,17 @@ const model = {
     read(frames[frame].seq, frames[frame].at);
   },
 };
-render({ model, el: byId("graph") });
-byId("slider").max = frames.length - 1;
-byId("slider").addEventListener("input", (event) => show(Number(event.target.value)));
-byId("play").addEventListener("click", () => {
-  if (playing) { clearInterval(playing); playing = 0; byId("play").textContent = "Play"; return; }
-  if (frame === frames.length - 1) frame = -1;
-  byId("play").textContent = "Stop";
-  playing = setInterval(() => (frame < frames.length - 1 ? show(frame + 1) : byId("play").click()), 120);
+new Response(packed.stream().pipeThrough(new DecompressionStream("gzip"))).json().then((unpacked) => {
+  frames = unpacked;
+  render({ model, el: byId("graph") });
+  byId("slider").max = frames.length - 1;
+  byId("slider").addEventListener("input", (event) => show(Number(event.target.value)));
+  byId("play").addEventListener("click", () => {
+    if (playing) { clearInterval(playing); playing = 0; byId("play").textContent = "Play"; return; }
+    if (frame === frames.length - 1) frame = -1;
+    byId("play").textContent = "Stop";
+    playing = setInterval(() => (frame < frames.length - 1 ? show(frame + 1) : byId("play").click()), 120);
+  });
+  addEventListener("resize", () => show(frame));
+  show(frames.length - 1);
 });
-addEventListener("resize", () => show(frame));
-show(frame);

@@ -6,22 +6,29 @@ makes a node fail. Text and tables are bounded, and of HTML or scripts in a resu
 
 from __future__ import annotations
 
+import json
 import reprlib
-from base64 import b64encode
+import threading
+from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
-from html import escape
-from io import BytesIO
+from contextvars import copy_context
+from dataclasses import fields, is_dataclass
+from itertools import islice
 from math import isfinite
-from numbers import Number
+from numbers import Integral, Number
 from typing import Any, NamedTuple
 
 from ...core.base.safe_text import safe
-from ..timeout import call_with_timeout
+from ..timeout import RunningCall, Stopped, call_with_timeout
 from .outline import outline_of
+from .preview_html import html_of
+from .preview_pictures import MOST_IMAGE, png_of_figure, png_of_image, png_of_repr, scaled
+from .preview_tables import CELL, COLUMNS, TABLES, shortened
 
-ROWS, COLUMNS, CELL, TEXT = 10, 30, 60, 1000  #: at most so many rows, columns, characters of a cell and of a text
-MOST, MOST_IMAGE = 64 * 1024, 256 * 1024  #: bytes of a preview, and of an image
-SECONDS = 2.0  #: for a function of the user's own
+TEXT, PARTS, DEPTH = 1000, 12, 2  #: at most so many characters of a text, parts of a container, and levels of parts
+MOST = 64 * 1024  #: bytes of a preview without pictures
+SECONDS = 3.0  #: a preview that takes longer is cut off
+EXACT = 2**53  #: a float, and so a number in a browser, holds the integers up to this one
 VALUE = "value"  #: the name of the metric that a plain number is
 
 
@@ -29,7 +36,7 @@ class Preview(NamedTuple):
     """A small description of a result.
 
     Attributes:
-        kind: "number", "text", "table", "image", "chart" or "none".
+        kind: "number", "text", "table", "image", "chart", "parts" or "none".
         text: A line or a few, for a terminal.
         data: Plain data for a screen, depending on the kind.
         metrics: The last value of each metric.
@@ -46,32 +53,21 @@ class Preview(NamedTuple):
         bundle: dict[str, Any] = {"text/plain": safe(self.text) or "(nothing to see)"}
         if self.kind == "image":
             bundle[self.data["type"]] = self.data["base64"]
-        elif self.kind == "table":
-            bundle["text/html"] = _as_html(self.text, self.data)
-        elif self.kind == "chart" and self.data["type"] == "vega-lite":
-            bundle["application/vnd.vegalite.v5+json"] = self.data["specification"]
+        elif self.kind in ("table", "parts"):
+            bundle["text/html"] = html_of(self.kind, self.text, self.data)
+        elif self.kind == "chart":
+            bundle[_CHARTS[self.data["type"]]] = self.data["specification"]
         return bundle
 
 
-def _as_html(text: str, data: Any) -> str:
-    """A table of our own: all words of the result are escaped."""
-    heads = "".join(f"<th>{escape(c['name'])}<br><small>{escape(c['type'])}</small></th>" for c in data["columns"])
-    rows = "".join(f"<tr>{''.join(f'<td>{escape(str(item))}</td>' for item in row)}</tr>" for row in data["rows"])
-    return f"<table><caption>{escape(text)}</caption><tr>{heads}</tr>{rows}</table>"
-
-
+_CHARTS = {"vega-lite": "application/vnd.vegalite.v5+json", "plotly": "application/vnd.plotly.v1+json"}
 NONE = Preview("none")
 
 
 def preview_of(value: Any, own: Callable[[Any], Any] | None = None) -> Preview:
     """The preview of a value. `own`: a function of the user that returns what to show instead."""
     metrics = metrics_of(value)
-    try:
-        if own is not None:
-            value = call_with_timeout(SECONDS, lambda running: running.result(own(value)), lambda: "")
-        made = _maker_of(value)(value)
-    except Exception as error:  # a preview must not make the node fail, whatever the error
-        made = Preview("none", f"no preview: {type(error).__name__}: {error}"[:TEXT])
+    made = _guarded(_made, value) if own is None and _is_plain(value) else _in_time(value, own)
     return made._replace(metrics=metrics)
 
 
@@ -102,32 +98,97 @@ def _library(value: Any) -> str:
     return str(type(value).__module__).partition(".")[0]
 
 
-def _maker_of(value: Any) -> Callable[[Any], Preview]:
+def _is_plain(value: Any) -> bool:
+    """Whether a value is small and made of built-in types, so that its preview is fast and needs no thread."""
+    todo = [value]
+    for item in todo:
+        kind = type(item)
+        if kind in (dict, list, tuple, set):
+            if len(todo) + len(item) > 2000:
+                return False
+            todo += [*item, *item.values()] if kind is dict else item
+        elif kind not in _SCALARS and not (kind.__module__ == "numpy" and issubclass(kind, Number)):
+            return False
+    return True
+
+
+_SCALARS = (float, int, str, bool, type(None), bytes)
+
+
+def _in_time(value: Any, own: Callable[[Any], Any] | None) -> Preview:
+    """Make a preview on a thread, because `__repr__` and the like may never return."""
+    context = copy_context()
+
+    def make(running: RunningCall) -> Preview:
+        return context.run(_guarded, lambda: _made(value if own is None else running.result(own(value))))
+
+    try:
+        return call_with_timeout(SECONDS, make, lambda: "", grace=0)
+    except TimeoutError:
+        return Preview("none", f"no preview: it took more than {SECONDS:g} s; choose a faster one with preview=")
+
+
+def _guarded(make: Callable[..., Preview], *arguments: Any) -> Preview:
+    try:
+        return make(*arguments)
+    except Stopped:
+        raise
+    except BaseException as error:  # a preview must not make the node fail, whatever the error
+        if isinstance(error, KeyboardInterrupt) and threading.current_thread() is threading.main_thread():
+            raise
+        return Preview("none", shortened(f"no preview: {type(error).__name__}: {_message(error)}", TEXT))
+
+
+def _message(error: BaseException) -> str:
+    try:
+        return str(error)
+    except Exception:  # its `__str__` is the user's code, too
+        return "its message cannot be read"
+
+
+def _made(value: Any, depth: int = DEPTH) -> Preview:
     if value is None or isinstance(value, bool | int | float | str):
-        return _plain
-    library, name = _library(value), type(value).__name__
-    makers = {
-        ("pandas", "DataFrame"): _pandas, ("pandas", "Series"): lambda v: _pandas(v.to_frame()),
-        ("polars", "DataFrame"): _polars, ("polars", "Series"): lambda v: _polars(v.to_frame()),
-        ("pyarrow", "Table"): _arrow, ("numpy", "ndarray"): _numpy,
-    }  # fmt: skip
-    if (library, name) in makers:
-        return makers[library, name]
-    for method, maker in (("savefig", _figure), ("to_plotly_json", _plotly), ("_repr_png_", _png)):
-        if callable(getattr(type(value), method, None)):  # a lazy object may itself answer to any name
+        return _plain(value)
+    if (maker := _maker_of(value)) is not None:
+        shown = maker(value)
+        return shown if shown.kind == "image" else fitted(shown, MOST)
+    if _has_parts(value, depth):
+        return _parts(value, depth)
+    return _plain(value) if _number(value) is not None else _structure(value)
+
+
+def _maker_of(value: Any) -> Callable[[Any], Preview] | None:
+    """The function that makes a table, a picture or a chart of a value; None for other values."""
+    kind = type(value)
+    if kind in _SCALARS or kind in (dict, list, tuple):
+        return None
+    bases = [(str(base.__module__).partition(".")[0], base.__name__) for base in kind.__mro__]
+    if (table := next((TABLES[base] for base in bases if base in TABLES), None)) is not None:
+        return lambda v: Preview("table", *table(v))
+    if ("PIL", "Image") in bases:
+        return lambda v: _image(png_of_image(v), f"a picture, {kind.__name__}")
+    for method, maker in (
+        ("savefig", _figure),
+        ("to_plotly_json", _plotly),
+        ("_repr_png_", _png),
+        ("_repr_jpeg_", _png),
+    ):
+        if callable(getattr(kind, method, None)):  # a lazy object may itself answer to any name
             return maker
-    if library == "matplotlib" and hasattr(value, "figure"):
+    if ("matplotlib", "Artist") in bases and value.figure is not None:
         return lambda v: _figure(v.figure)
-    if library == "altair" and hasattr(value, "to_dict"):
-        return lambda v: _chart("vega-lite", v.to_dict())
-    return _plain if _number(value) is not None else _structure
+    if ("altair", "TopLevelMixin") in bases:
+        return lambda v: _chart("vega-lite", json.dumps(v.to_dict(), default=str))
+    return None
 
 
 def _plain(value: Any) -> Preview:
     number = _number(value)
     if number is not None:
-        return Preview("number", f"{value:g}" if isinstance(value, float) else str(value), number)
-    text = (value if isinstance(value, str) else repr(value))[:TEXT]
+        text = f"{value:g}" if isinstance(value, float) else str(value)
+        exact = isinstance(value, Integral) and abs(number) >= EXACT
+        return Preview("number", text, int(value) if exact else number)
+    text = shortened(value if isinstance(value, str) else repr(value), TEXT)
     return Preview("text", text, text)
 
 
@@ -144,114 +205,105 @@ def _structure(value: Any) -> Preview:
     text = _SHORT.repr(value) if isinstance(value, list | tuple | dict | set) else repr(value)
     small = isinstance(value, Mapping) and len(value) <= COLUMNS  # larger ones have no metrics
     numeric = small and all(isinstance(item, Number) for item in value.values())
-    return Preview("text", text[:TEXT], {"outline": outline_of(value), "numeric": numeric})
+    return Preview("text", shortened(text, TEXT), {"outline": outline_of(value), "numeric": numeric})
 
 
-# -- tables
+# -- parts
 
 
-def _table(shape: tuple[int, ...], columns: list[dict[str, Any]], rows: list[list[Any]]) -> Preview:
-    size = " x ".join(f"{length:,}" for length in shape)
-    names = ", ".join(str(column["name"]) for column in columns[:8]) + (", …" if len(columns) > 8 else "")
-    data = {"shape": list(shape), "columns": columns, "rows": [[_cell(item) for item in row] for row in rows]}
-    return Preview("table", f"{size}: {names}" if names else size, data)
+def _items(value: Any) -> tuple[list[tuple[Any, Any]], int]:
+    """The first parts of a container with their names, and the number of all its parts."""
+    if isinstance(value, dict):
+        return list(islice(value.items(), PARTS)), len(value)
+    if isinstance(value, list | tuple):
+        return list(zip(getattr(value, "_fields", range(PARTS)), value[:PARTS], strict=False)), len(value)
+    if is_dataclass(value) and not isinstance(value, type):
+        names = [field.name for field in fields(value) if field.repr]
+        return [(name, getattr(value, name, None)) for name in names[:PARTS]], len(names)
+    return [], 0
 
 
-def _cell(value: Any) -> Any:
-    if value is None or isinstance(value, bool | int):
-        return value
-    number = _number(value)
-    return str(value)[:CELL] if number is None else number
+def _has_parts(value: Any, depth: int) -> bool:
+    """Whether a container holds a table, a picture or a chart."""
+    items = (item for _, item in _items(value)[0] if type(item) not in _SCALARS)
+    return depth > 0 and any(_maker_of(item) or _has_parts(item, depth - 1) for item in items)
 
 
-def _column(name: Any, kind: Any, low: Any = None, high: Any = None) -> dict[str, Any]:
-    column = {"name": str(name)[:CELL], "type": str(kind)}
-    return column if low is None else {**column, "min": _cell(low), "max": _cell(high)}
+def _parts(value: Any, depth: int) -> Preview:
+    items, count = _items(value)
+    parts = [_part(shortened(str(name)), _guarded(_made, item, depth - 1)) for name, item in items]
+    lines = [shortened(f"{part['name']}: {' '.join(part['text'].split())}", 80) for part in parts]
+    lines += [f"and {count - len(parts):,} more"] if count > len(parts) else []
+    data = {"outline": outline_of(value), "parts": parts, "more": count - len(parts)}
+    shown = Preview("parts", shortened("\n".join(lines), TEXT), data)
+    return fitted(shown, MOST + MOST_IMAGE if _has_picture(shown) else MOST)
 
 
-def _pandas(frame: Any) -> Preview:
-    head = frame.iloc[:ROWS, :COLUMNS]
-    kinds = list(head.dtypes)
-    if len(set(kinds)) == 1 and kinds[0].kind in "iuf" and len(frame):  # one matrix: read it once, row by row
-        ranges = list(zip(*_least_and_greatest(frame.iloc[:, :COLUMNS].to_numpy()), strict=True))
-    else:
-        ranges = [_range(frame.iloc[:, place]) for place in range(len(kinds))]
-    columns = [_column(name, kind, *both) for name, kind, both in zip(head.columns, kinds, ranges, strict=True)]
-    return _table(frame.shape, columns, head.astype(object).to_numpy().tolist())
+def _part(name: str, shown: Preview) -> dict[str, Any]:
+    return {"name": name, "kind": shown.kind, "text": shown.text, "data": shown.data}
 
 
-def _range(values: Any) -> tuple[Any, ...]:
-    """The least and the greatest value of a column, or nothing; numpy is many times faster than pandas here."""
-    if values.dtype.kind not in "iufM" or not len(values):
-        return ()
-    if values.dtype.kind == "M":  # whole numbers are compared several times faster than dates
-        stamps = values.array.asi8
-        low, high = int(stamps.argmin()), int(stamps.argmax())
-        return (values.min(), values.max()) if values.hasnans else (values.iloc[low], values.iloc[high])
-    array = values.to_numpy()
-    return _least_and_greatest(array) if array.dtype.kind in "iuf" else (values.min(), values.max())
+def parts_of(shown: Preview) -> list[tuple[str, Preview]]:
+    """Return the name and the preview of each part; none unless the kind is "parts"."""
+    parts = shown.data["parts"] if shown.kind == "parts" else ()
+    return [(part["name"], Preview(part["kind"], part["text"], part["data"])) for part in parts]
 
 
-def _least_and_greatest(array: Any) -> tuple[Any, Any]:
-    """The statistics of each column, without values that are not numbers. This is several times slower, so it is only
-    done where needed."""
-    import numpy as np
-
-    low, high = array.min(axis=0), array.max(axis=0)
-    if array.dtype.kind == "f" and np.isnan(low).any():
-        low, high = np.fmin.reduce(array, axis=0), np.fmax.reduce(array, axis=0)
-    return low, high
-
-
-def _polars(frame: Any) -> Preview:
-    columns = []
-    for name in frame.columns[:COLUMNS]:
-        values = frame[name]
-        ranged = values.dtype.is_numeric() and len(values) > 0
-        columns.append(_column(name, values.dtype, *((values.min(), values.max()) if ranged else ())))
-    return _table(frame.shape, columns, [list(row) for row in frame[:ROWS, :COLUMNS].rows()])
-
-
-def _arrow(table: Any) -> Preview:
-    head = table.slice(0, ROWS).select(list(range(min(COLUMNS, table.num_columns))))
-    columns = [_column(field.name, field.type) for field in head.schema]
-    return _table(table.shape, columns, [list(row.values()) for row in head.to_pylist()])
-
-
-def _numpy(array: Any) -> Preview:
-    ranged = array.dtype.kind in "iuf" and array.size > 0
-    column = _column("array", array.dtype, *(_least_and_greatest(array.reshape(-1)) if ranged else ()))
-    flat = array[:ROWS, :COLUMNS] if array.ndim == 2 else array.reshape(-1)[: ROWS * COLUMNS if array.ndim < 2 else 0]
-    rows = flat.tolist() if array.ndim == 2 else [flat.tolist()[:COLUMNS]]
-    return _table(array.shape, [column], rows)._replace(text=f"{' x '.join(map(str, array.shape))} {array.dtype}")
+def _has_picture(shown: Preview) -> bool:
+    return shown.kind == "image" or any(_has_picture(part) for _, part in parts_of(shown))
 
 
 # -- pictures
 
 
 def _figure(figure: Any) -> Preview:
-    out = BytesIO()
-    figure.savefig(out, format="png", dpi=80)
-    return _image(out.getvalue(), "a figure")
+    return _image(png_of_figure(figure), "a figure")
 
 
 def _png(value: Any) -> Preview:
-    data = value._repr_png_()
-    data = data[0] if isinstance(data, tuple) else data
-    return _image(data, f"a picture, {type(value).__name__}") if isinstance(data, bytes) else _structure(value)
+    data = png_of_repr(value)
+    return _structure(value) if data is None else _image(data, f"a picture, {type(value).__name__}")
 
 
 def _image(data: bytes, text: str) -> Preview:
-    if len(data) > MOST_IMAGE:
-        return Preview("none", f"{text} of {len(data):,} bytes, too large for a preview")
     return Preview("image", text, {"type": "image/png", "base64": b64encode(data).decode()})
 
 
 def _plotly(figure: Any) -> Preview:
-    import json
-
-    return _chart("plotly", json.loads(figure.to_json()))
+    return _chart("plotly", figure.to_json())
 
 
-def _chart(kind: str, specification: Any) -> Preview:
+def _chart(kind: str, text: str) -> Preview:
+    specification = json.loads(text, parse_constant=lambda _: None)  # browsers refuse NaN in JSON
     return Preview("chart", f"a {kind} chart", {"type": kind, "specification": specification})
+
+
+# -- size
+
+
+def size_of(shown: Preview) -> int:
+    """Return the bytes of a preview's text and data as JSON."""
+    return len(json.dumps(shown[:3], ensure_ascii=False, separators=(",", ":")).encode("utf-8", "replace"))
+
+
+def fitted(shown: Preview, room: int) -> Preview:
+    """Shrink a preview to about `room` bytes: a picture is scaled, a table loses rows, and parts share the room."""
+    if (size := size_of(shown)) <= room:
+        return shown
+    if shown.kind == "image" and room >= 2000:
+        return _guarded(lambda: _image(scaled(b64decode(shown.data["base64"]), (room - 200) * 3 // 4), shown.text))
+    if shown.kind == "table" and (count := len(shown.data["rows"]) // 2):
+        data = {**shown.data, "rows": shown.data["rows"][:count]}
+        if "index" in data:
+            data["index"] = {**data["index"], "rows": data["index"]["rows"][:count]}
+        return fitted(shown._replace(data=data), room)
+    if shown.kind == "parts":
+        names, parts = zip(*parts_of(shown), strict=True)
+        left, smaller = room - (size - sum(map(size_of, parts))), list(parts)
+        for done, place in enumerate(sorted(range(len(parts)), key=lambda place: size_of(parts[place]))):
+            smaller[place] = fitted(parts[place], left // (len(parts) - done))
+            left -= size_of(smaller[place])
+        return shown._replace(data={**shown.data, "parts": list(map(_part, names, smaller))})
+    if shown.kind in ("table", "image", "chart"):
+        return Preview("none", f"{shortened(shown.text, 200)} ({size:,} bytes, too large for a preview)")
+    return shown._replace(text=shortened(shown.text, max(room, CELL)))

@@ -45,15 +45,31 @@ const ordinal = (n) => `${n}${{ 1: "st", 2: "nd", 3: "rd" }[n % 100 > 10 && n % 
 function Picture({ shown }) {
   const { kind, text, data } = shown;
   if (kind === "table") return html`<${Frame} text=${text} data=${data} />`;
+  if (kind === "parts") return html`<${Parts} data=${data} />`;
   if (kind === "image") return html`<img alt=${text} src=${`data:${data.type};base64,${data.base64}`} />`;
   if (kind === "chart") return html`<${Chart} text=${text} chart=${data} />`;
   if (kind === "text") return html`<pre class="value" tabIndex="0">${text}</pre>`;
   return text ? html`<${Empty}>${text}<//>` : null;
 }
 
+// Integers are shown in full, since they may be years or ids; other numbers with six decimals, as in pandas.
+function cellText(cell) {
+  if (typeof cell === "number") return String(Number(Math.abs(cell) >= 0.1 ? cell.toFixed(6) : cell.toPrecision(6)));
+  return { null: "None", true: "True", false: "False" }[typeof cell === "string" ? "" : cell] ?? cell;
+}
+
+const aligned = (column) => (/^(u?int|float|double|decimal)(?!erval)/i.test(column.type) ? "number" : "");
+
 const Frame = ({ text, data }) => html`<div class="wide" tabIndex="0"><table class="frame"><caption>${text}</caption>
-  <thead><tr>${data.columns.map((column) => html`<th scope="col" class=${/int|float|double/i.test(column.type) ? "number" : ""} title=${column.min === undefined ? "" : `${column.min} to ${column.max}`}>${column.name}<small>${column.type}</small></th>`)}</tr></thead>
-  <tbody>${data.rows.map((row) => html`<tr>${row.map((cell) => html`<td class=${typeof cell === "number" ? "number" : ""}>${short(cell)}</td>`)}</tr>`)}</tbody></table></div>`;
+  <thead><tr>${data.index?.names.map((name) => (name ? html`<th scope="col">${name}</th>` : html`<td />`))}
+    ${data.columns.map((column) => html`<th scope="col" colSpan=${data.columns.length === 1 ? data.rows[0]?.length : 1} class=${aligned(column)} title=${column.min === undefined ? "" : `${column.min} to ${column.max}`}>${column.name}<small>${column.type}</small>
+      ${column.missing && html`<small>${short(column.missing)} missing</small>`}</th>`)}</tr></thead>
+  <tbody>${data.rows.map((row, k) => html`<tr>${data.index?.rows[k].map((label) => html`<th scope="row">${cellText(label)}</th>`)}
+    ${row.map((cell, place) => html`<td class=${aligned(data.columns[place] ?? data.columns[0])}>${cellText(cell)}</td>`)}</tr>`)}</tbody></table></div>`;
+
+const Parts = ({ data }) => html`${data.parts.map((part) => html`<div class="part"><b>${part.name}</b>
+  <${Picture} shown=${part.kind === "number" ? { ...part, kind: "text" } : part} /></div>`)}
+  ${data.more > 0 && html`<p class="dim">and ${short(data.more)} more</p>`}`;
 
 // Charts are drawn by the libraries that Panel's server has; where there are none, the text says what to do.
 const SCRIPTS = { "vega-lite": ["vegaplot/vega@6.1.2", "vegaplot/vega-lite@6.3.0", "vegaplot/vega-embed@7.0.2"], plotly: ["plotlyplot/plotly-3.1.0.min.js"] };

@@ -1,0 +1,55 @@
+"""A preview as HTML, for notebooks and reports. The markup is ours: every text of the result is escaped."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from html import escape
+from typing import Any
+
+from ...core.base.safe_text import safe
+
+
+def html_of(kind: str, text: str, data: Any) -> str:
+    """Render the `kind`, `text` and `data` of a preview. A chart needs scripts, so it is only named."""
+    if kind == "table":
+        return _table(text, data)
+    if kind == "image":
+        return f'<img alt="{_escaped(text)}" src="data:image/png;base64,{escape(data["base64"])}">'
+    if kind == "parts":
+        parts = [
+            f"<p><b>{_escaped(part['name'])}</b></p>{html_of(part['kind'], part['text'], part['data'])}"
+            for part in data["parts"]
+        ]
+        return "".join(parts) + (f"<p>and {data['more']:,} more</p>" if data["more"] else "")
+    return f"<pre>{_escaped(text)}</pre>" if text else ""
+
+
+def _table(text: str, data: Mapping[str, Any]) -> str:
+    index = data.get("index", {"names": [], "rows": [[]] * len(data["rows"])})
+    width = max(map(len, data["rows"]), default=1)
+    span = f' colspan="{width}"' if width > len(data["columns"]) else ""  # an array has one head for all columns
+    heads = [f"<th>{_escaped(name)}</th>" if name else "<td></td>" for name in index["names"]]
+    heads += [_head(column, span) for column in data["columns"]]
+    rows = [
+        "".join([*(f"<th>{_cell(label)}</th>" for label in labels), *(f"<td>{_cell(cell)}</td>" for cell in row)])
+        for labels, row in zip(index["rows"], data["rows"], strict=False)
+    ]
+    body = "".join(f"<tr>{row}</tr>" for row in rows)
+    head = f"<caption>{_escaped(text)}</caption><thead><tr>{''.join(heads)}</tr></thead>"
+    return f"<table>{head}<tbody>{body}</tbody></table>"
+
+
+def _head(column: Mapping[str, Any], span: str) -> str:
+    title = f' title="{_cell(column["min"])} to {_cell(column["max"])}"' if "min" in column else ""
+    missing = f"<br>{column['missing']:,} missing" if "missing" in column else ""
+    return f"<th{span}{title}>{_escaped(column['name'])}<br><small>{_escaped(column['type'])}{missing}</small></th>"
+
+
+def _cell(value: Any) -> str:
+    if isinstance(value, float):  # six decimals, as in pandas
+        return str(round(value, 6)) if abs(value) >= 0.1 or not value else f"{value:.6g}"
+    return _escaped(str(value))
+
+
+def _escaped(text: str) -> str:
+    return escape(safe(text))

@@ -1,0 +1,48 @@
+"""A report has the previews of a run, and stays small."""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+
+import hexdag_lab as hx
+
+
+def frame(seed: int = 0):
+    import pandas as pd
+
+    return pd.DataFrame(np.random.default_rng(seed).random((20, 30))).assign(town="x").rename(index={0: f"row-{seed}"})
+
+
+def photo(frame):
+    from PIL import Image
+
+    return Image.fromarray(np.random.default_rng(int(frame.iloc[0, 0] * 1e9)).integers(0, 255, (250, 300, 3), "uint8"))
+
+
+def test_a_report_shows_results_but_not_hidden_ones(tmp_path):
+    words = hx.NodeSpec("words", lambda: f"<b>{6 * 7}")
+    secret = hx.NodeSpec("secret", lambda: "fish"[::-1], preview=False)
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        run = lab.start(hx.Dag.of(frame, words, secret))
+        run.wait(30)
+        text = run.report(tmp_path / "run.html").read_text("utf-8")
+    assert "<th>row-0</th>" in text
+    assert "<pre>&lt;b&gt;42</pre>" in text
+    assert "<pre>hsif" not in text
+
+
+@pytest.mark.slow
+def test_the_report_of_40_versions_with_a_photo_each_is_below_5_mb(tmp_path):
+    others = [hx.NodeSpec(f"other_{number}", lambda: 1) for number in range(30)]
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        run = lab.start(hx.Dag.of(frame, photo, *others))
+        run.wait(30)
+        for seed in range(1, 40):
+            run.set_params("frame", {"seed": seed}, reason="another seed " * 20).wait(30)
+            run.wait(30)
+        file = run.report(tmp_path / "run.html")
+    text = file.read_text("utf-8")
+    assert file.stat().st_size < 5_000_000
+    assert text.count('<img alt="a picture, Image"') == 40
+    assert all(f"<th>row-{seed}</th>" in text for seed in range(40))
