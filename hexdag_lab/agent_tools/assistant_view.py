@@ -94,7 +94,10 @@ class AssistantView:
             # The name of a type can list values, as in Enum(categories=[…]).
             columns = [{"name": c["name"], "type": c["type"].partition("categories=")[0].rstrip("(")}
                        for c in preview.data["columns"]]  # fmt: skip
-            return Preview("table", preview.text, {"columns": columns, "rows": []}, metrics)
+            text = preview.text
+            if preview.data.get("series") and not self._is_code(node, columns[0]["name"]):  # it may label a row
+                columns[0]["name"], text = "<name>", f"{text.partition(':')[0]}: <name>"
+            return Preview("table", text, {"columns": columns, "rows": []}, metrics)
         kind = "text" if preview.kind == "parts" else preview.kind  # only their outline is shown
         return Preview(kind, self._text(node, preview), None, metrics)
 

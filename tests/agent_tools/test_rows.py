@@ -65,6 +65,7 @@ def held(container, more=0):
         "arrays": lambda: {"x": np.array([pay])}, "grouped": lambda: pd.DataFrame([row]).groupby("patient").count(),
         "frames_by_name": lambda: {name: pd.DataFrame({"visits": [1]})},
         "labelled_parts": lambda: {"visits": pd.Series({name: 1}), "pay": pay},
+        "row": lambda: pd.DataFrame([row]).set_index("patient").iloc[0],
         "xarray": lambda: pd.Series({name: 1}).to_xarray(),
     }[container]()  # fmt: skip
 
@@ -73,7 +74,7 @@ CONTAINERS = (
     "records", "record", "one_record", "many_records", "columns", "by_name", "records_by_name", "by_id", "pairs",
     "tuples", "set", "numbers", "text", "bytes", "dataclass", "dataclasses", "named_tuple", "object", "deque",
     "ordered", "unprintable", "nested", "frame", "frames", "series", "index", "categorical", "array", "text_array",
-    "arrays", "grouped", "frames_by_name", "labelled_parts", "xarray",
+    "arrays", "grouped", "frames_by_name", "labelled_parts", "row", "xarray",
 )  # fmt: skip
 
 

@@ -16,7 +16,7 @@ from dataclasses import fields, is_dataclass
 from itertools import islice
 from math import isfinite
 from numbers import Integral, Number
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from ...core.base.safe_text import safe
 from ..timeout import RunningCall, Stopped, call_with_timeout
@@ -123,7 +123,7 @@ def _in_time(value: Any, own: Callable[[Any], Any] | None) -> Preview:
         return context.run(_guarded, lambda: _made(value if own is None else running.result(own(value))))
 
     try:
-        return call_with_timeout(SECONDS, make, lambda: "", grace=0)
+        return cast(Preview, call_with_timeout(SECONDS, make, lambda: "", grace=0))
     except TimeoutError:
         return Preview("none", f"no preview: it took more than {SECONDS:g} s; choose a faster one with preview=")
 

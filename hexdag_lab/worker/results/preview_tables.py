@@ -6,8 +6,7 @@ Each column is read by itself, so one that fails does not cost the table. Nothin
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from importlib import import_module
 from itertools import islice
@@ -46,21 +45,20 @@ def shortened(text: str, length: int = CELL) -> str:
     return (text if len(text) <= length else text[: length - 1] + "…").encode("utf-8", "replace").decode()
 
 
-@contextmanager
-def _optional() -> Iterator[None]:
-    """Skip a part of the table that fails. A panic of polars is a BaseException."""
-    try:
-        yield
-    except Stopped:
-        raise
-    except BaseException:
-        return
+class _IgnoreErrors:
+    """Skips a part of the table that fails. Unlike `suppress(Exception)`, it also catches a panic of polars."""
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> bool:
+        return kind is not Stopped
 
 
 def _cell(value: Any) -> Any:
     if value is None or type(value) is bool:
         return value
-    with _optional():
+    with _IgnoreErrors():
         if type(value).__module__ == "numpy" and value.shape == () and value.dtype.kind in "biuf":
             value = value.item()
         if type(value) in (int, bool) and value.bit_length() <= 128:
@@ -79,7 +77,7 @@ def _name(name: Any) -> str:
 
 def _described(column: _Column, *, measure: bool = True) -> dict[str, Any]:
     found: dict[str, Any] = {"name": _name(column.name), "type": shortened(str(column.dtype))}
-    with _optional():
+    with _IgnoreErrors():
         missing, low, high = column.statistics() if measure else _Statistics()
         if missing:
             found["missing"] = int(missing)
@@ -95,7 +93,7 @@ def _table(shape: Sequence[int], length: int, columns: Iterable[_Column], width:
     for column in islice(columns, COLUMNS):
         heads.append(_described(column, measure=time.thread_time() < deadline))
         cells.append([UNREAD] * rows)
-        with _optional():
+        with _IgnoreErrors():
             cells[-1] = [_cell(value) for value in column.head()]
     size = size or _size(shape)
     names = ", ".join(head["name"] for head in heads[:8]) + (", …" if width > 8 else "")
@@ -162,11 +160,18 @@ def of_pandas(frame: Any) -> Table:
 
     length, width = frame.shape
     table = _table(frame.shape, length, map(column, range(width)), width)
-    with _optional():
+    with _IgnoreErrors():
         index = frame.index[:ROWS]
         counts = index.dtype.kind in "iu" and index.name is None and list(index) == list(range(len(index)))
         if len(index) and not counts:
             _add_index(table, index.names, index if hasattr(index, "levels") else zip(index))
+    return table
+
+
+def _of_series(series: Any) -> Table:
+    table = of_pandas(series.to_frame())
+    if series.name is not None:  # of `frame.iloc[0]`, that is the label of a row, which not every reader may see
+        table.data["series"] = True
     return table
 
 
@@ -180,7 +185,7 @@ def _pandas_statistics(values: Any) -> _Statistics:
     if native and not missing:  # integers are compared several times faster than dates
         stamps = values.to_numpy().view("int64")
         return _Statistics(0, values.iloc[stamps.argmin()], values.iloc[stamps.argmax()])
-    with _optional():
+    with _IgnoreErrors():
         return _Statistics(missing, values.min(), values.max())
     return _Statistics(missing)
 
@@ -218,7 +223,7 @@ def _arrow_statistics(values: Any) -> _Statistics:
     missing = values.null_count + ((compute.sum(compute.is_nan(values)).as_py() or 0) if types.is_floating(kind) else 0)
     ordered = (types.is_integer, types.is_floating, types.is_decimal, types.is_temporal)
     if missing < len(values) and any(check(kind) for check in ordered):
-        with _optional():
+        with _IgnoreErrors():
             found = compute.min_max(values).as_py()
             return _Statistics(missing, found["min"], found["max"])
     return _Statistics(missing)
@@ -244,7 +249,7 @@ def of_xarray(value: Any) -> Table:
     size = f"{_size(shape)} ({', '.join(map(_name, dims))})" if dims else "scalar"
     table = _table(shape, len(places), map(column, variables), len(variables), size)
     if dims:
-        with _optional():
+        with _IgnoreErrors():
             labels = [value.get_index(dim) for dim in dims]
             rows = ([index[place[dim]] for dim, index in zip(dims, labels, strict=True)] for place in places)
             _add_index(table, dims, rows)
@@ -259,7 +264,7 @@ def _unravel(number: int, shape: Sequence[int]) -> list[int]:
 TABLES: dict[tuple[str, str], Callable[[Any], Table]] = {
     ("numpy", "ndarray"): of_numpy,
     ("pandas", "DataFrame"): of_pandas,
-    ("pandas", "Series"): lambda series: of_pandas(series.to_frame()),
+    ("pandas", "Series"): _of_series,
     ("pandas", "Index"): lambda index: of_pandas(index.to_frame(index=False)),
     ("polars", "DataFrame"): of_polars,
     ("polars", "Series"): lambda series: of_polars(series.to_frame()),
