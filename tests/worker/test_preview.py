@@ -21,6 +21,12 @@ from hexdag_lab.worker.results.preview import Preview, parts_of, preview_of
 ID = 1234567890123456789
 
 
+@pytest.fixture(autouse=True)
+def patient(monkeypatch):
+    """A busy machine must not cut off the previews whose content is tested."""
+    monkeypatch.setattr(preview, "SECONDS", 100.0)
+
+
 @pytest.fixture
 def pd():
     return pytest.importorskip("pandas")
