@@ -16,7 +16,8 @@ from ..core.machine import events as ev
 from ..core.machine.explain.story import story
 from ..core.machine.explain.why import why
 from ..lab import Run
-from ..worker.results.preview import TEXT, VALUE, Preview
+from ..worker.metrics import VALUE
+from ..worker.results.preview import TEXT, Preview
 
 #: a word that marks the key of a dict as the name of a metric
 _METRIC = re.compile(
@@ -25,6 +26,7 @@ _METRIC = re.compile(
     re.IGNORECASE,
 )
 _NAME = re.compile(r"[^\W\d][\w./@-]*")
+_SPLIT = re.compile(r"train|training|val|valid|validation|dev|eval|test|holdout|metrics|scores")
 _CONSTANTS = ("True", "False", "None", "nan", "inf", "-inf")
 
 
@@ -59,7 +61,10 @@ class AssistantView:
         for node, pair in found.previews.items():
             old, new = (self._shown(node, preview) for preview in pair)
             previews[node] = (old, new._replace(text="other values") if old.text == new.text else new)
-        return str(found._replace(metrics=tuple(metrics), previews=previews))
+        runs = [self.run, *(side for side in sides if isinstance(side, Run))]
+        inputs = {key.rpartition(".")[2] for run in runs for version in run.versions for key in version.inputs}
+        settings = tuple(c for c in found.settings if c.name.partition(".")[0] not in inputs)  # inputs are data
+        return str(found._replace(metrics=tuple(metrics), previews=previews, settings=settings))
 
     def question(self, node: str, text: str) -> str:
         """The text of a question. `hx.question` fills results into its text; without rows, it keeps the blanks."""
@@ -140,7 +145,10 @@ class AssistantView:
 
 
 def _is_usual_metric(name: str) -> bool:
-    return name == VALUE or bool(_NAME.fullmatch(name) and _METRIC.search(name))
+    """Each key on the path to a nested number has to be harmless: "test.score" is a metric, "Alice.score" is data."""
+    keys = name.split(".")
+    known = all(_METRIC.search(key) or _SPLIT.fullmatch(key) for key in keys)
+    return name == VALUE or bool(known and _NAME.fullmatch(name) and _METRIC.search(name))
 
 
 def _template_in(params: Mapping[str, Any]) -> str | None:

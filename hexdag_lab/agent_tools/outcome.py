@@ -7,8 +7,11 @@ from typing import NamedTuple
 from ..agents.prompt_context import framed
 from ..core.dag.conflict import Conflict
 from ..core.machine.state import RunState
+from ..core.runs.metrics import objective_of
 from ..core.runs.run import SETTLED, NodeState
 from ..core.votes.proposal import Proposal, ProposalState
+from ..runtime.publish.receipts import receipt
+from ..runtime.publish.run_view import RunView
 
 MOST_NODES = 20
 
@@ -44,6 +47,14 @@ def outcome_of(state: RunState, proposal: Proposal) -> OutcomeText:
     return OutcomeText(
         True, done, f"{text}. It is version {proposal.version}: {', '.join([*told, *more]) or 'nothing runs'}"
     )
+
+
+def with_objective(outcome: OutcomeText, view: RunView, proposal: Proposal) -> OutcomeText:
+    """The outcome of a proposal whose work has ended, with the run's objective before and after."""
+    number = proposal.version
+    if not outcome.done or number is None or objective_of(view.version(number).dag) is None:
+        return outcome
+    return outcome._replace(text=f"{outcome.text}; {receipt(view, number).change}")
 
 
 def started_by(state: RunState, proposal: Proposal) -> list[str]:

@@ -28,7 +28,7 @@ from ..lab.question import QuestionHandle
 from ..worker.question_node import question as ask_node
 from .assistant_view import AssistantView
 from .node_text import NodePart, metrics_text, node_text
-from .outcome import OutcomeText, outcome_of
+from .outcome import OutcomeText, outcome_of, with_objective
 
 GOING_ON = ("RUNNING", "PAUSED")
 VIA = "mcp"
@@ -83,10 +83,12 @@ class Toolbox:
         return found
 
     def _outcome(self, proposal: str) -> OutcomeText:
-        state = self._lab.open_run(proposal.rpartition("/")[0]).view.seen_by(self.agent).state
+        view = self._lab.open_run(proposal.rpartition("/")[0]).view.seen_by(self.agent)
+        state = view.state
         if proposal not in state.proposals:
             raise Refused(f"there is no proposal {proposal!r}", rule="unknown-proposal", fix="see `inbox`")
-        return outcome_of(state, state.proposals[proposal])
+        found = state.proposals[proposal]
+        return with_objective(outcome_of(state, found), view, found)
 
     def _heard(self, proposal: str, now: OutcomeText) -> None:
         if now.done:

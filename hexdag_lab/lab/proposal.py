@@ -18,7 +18,8 @@ from ..core.votes.ballot import ChoiceLike, ceiling, choice_of, which_counts
 from ..core.votes.budget import Budget
 from ..core.votes.proposal import Proposal, ProposalState
 from ..core.votes.steer import Steer
-from ..runtime.publish.results_shown import Receipt, receipt
+from ..runtime.publish.receipts import receipt
+from ..runtime.publish.results_shown import Receipt
 from ..runtime.publish.run_view import ProposalView, RunView
 from .connection.connection import Connection, Waits
 from .plumbing import public_names
@@ -110,16 +111,12 @@ class ProposalHandle(ProposalView):
 
     @property
     def receipt(self) -> Receipt | None:
-        """The outcome since it was applied: work, cost, and the run's best metric before and after."""
+        """The outcome of the change: its work and cost, and the run's objective before and after."""
         state = self._state
         proposal = state.proposals[self._id]
         if proposal.version is None or proposal.effect is None or proposal.version < 2:
             return None
-        read, old = self._connection.client.reader(self._run_id), state.versions[proposal.version - 2]
-        before = RunView(state._replace(dag=old.dag, nodes=old.nodes), read)
-        effect = proposal.effect
-        ran = sorted({*effect.start, *effect.restart, *effect.rerun})
-        return receipt(RunView(state, read), proposal.version, ran, before)
+        return receipt(RunView(state, self._connection.client.reader(self._run_id)), proposal.version)
 
     @property
     def trial(self) -> TrialHandle | None:

@@ -29,7 +29,7 @@ from ..core.votes.calls import Call
 from ..core.votes.question import Ask
 from .earlier_calls import EarlierCalls
 from .failures import MAX_MESSAGE
-from .metrics import Metrics, number_of
+from .metrics import LONGEST_NAME, NAMES, Metrics, number_of, numbers_in
 from .question_values import Asking
 from .ship import pack
 
@@ -92,7 +92,6 @@ class Notes:
             yield Note(at, self.node, self.fence, text, fraction, self.attempt, *rest)
 
 
-LONGEST_NAME = 200  #: characters of a key, or of the name of a metric
 UNCHANGED: Any = object()  #: default of `checkpoint`: there is no new state to save
 
 
@@ -164,6 +163,7 @@ class RunContext:
         If a generator reads it, each item that it yields is its whole state, and the last one is its result.
         """
         self.goes_on = True
+        self.metrics.resume()
         return self._restored
 
     @property
@@ -348,7 +348,7 @@ class RunContext:
 
         Args:
             name: The name of the metric.
-            value: The number.
+            value: The number, which may be NaN. The numbers in a dict are reported as "name.key".
             step: Its position on the curve.
 
         Raises:
@@ -361,9 +361,14 @@ class RunContext:
         if step is not None:
             what = f"the step of metric {name!r}"
             step = checked_as(float, step if type(step := builtin(step)) is int else number_of(step, what), what)
-        number = self.metrics.add(name, value, step)
-        text = f"{name} {number:g}" + ("" if step is None else f" at {step:g}")
-        self._note(text, metric=(name, number, step))
+        for each, item in numbers_in(value, f"{name}.") if isinstance(value, dict) else [(name, value)]:
+            dropped = self.metrics.dropped
+            number = self.metrics.add(each, item, step)
+            if self.metrics.dropped == dropped:
+                text = f"{each} {number:g}" + ("" if step is None else f" at {step:g}")
+                self._note(text, metric=(each, number, step))
+            elif not dropped:
+                self._note(f"a node keeps {NAMES:,} metrics, so {each!r} and further new ones are left out")
 
     def log(self, text: str) -> None:
         """Add a line to the node's log."""

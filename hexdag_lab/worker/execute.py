@@ -9,7 +9,9 @@ from __future__ import annotations
 import inspect
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from contextvars import copy_context
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from ..core.base.errors import HexdagError, SchemaError
@@ -34,6 +36,7 @@ from .calls import (
 from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend, enter
 from .failures import failure_of
 from .files.watch import Watch
+from .metrics import Metrics, numbers_to_json
 from .results import values
 from .results.original import Handle, Original, original
 from .results.pickling import made_of
@@ -103,6 +106,7 @@ def execute(
         with made_of(loaded.brought):
             arguments, restored = _arguments(task, loaded, upstream, world), _restored(task, world)
         points = SafePoints(task, world.worker, say, world.answers)
+        metrics = _earlier_metrics(task, world)
         sampled = task.sample and loaded.sample is not None
         if sampled:
             arguments = sample_of(loaded, task, arguments)
@@ -113,12 +117,15 @@ def execute(
 
                 def save(state: Any, bookmark: Bookmark | None) -> None:
                     printed.flush()
-                    points.reach(None if state is UNCHANGED else _saved(state, world), bookmark)
+                    if state is UNCHANGED:
+                        points.reach(None, bookmark)
+                    else:
+                        points.reach(_saved(state, world), _with_metrics(bookmark, metrics, world))
 
                 asked = loaded.fn.fn if isinstance(loaded.fn, Given) else None
                 ctx = RunContext(
                     task, world.worker, arguments, restored, printed.before(say), world.dag, save, asked=asked,
-                    returns=loaded.out_model,
+                    returns=loaded.out_model, metrics=metrics,
                 )  # fmt: skip
                 with Watch(task) as watch:
                     value = _called(loaded, task, arguments, ctx, world.stray, watch)
@@ -192,6 +199,15 @@ def _restored(task: Task, world: Services) -> Any:
     return None if saved is None else _named_errors("the state of checkpoint()", lambda: read(saved, world.fetch))
 
 
+def _earlier_metrics(task: Task, world: Services) -> Metrics:
+    """The metrics of an attempt, which can continue those of the last checkpoint."""
+    kept = task.bookmark and task.bookmark.metrics
+    if kept is not None and kept.codec == "json":
+        with suppress(HexdagError, OSError):  # a lost curve must not fail the node
+            return Metrics(read(kept, world.fetch))
+    return Metrics()
+
+
 # -- the call
 
 
@@ -256,8 +272,8 @@ def _preview(loaded: Loaded, value: Any, made: Original | Handle, ctx: RunContex
     if small and option is None and not numbers.last:
         return None
     shown = NONE if option is False else preview_of(made.copy() if option else value, option or None)
-    shown = shown._replace(metrics={**numbers.last, **shown.metrics}, curves=numbers.curves)
-    kept = values.encode(shown._asdict())
+    measured = numbers_to_json(numbers.last | dict(shown.metrics), numbers.curves)
+    kept = values.encode(shown._asdict() | measured)
     return _blob(kept, world) if kept.size > SMALL_PREVIEW and world.keep is not None else kept
 
 
@@ -302,6 +318,15 @@ def _blob(kept: Kept, world: Services) -> Kept:
         )
     world.keep(kept.inline or b"")
     return kept._replace(inline=None, where="blob")
+
+
+def _with_metrics(bookmark: Bookmark | None, metrics: Metrics, world: Services) -> Bookmark | None:
+    """The bookmark of a checkpoint, with the metrics so far."""
+    if not metrics.last:
+        return bookmark
+    kept = values.encode(metrics.snapshot())
+    large = kept.size > SMALL_PREVIEW and world.keep is not None
+    return replace(bookmark or Bookmark(), metrics=_blob(kept, world) if large else kept)
 
 
 def _saved(state: Any, world: Services) -> Kept:

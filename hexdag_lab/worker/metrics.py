@@ -1,15 +1,29 @@
-"""`Metrics`: the numbers that a running node reports with `ctx.metric(name, value, step=)`."""
+"""The metrics of a node: the numbers in its result, and those that it reports with `ctx.metric`."""
 
 from __future__ import annotations
 
+from collections import deque
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from decimal import Decimal
+from itertools import groupby
 from math import isfinite
-from typing import Any
+from numbers import Real
+from operator import attrgetter
+from typing import Any, NamedTuple
 
 from ..core.base.errors import SchemaError
-from ..core.base.field_types import brief
+from ..core.base.field_types import brief, encodable
 
-POINTS = 200  #: of a curve; a longer one keeps every other point, again and again
-NAMES = 50  #: metrics of one attempt
+VALUE = "value"  #: the name of the metric that a plain number is
+NAMES, CURVES = 10_000, 2_000  #: metrics of one attempt, and how many of them have a curve
+POINTS, FEWEST_POINTS, ALL_POINTS = 200, 5, 15_000  #: of one curve at most and at least, and of all curves together
+DEPTH = 5  #: levels of dicts in which numbers count
+LAZY_ITEMS = 30  #: a mapping that is no dict may load each item, so only a small one is read
+LONGEST_NAME = 200  #: characters of the name of a metric
+
+Curves = dict[str, list[list[float]]]
+"""Name of a metric -> its `[step, value]` pairs."""
 
 
 def number_of(value: Any, what: str) -> float:
@@ -20,26 +34,153 @@ def number_of(value: Any, what: str) -> float:
         raise SchemaError(f"{what} must be a number, not {brief(value)}") from error
 
 
-class Metrics:
-    """Of one attempt. Curves are thinned, so that a long training costs no more than a short one."""
+def as_number(value: Any) -> float | None:
+    """Return a real number of any type as a float, also an array or tensor without dimensions; else None."""
+    if type(value) is float:
+        return value
+    with suppress(Exception):  # a result can be any object
+        read = next((name for name in ("item", "numpy") if hasattr(type(value), name)), None)
+        if read is not None:
+            if value.shape != () or getattr(value.dtype, "kind", "f") not in "iuf":
+                return None
+            value = getattr(value, read)()
+        if isinstance(value, Real | Decimal) and not isinstance(value, bool):
+            return float(value)
+    return None
 
-    def __init__(self) -> None:
+
+def metrics_of(value: Any) -> dict[str, float]:
+    """Return the numbers in a result: a plain one as "value", those of a dict by their keys, as in "test.accuracy"."""
+    if (number := as_number(value)) is not None:
+        return {VALUE: number}
+    found: dict[str, float] = {}
+    with suppress(Exception):  # a user's mapping must not make the node fail
+        if isinstance(value, dict) or (isinstance(value, Mapping) and len(value) <= LAZY_ITEMS):
+            for name, number in numbers_in(value):
+                found.setdefault(name, number)
+    return found
+
+
+def numbers_in(mapping: Mapping[Any, Any], prefix: str = "") -> Iterator[tuple[str, float]]:
+    """Yield the numbers in nested dicts, the outer ones first. A dict beyond `NAMES` items is data, and is skipped."""
+    todo, room = deque([(prefix, mapping, 1)]), NAMES
+    while todo:
+        path, level, depth = todo.popleft()
+        if len(level) > room:
+            continue
+        room -= len(level)
+        for key, item in level.items():
+            if not (isinstance(key, str) or (path and as_number(key) is not None)):  # such as the id of a class
+                continue
+            name = encodable(f"{path}{key}")
+            if len(name) > LONGEST_NAME:
+                continue
+            if isinstance(item, dict) and depth < DEPTH:
+                todo.append((f"{name}.", item, depth + 1))
+            elif (number := as_number(item)) is not None:
+                yield name, number
+
+
+def as_json(value: float) -> float | str:
+    """Return a number as JSON can hold it: NaN and infinities become text, which `float` reads again."""
+    return value if isfinite(value) else str(value)
+
+
+def numbers_to_json(metrics: Mapping[str, float], curves: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the `metrics` and `curves` of a preview as valid JSON data."""
+    return {
+        "metrics": {name: as_json(value) for name, value in metrics.items()},
+        "curves": {name: [[step, as_json(value)] for step, value in curve] for name, curve in curves.items()},
+    }
+
+
+def numbers_from_json(data: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the data of a preview with the numbers that `numbers_to_json` was given."""
+    metrics, curves = data.get("metrics", {}), data.get("curves", {})
+    return {
+        **data,
+        "metrics": {name: float(value) for name, value in metrics.items()},
+        "curves": {name: [[step, float(value)] for step, value in curve] for name, curve in curves.items()},
+    }
+
+
+class _Point(NamedTuple):
+    number: int  # counts the values of a metric from 1, because steps may repeat or go back
+    step: float
+    value: float
+
+
+def _thinned(points: list[_Point], most: int) -> list[_Point]:
+    """At most `most` points: the first, the last, and of each stretch the extremes and where it stops being finite."""
+    if len(points) <= most:
+        return points
+    stretches, count = max(1, most * 3 // 10), points[-1].number
+    kept = {point.number: point for point in (points[0], points[-1])}
+    for _, group in groupby(points, lambda point: (point.number - 1) * stretches // count):
+        stretch = list(group)
+        finite = [point for point in stretch if isfinite(point.value)]
+        chosen = [point for point in stretch if not isfinite(point.value)][:1]
+        chosen += [pick(finite, key=attrgetter("value")) for pick in (min, max) if finite]
+        kept |= {point.number: point for point in chosen}
+    return [kept[number] for number in sorted(kept)]
+
+
+class Metrics:
+    """The reported metrics of one attempt. Curves are thinned, so that a long training costs no more than a short one.
+
+    Args:
+        saved: The `snapshot` of an earlier attempt at its last checkpoint. It counts once `resume` is called.
+    """
+
+    def __init__(self, saved: Mapping[str, Any] | None = None) -> None:
         self.last: dict[str, float] = {}
-        self.curves: dict[str, list[list[float]]] = {}
-        self._every: dict[str, int] = {}
-        self._seen: dict[str, int] = {}
+        self.dropped = 0  #: values that were not kept, because there are `NAMES` metrics already
+        self._points: dict[str, list[_Point]] = {}
+        self._saved = saved
+        self._resumed: set[str] = set()
+
+    @property
+    def _most_points(self) -> int:
+        return max(FEWEST_POINTS, min(POINTS, ALL_POINTS // max(1, len(self._points))))
+
+    @property
+    def curves(self) -> Curves:
+        """The curve of each metric."""
+        return {name: [[p.step, p.value] for p in points] for name, points in self._thinned().items()}
+
+    def _thinned(self) -> dict[str, list[_Point]]:
+        most = self._most_points
+        return {name: _thinned(points[:], most) for name, points in self._points.copy().items()}  # `add` may be running
 
     def add(self, name: str, value: Any, step: float | None) -> float:
         """Add a value. Raises `SchemaError` if it is not a number."""
         number = number_of(value, f"metric {name!r}")
         if name not in self.last and len(self.last) >= NAMES:
-            raise SchemaError(f"a node has at most {NAMES} metrics; {name!r} is one more")
-        seen = self._seen[name] = self._seen.get(name, 0) + 1
-        if isfinite(number):
-            self.last[name] = number
-            curve, every = self.curves.setdefault(name, []), self._every.setdefault(name, 1)
-            if (seen - 1) % every == 0:
-                curve.append([float(seen if step is None else step), number])
-            if len(curve) > POINTS:
-                self.curves[name], self._every[name] = curve[::2], every * 2
+            self.dropped += 1
+            return number
+        self.last[name] = number
+        if name in self._points or len(self._points) < CURVES:
+            points = self._points.get(name, [])
+            if name in self._resumed:
+                self._resumed.remove(name)
+                points = [point for point in points if step is None or point.step < step]  # these steps are repeated
+            count = points[-1].number + 1 if points else 1
+            points.append(_Point(count, float(count if step is None else step), number))
+            self._points[name] = _thinned(points, self._most_points)
         return number
+
+    def snapshot(self) -> dict[str, Any]:
+        """Return the metrics as JSON data, to be saved with a checkpoint."""
+        return {
+            "last": {name: as_json(value) for name, value in self.last.items()},
+            "points": {name: [[*p[:2], as_json(p.value)] for p in points] for name, points in self._thinned().items()},
+        }
+
+    def resume(self) -> None:
+        """Continue the saved curves, because the node continues from its checkpoint."""
+        saved, self._saved = self._saved, None
+        if saved is not None:
+            points = {name: [_Point(n, s, float(v)) for n, s, v in curve] for name, curve in saved["points"].items()}
+            self._resumed = points.keys() - self._points.keys()
+            self.last = {name: float(value) for name, value in saved["last"].items()} | self.last
+            self._points = points | self._points

@@ -129,6 +129,7 @@ def _dashboard(store: str, agent: str) -> Iterator[None]:
 
 def _run(options: argparse.Namespace) -> int:
     from ...core.dag.dag import Dag
+    from ...runtime.publish.receipts import Scores
     from ...views.render import terminal
     from ..follow import follow
 
@@ -148,7 +149,7 @@ def _run(options: argparse.Namespace) -> int:
             run = _continued(lab, id_, dag, options.retry)
         _started(options, run, console)
         follow(run, console, lab.owner.id)
-        console.print(terminal.versions(run.view.state, console.width))
+        console.print(terminal.versions(run.view.state, console.width, Scores().of(run.view)))
         _traces(run)
         for name, value in run.wait().items():
             console.print(f"{name} = {value!r}"[:200], soft_wrap=True)
@@ -208,6 +209,7 @@ def _traces(run: Run) -> None:
 
 
 def _attach(options: argparse.Namespace) -> int:
+    from ...runtime.publish.receipts import Scores
     from ...views.render import terminal
     from ..follow import follow
 
@@ -220,7 +222,7 @@ def _attach(options: argparse.Namespace) -> int:
         console.print(f"{what} {run.id}")
         options.started = run.id
         follow(run, console, lab.owner.id if sys.stdin.isatty() else None, gone=lambda: not lab.led)
-        console.print(terminal.versions(run.view.state, console.width))
+        console.print(terminal.versions(run.view.state, console.width, Scores().of(run.view)))
         _traces(run)
         if run.status in GOING_ON:
             raise HexdagError(f"the process that led {run.id} has ended; continue with hexdag-lab attach {run.id}")

@@ -76,6 +76,14 @@ def brief(value: Any) -> str:
         return f"this {type(value).__name__}"
 
 
+def full_repr(value: Any) -> str:
+    """The whole `repr` of a value, or `brief` if it has an int with too many digits."""
+    try:
+        return repr(value)
+    except ValueError:
+        return brief(value)
+
+
 def encodable(text: str) -> str:
     """Escape lone surrogates, which some file names contain. Text with them cannot be signed or printed."""
     return text.encode("utf-8", "backslashreplace").decode()

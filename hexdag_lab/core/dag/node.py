@@ -94,7 +94,7 @@ class NodeSpec:
     blob: str | None = field(default=None, repr=False)  # the stored pickle of the code: "SHA-256.HMAC", hexadecimal
     preview: Any = field(default=None, repr=False)
     metric: str | None = None
-    best: str = "max"
+    best: Literal["max", "min"] | None = None
     retry_on: Any = None  # as names of classes
     always: bool = False
     sample: Any = field(default=None, repr=False)
@@ -488,7 +488,7 @@ def node(
     preview: bool | Callable[[Any], Any] | None = None,
     sample: Callable[..., Any] | None = None,
     metric: str | None = None,
-    best: Literal["max", "min"] = "max",
+    best: Literal["max", "min"] | None = None,
     files: str | PathLike | Iterable[str | PathLike] = (),
 ) -> Callable[[Callable[P, R]], Node[P, R]]: ...
 def node(fn: Callable[..., Any] | None = None, /, **options: Any) -> Any:
@@ -522,8 +522,8 @@ def node(fn: Callable[..., Any] | None = None, /, **options: Any) -> Any:
         concurrency: How many nodes of the same function may run at once in a run.
         preview: False shows nothing of the result. A function shows what it returns for a copy of the result.
         sample: A function that reduces the node's parameters, for a trial before the vote.
-        metric: The metric that is shown on the node.
-        best: Whether higher or lower values of that metric are better.
+        metric: The metric that is shown on the node. If only one function names one, it is the run's objective.
+        best: Whether higher or lower values of that metric are better. Defaults to lower for a loss or an error.
         files: Files, folders and glob patterns that it reads, such as `["data/*.parquet"]`. Most reads are observed
             without it. If one of the files changes, the result is stale.
 

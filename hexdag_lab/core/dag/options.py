@@ -132,7 +132,7 @@ RULES: tuple[tuple[str, Callable[[Any], bool], str], ...] = (
     ("always", lambda v: type(v) is bool, "True or False"),
     ("concurrency", lambda v: v is None or (type(v) is int and v >= 1), "a number of nodes, 1 or more"),
     ("metric", _is_text, "the name of a metric"),
-    ("best", lambda v: v in ("max", "min"), '"max" or "min"'),
+    ("best", lambda v: v in (None, "max", "min"), '"max" or "min"'),
     ("preview", lambda v: v is None or v is False or callable(v), "False, or a function of the result"),
     ("sample", lambda v: v is None or callable(v), "a function of the node's parameters"),
     ("agent", _is_text, "the id of an agent"),

@@ -1,49 +1,127 @@
-"""The metrics of a run's nodes: which of them the run is judged by, and its best value."""
+"""A run's objective, and the ranking of nodes by their metrics.
+
+"Best" is only said of the objective. Without one, only nodes of one function are ranked among each other.
+"""
 
 from __future__ import annotations
 
 import re
-from collections import Counter
-from collections.abc import Mapping
+from collections import Counter, defaultdict
+from collections.abc import Collection, Hashable, Iterable, Mapping
+from math import isnan
+from typing import Literal, NamedTuple
 
 from ..base.last_answer import last_answer
+from ..dag.code_text import DIGEST, REPLACED, is_text
 from ..dag.dag import Dag
+from ..dag.node import NodeSpec, part_of
 
-#: names of metrics of which less is better
-_LOSS = re.compile(r"(?:^|_)(?:loss|error|errors|mse|rmse|mae|mape|perplexity)$", re.IGNORECASE)
-
+Direction = Literal["max", "min"]
 NodeMetrics = Mapping[str, Mapping[str, float]]
 """Node -> name of a metric -> its last value."""
 
+_WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
+_LOSS = re.compile(
+    r"\w*(?:loss|losses|crossentropy)|m?errors?|err|n?r?msl?e|w?mae|medae|[sw]?mape|mase|perplexity|ppl|nll|nloglik"
+    r"|wer|cer|brier|deviance|fid"
+)
+_NEGATED = re.compile(r"(?:^|[^a-z])(?:neg|d2)_")  # scikit-learn's scores that are made of a loss
 
-def leading(dag: Dag, found: NodeMetrics) -> tuple[str, str]:
-    """The metric that a run is judged by, and whether "max" or "min" is better: what a node's option says, or else the
-    most common one that is not just a parameter which a result repeats, a score rather than a loss."""
-    if (chosen := _chosen(dag)) is not None:
-        return chosen
-    count = Counter(
-        name
-        for node, numbers in found.items()
-        for name in numbers
-        if node not in dag or name not in dag.nodes[node].params
-    )
-    if not count:
-        return "", "max"
-    name = max(count, key=lambda name: (count[name], not _LOSS.search(name)))
-    return name, "min" if _LOSS.search(name) else "max"
+
+class Ranking(NamedTuple):
+    """Nodes that are compared by one metric.
+
+    Attributes:
+        metric: The name of the metric.
+        best: Whether higher or lower values are better.
+        nodes: The names of the nodes.
+    """
+
+    metric: str
+    best: Direction
+    nodes: frozenset[str]
+
+    def key(self, value: float) -> tuple[bool, float]:
+        """Return a sort key that puts better values first, and NaN last."""
+        return (True, 0.0) if isnan(value) else (False, -value if self.best == "max" else value)
+
+    def values(self, found: NodeMetrics) -> dict[str, float]:
+        """Return the value of each node that has one."""
+        return {name: found[name][self.metric] for name in self.nodes if self.metric in found.get(name, ())}
+
+    def top(self, found: NodeMetrics) -> float | None:
+        """Return the best value; None if no node has one."""
+        return min(self.values(found).values(), key=self.key, default=None)
+
+
+def direction_of(metric: str) -> Direction:
+    """Return "min" if the name is that of a loss or an error, such as "val/loss" or "test-rmse", and else "max"."""
+    words = [word.lower() for word in _WORD.findall(metric)]
+    is_loss = any(map(_LOSS.fullmatch, words)) or "crossentropy" in "".join(words)
+    return "min" if is_loss and not _NEGATED.search(metric.lower()) else "max"
 
 
 @last_answer
-def _chosen(dag: Dag) -> tuple[str, str] | None:
-    """The options `metric` and `best` of the first node, by name, that sets them. None if no node does."""
-    named = [(name, entry.spec) for name, entry in dag.entries.items() if entry.spec.metric is not None]
-    if not named:
+def objective_of(dag: Dag) -> Ranking | None:
+    """Return the metric that a person's code names with `metric=`; None if there is none, or several.
+
+    The nodes of one function are one objective. Proposed text cannot name one, but a node keeps the options that a
+    person gave it when text replaces its function."""
+    named = [spec for entry in dag.entries.values() if (spec := entry.spec).metric and _has_own_options(spec)]
+    functions = {function_of(spec) for spec in named if not is_text(spec)} or {spec.code.name for spec in named}
+    goals = _goals(named)
+    if len(functions) != 1 or len(goals) != 1:
         return None
-    _, spec = min(named)
-    return spec.metric or "", spec.best
+    return Ranking(*goals.pop(), frozenset(spec.name for spec in named))
 
 
-def best(found: NodeMetrics, name: str, way: str = "max") -> float | None:
-    """The best value of a metric; None if no node has it."""
-    values = [numbers[name] for numbers in found.values() if name in numbers]
-    return (max if way == "max" else min)(values, default=None)
+def _has_own_options(spec: NodeSpec) -> bool:
+    """False for the operation that runs any text: whoever proposes the text also chooses its options."""
+    return not is_text(spec) or REPLACED in spec.code.names()
+
+
+def _goals(specs: Iterable[NodeSpec]) -> set[tuple[str, Direction]]:
+    options = {(spec.metric, spec.best) for spec in specs if spec.metric}
+    return {(metric, best or direction_of(metric)) for metric, best in options}
+
+
+def function_of(spec: NodeSpec) -> Hashable:
+    """Return a key that the nodes of one function share."""
+    code = spec.code
+    if is_text(spec):
+        return code.name, spec.params.get(DIGEST)
+    if code.name.endswith(("<lambda>", "partial")):  # these names say nothing
+        return code.own or code.digest
+    return code.module, code.name, part_of(spec) and spec.name
+
+
+def rankings(dag: Dag, found: NodeMetrics) -> dict[str, Ranking]:
+    """Return the ranking of each node that has metrics: the objective, or that of the nodes of its function."""
+    objective = objective_of(dag)
+    ranked = {} if objective is None else dict.fromkeys(objective.nodes, objective)
+    functions = defaultdict[Hashable, list[NodeSpec]](list)
+    for name in found:
+        if name in dag and name not in ranked:
+            functions[function_of(spec := dag.nodes[name])].append(spec)
+    for specs in functions.values():
+        if (ranking := _ranking(specs, found, objective)) is not None:
+            ranked |= dict.fromkeys(ranking.nodes, ranking)
+    return ranked
+
+
+def _ranking(specs: Collection[NodeSpec], found: NodeMetrics, objective: Ranking | None) -> Ranking | None:
+    """Rank by the metric that the nodes name, or else by that of the objective, or else by their most common one."""
+    nodes = frozenset(spec.name for spec in specs)
+    if goals := _goals(specs):
+        return Ranking(*min(goals), nodes)
+    # A result may repeat a parameter, which is no measurement.
+    count = Counter(metric for spec in specs for metric in found[spec.name] if metric not in spec.params)
+    if objective is not None and objective.metric in count:
+        return objective._replace(nodes=nodes)
+    if not count:
+        return None
+    most = max(count.values())
+    common = [metric for metric, times in count.items() if times == most]
+    metric = next((metric for metric in common if direction_of(metric) == "max"), common[0])  # a score before a loss
+    given = {spec.best for spec in specs if spec.best}
+    return Ranking(metric, given.pop() if len(given) == 1 else direction_of(metric), nodes)

@@ -103,10 +103,12 @@ class Bookmark:
     Attributes:
         answered: The `number` of the last question whose answer it had read.
         proposed: The number of the last proposal that it had made without a key.
+        metrics: The metrics that it had reported, as JSON; None if there were none.
     """
 
     answered: int = 0
     proposed: int = 0
+    metrics: Kept | None = None
 
 
 @wide

@@ -119,9 +119,17 @@ class Feed:
             if note.metric:
                 attempt, known = self._metrics.get(note.node, (0, None))
                 if known is None or attempt != note.attempt:
-                    known = Metrics()
+                    known = self._continued(note.node, known)
                     self._metrics[note.node] = (note.attempt, known)
                 known.add(*note.metric)
+
+    def _continued(self, node: str, earlier: Metrics | None) -> Metrics:
+        """The metrics of a new attempt: those of the earlier one, if it has saved them with a checkpoint."""
+        rec = self.state.nodes.get(node)
+        saved = rec is not None and rec.saved is not None and rec.bookmark.metrics is not None
+        metrics = Metrics(earlier.snapshot() if saved and earlier is not None else None)
+        metrics.resume()
+        return metrics
 
     def measured(self, node: str) -> Metrics | None:
         """The metrics that a running node has reported so far."""

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from ...core.base.errors import SchemaError
+from ...core.base.field_types import full_repr
+from ...core.base.natural_order import natural
 from ...core.base.safe_text import safe
+from ...core.dag.code_text import SOURCE, is_text
 from ...core.dag.diff import Diff, diff
-from ...core.runs.metrics import best, leading
-from ...core.runs.run import SETTLED
+from ...worker.metrics import as_json, as_number
 from ...worker.results.preview import NONE, Preview
 from .run_view import RunView
 
@@ -29,6 +31,19 @@ class Change(NamedTuple):
     before: Any
     after: Any
 
+    def as_data(self) -> dict[str, Any]:
+        """Return the change as JSON data. Values that JSON cannot hold become text."""
+        return self._replace(before=_data(self.before), after=_data(self.after))._asdict()
+
+
+def _data(value: Any) -> Any:
+    if isinstance(value, float):
+        return as_json(value)
+    if isinstance(value, list | tuple):
+        return [_data(item) for item in value]
+    plain = value is None or isinstance(value, str) or (isinstance(value, int) and value.bit_length() < 1000)
+    return value if plain else full_repr(value)
+
 
 class Comparison(NamedTuple):
     """The differences between two versions, runs or moments.
@@ -36,9 +51,10 @@ class Comparison(NamedTuple):
     Attributes:
         names: The names of the two sides.
         graph: The differences of the graphs, to print or to show in a cell.
-        params: The parameters that differ.
+        params: The given parameters and inputs that differ; None where a node has its default.
         metrics: The metrics that differ.
         previews: Both previews of each node where their text differs.
+        settings: The values of parameters that differ, whether they are given, inputs or defaults.
     """
 
     names: tuple[str, str]
@@ -46,19 +62,21 @@ class Comparison(NamedTuple):
     params: tuple[Change, ...]
     metrics: tuple[Change, ...]
     previews: Mapping[str, tuple[Preview, Preview]]
+    settings: tuple[Change, ...] = ()
 
     def as_data(self) -> dict[str, Any]:
         """Return the comparison as plain data."""
         return {
             "names": list(self.names), "graph": str(self.graph).splitlines(),
-            "params": [change._asdict() for change in self.params],
-            "metrics": [change._asdict() for change in self.metrics],
+            "params": [change.as_data() for change in self.params],
+            "settings": [change.as_data() for change in self.settings],
+            "metrics": [change.as_data() for change in self.metrics],
             "previews": {name: [shown.text for shown in both] for name, both in self.previews.items()},
         }  # fmt: skip
 
     def __str__(self) -> str:
         lines = [f"{self.names[0]} -> {self.names[1]}"]
-        lines += [f"  {change.node}.{change.name}: {_text(change)}" for change in (*self.metrics, *self.params)]
+        lines += [f"  {change.node}.{change.name}: {_text(change)}" for change in (*self.metrics, *self.settings)]
         told = {change.node for change in self.metrics}
         lines += [f"  {n}: {a.text} -> {b.text}" for n, (a, b) in self.previews.items() if n not in told]
         graph = str(self.graph)
@@ -69,53 +87,67 @@ class Comparison(NamedTuple):
 
 
 def _text(change: Change) -> str:
-    if isinstance(change.before, int | float) and isinstance(change.after, int | float):
-        return f"{change.before:g} -> {change.after:g} ({change.after - change.before:+g})"
-    shown = ["-" if value is None else repr(value) for value in (change.before, change.after)]
-    return " -> ".join(shown)
+    before, after = as_number(change.before), as_number(change.after)
+    if before is not None and after is not None:
+        return f"{before:g} -> {after:g} ({after - before:+g})"
+    return " -> ".join("-" if value is None else full_repr(value) for value in (change.before, change.after))
 
 
 def comparison(old: RunView, new: RunView, names: tuple[str, str]) -> Comparison:
     """The differences between two moments of a run, or between two runs."""
-    nodes = sorted({*old.state.nodes, *new.state.nodes})
-    params, numbers, previews = [], [], {}
-    before, after = old.metrics, new.metrics
-    for name in nodes:
-        one, two = (dict(v.dag.nodes[name].params) if name in v.dag else {} for v in (old, new))
-        params += _changes(name, one, two)
-        numbers += _changes(name, before.get(name, {}), after.get(name, {}))
-        both = tuple(v.result_preview(name) if name in v.state.nodes else NONE for v in (old, new))
-        if both[0].text != both[1].text:
-            previews[name] = (both[0], both[1])
-    return Comparison(names, diff(old.dag, new.dag), tuple(params), tuple(numbers), previews)
-
-
-def _changes(node: str, old: Mapping[str, Any], new: Mapping[str, Any]) -> list[Change]:
-    names = sorted({*old, *new})
-    return [Change(node, n, old.get(n), new.get(n)) for n in names if repr(old.get(n)) != repr(new.get(n))]
+    nodes = sorted({*old.state.nodes, *new.state.nodes}, key=natural)
+    return _compared(old, new, [(name, name) for name in nodes], names)
 
 
 def nodes_compared(view: RunView, one: str, two: str) -> Comparison:
     """The differences between two nodes of a run."""
-    specs = [view.dag.nodes[name] for name in (one, two)]
-    found = view.metrics
-    both = (view.result_preview(one), view.result_preview(two))
-    previews = {one: both} if both[0].text != both[1].text else {}
-    params = _changes(two, dict(specs[0].params), dict(specs[1].params))
-    numbers = _changes(two, found.get(one, {}), found.get(two, {}))
-    return Comparison((one, two), diff(view.dag, view.dag), tuple(params), tuple(numbers), previews)
+    return _compared(view, view, [(one, two)], (one, two))
+
+
+def _compared(old: RunView, new: RunView, pairs: list[tuple[str, str]], names: tuple[str, str]) -> Comparison:
+    params, settings, numbers, previews = [], [], [], {}
+    for one, two in pairs:
+        sides = ((old, one), (new, two))
+        params += _changes(two, *(_values(view, name, defaults=False) for view, name in sides))
+        settings += _changes(two, *(_values(view, name, defaults=True) for view, name in sides))
+        before, after = (view.result_preview(name) if name in view.state.nodes else NONE for view, name in sides)
+        numbers += _changes(two, before.metrics, after.metrics)
+        if before.text != after.text:
+            previews[one] = (before, after)
+    return Comparison(names, diff(old.dag, new.dag), tuple(params), tuple(numbers), previews, tuple(settings))
+
+
+def _values(view: RunView, name: str, *, defaults: bool) -> dict[str, Any]:
+    if name not in view.dag:
+        return {}
+    spec = view.dag.nodes[name]
+    return view.settings(name, defaults=defaults) | ({SOURCE: spec.params.get(SOURCE)} if is_text(spec) else {})
+
+
+def _changes(node: str, old: Mapping[str, Any], new: Mapping[str, Any]) -> list[Change]:
+    changes = [Change(node, name, old.get(name), new.get(name)) for name in sorted({*old, *new}, key=natural)]
+    return [change for change in changes if _differ(change.before, change.after)]
+
+
+def _differ(one: Any, two: Any) -> bool:
+    try:
+        return repr(one) != repr(two)  # so NaN equals NaN, and 1 differs from True
+    except ValueError:  # an int with too many digits
+        return bool(one != two)
 
 
 class Receipt(NamedTuple):
-    """The outcome of an applied proposal.
+    """The outcome of an applied proposal. It is fixed once `done` is true, and no other change's work counts.
 
     Attributes:
-        done: Whether all nodes that it started have ended.
+        done: Whether all nodes that it started have ended, or were replaced by a later change.
         cost: The cost of these nodes.
         seconds: The time that they took.
-        metric: The name of the run's best metric.
-        before: Its value before the change.
-        after: Its value after the change.
+        metric: The run's objective. Without one, the metric that ranks the nodes of the function that it changed, if
+            that has several nodes. Otherwise empty.
+        before: The best value of that metric before the change.
+        after: The best value with the change; None if the change has left no current value.
+        label: What these values are: "best rmse" of an objective, or else as in "lowest loss of fit".
     """
 
     done: bool
@@ -124,26 +156,17 @@ class Receipt(NamedTuple):
     metric: str
     before: float | None
     after: float | None
+    label: str = ""
+
+    @property
+    def change(self) -> str:
+        """The values as text: "best rmse 20 -> 50"; empty without a metric."""
+        before, after = ("-" if value is None else f"{value:g}" for value in (self.before, self.after))
+        return f"{self.label} {before} -> {after}" if self.metric else ""
 
     def __str__(self) -> str:
-        best = f"; best {self.metric} {_best_text(self.before)} -> {_best_text(self.after)}" if self.metric else ""
-        return f"{self.seconds:.1f} s of work, cost {self.cost:g}{best}" + ("" if self.done else " so far")
-
-
-def _best_text(value: float | None) -> str:
-    return "-" if value is None else f"{value:g}"
-
-
-def receipt(view: RunView, number: int, nodes: Iterable[str], before: RunView) -> Receipt:
-    """The receipt of the proposal that became version `number` and made these `nodes` run."""
-    state = view.state
-    ran = [(state.dag.nodes[name], state.nodes[name]) for name in nodes if name in state.nodes]
-    found = view.metrics
-    name, way = leading(state.dag, found)
-    return Receipt(
-        all(rec.state in SETTLED for _, rec in ran), float(sum(spec.cost for spec, _ in ran)),
-        sum(rec.seconds for _, rec in ran), name, best(before.metrics, name, way), best(found, name, way),
-    )  # fmt: skip
+        text = "; ".join(filter(None, [f"{self.seconds:.1f} s of work, cost {self.cost:g}", self.change]))
+        return text if self.done else f"{text} so far"
 
 
 def refused(what: Any) -> SchemaError:

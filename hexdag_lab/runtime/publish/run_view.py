@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from fractions import Fraction
-from functools import cached_property
+from functools import cached_property, partial
 from importlib import import_module
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError, NotFinished, UnknownNode
+from ...core.base.field_types import brief
+from ...core.base.natural_order import natural
 from ...core.base.safe_text import safe_line
 from ...core.dag.changeset import Changeset
+from ...core.dag.code_text import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff, diff
@@ -26,8 +29,9 @@ from ...core.runs.value import Kept
 from ...core.votes.agent import Seat
 from ...core.votes.budget import Budget
 from ...core.votes.proposal import Check, Effect, Judgement, Proposal, ProposalState, Request, Tally
-from ...worker.metrics import Metrics
+from ...worker.metrics import Metrics, numbers_from_json
 from ...worker.results.preview import NONE, Preview, preview_of
+from .settings import defaults_of, flat, input_shown, inputs_of
 
 Read = Callable[[str, int, Kept], Any]
 """`read(node, fence, kept)`: the value of a result."""
@@ -45,12 +49,17 @@ def preview(read: Read, name: str, rec: NodeRecord | Tried) -> Preview:
         return NONE
     try:
         if rec.preview is not None:
-            return Preview(**read(name, rec.fence, rec.preview))
+            return Preview(**numbers_from_json(read(name, rec.fence, rec.preview)))
         if rec.result.inline is not None and rec.result.codec == "json":
             return preview_of(read(name, rec.fence, rec.result))
     except (HexdagError, OSError, TypeError) as error:
         return Preview("none", f"its preview cannot be read: {error}")
     return NONE
+
+
+def _cell(value: Any) -> Any:
+    """pandas fails on an int that is too large for a float."""
+    return brief(value) if isinstance(value, int) and value.bit_length() > 1000 else value
 
 
 class NodeView(NamedTuple):
@@ -430,17 +439,39 @@ class RunView:
         While the node runs, the preview has the metrics that were reported so far.
         """
         if (running := self._measured(name)) is not None:
-            return NONE._replace(metrics=dict(running.last), curves=dict(running.curves))
-        return preview(self._read, name, self._record(name))
+            return NONE._replace(metrics=dict(running.last), curves=running.curves)
+        return self.preview_in(name, self._record(name))
+
+    def preview_in(self, name: str, rec: NodeRecord) -> Preview:
+        """Return the preview of the result in a node's record, which may be of an earlier version.
+
+        :meta private:
+        """
+        return preview(self._read, name, rec)
+
+    def settings(self, name: str, *, defaults: bool = True) -> dict[str, Any]:
+        """Return the values of a node's parameters by dotted names: defaults, given values and inputs of the run.
+
+        :meta private:
+        """
+        entry = self.dag.entries[name]
+        usual = defaults_of(entry) if defaults and entry.spec.code.defaults else {}
+        return flat(usual | own_params(entry.spec) | inputs_of(entry, self._inputs))
+
+    @cached_property
+    def _inputs(self) -> dict[str, Any]:
+        return {name: input_shown(name, kept, partial(self._read, name, 0)) for name, kept in self.state.inputs.items()}
 
     @property
     def metrics(self) -> dict[str, dict[str, float]]:
         """The metrics by node: `run.metrics["fit"]["accuracy"]`. A result that is a number is called "value"."""
-        found = {name: dict(self.result_preview(name).metrics) for name in sorted(self.state.nodes)}
+        found = {name: dict(self.result_preview(name).metrics) for name in sorted(self.state.nodes, key=natural)}
         return {name: numbers for name, numbers in found.items() if numbers}
 
     def table(self) -> Any:
         """Return a pandas DataFrame with a row for each node: state, seconds, version, params.x and metrics.x.
+
+        The parameters include defaults and inputs. Nested values have dotted names, as in "params.config.rate".
 
         Raises:
             HexdagError: If pandas is not installed.
@@ -449,12 +480,15 @@ class RunView:
             pd: Any = import_module("pandas")
         except ImportError as error:
             raise HexdagError("run.table() needs pandas: pip install pandas") from error
-        found, rows = self.metrics, []
-        for name, rec in sorted(self.state.nodes.items()):
-            row = {"node": name, "state": rec.state.value, "seconds": rec.seconds, "version": rec.version}
-            row |= {f"params.{key}": value for key, value in sorted(self.dag.nodes[name].params.items())}
-            rows.append(row | {f"metrics.{key}": value for key, value in sorted(found.get(name, {}).items())})
-        return pd.DataFrame(rows).set_index("node") if rows else pd.DataFrame()
+        found, rows, columns = self.metrics, [], set[str]()
+        for name in sorted(self.state.nodes, key=natural):
+            rec = self.state.nodes[name]
+            row = {f"params.{key}": _cell(value) for key, value in self.settings(name).items()}
+            row |= {f"metrics.{key}": value for key, value in found.get(name, {}).items()}
+            columns.update(row)
+            rows.append(row | {"node": name, "state": rec.state.value, "seconds": rec.seconds, "version": rec.version})
+        ordered = sorted(columns, key=lambda column: (column.startswith("metrics."), natural(column)))
+        return pd.DataFrame(rows, columns=["node", "state", "seconds", "version", *ordered]).set_index("node")
 
     def results(self) -> dict[str, Any]:
         """Return the results so far, by node."""

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from fractions import Fraction
 from typing import Any, NamedTuple
 
+from ...core.base.field_types import full_repr
 from ...core.dag.changeset import Changeset
 from ...core.dag.code_text import own_params
 from ...core.dag.conflict import Conflict
@@ -223,7 +224,7 @@ def sources(changeset: Changeset, dag: Dag) -> tuple[str, ...]:
 
 
 def _short(value: Any) -> str:
-    text = f"{value:.4g}" if isinstance(value, float) else repr(value)
+    text = f"{value:.4g}" if isinstance(value, float) else full_repr(value)
     return text if len(text) <= 24 else text[:23] + "…"
 
 

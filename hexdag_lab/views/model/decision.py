@@ -109,7 +109,10 @@ def added(proposal: Proposal) -> dict[str, Any] | None:
     for sign, names in signs.items():
         for name in names:
             spec = change.nodes[name].new
-            given.append({} if spec is None else {key: repr(value) for key, value in own_params(spec).items()})
+            try:
+                given.append({} if spec is None else {key: repr(value) for key, value in own_params(spec).items()})
+            except ValueError:  # an int with too many digits
+                return None
             rows.append({"node": name, "sign": sign, "params": given[-1]})
     if not rows or any(len(text) > LONGEST_VALUE for params in given[:MOST_ROWS] for text in params.values()):
         return None  # such a change is shown as lines

@@ -3,21 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import islice
 from textwrap import dedent
 from typing import Any
 
+from ...core.base.field_types import full_repr
+from ...core.base.natural_order import natural
 from ...core.dag.code_text import own_params
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.why import why
 from ...core.machine.state import RunState
-from ...core.runs.metrics import NodeMetrics, leading
+from ...core.runs.metrics import NodeMetrics, rankings
 from ...core.runs.run import NodeState
 from ...runtime.publish.node_output import Line
 from ...runtime.publish.run_view import RunView
+from ...worker.metrics import numbers_to_json
 from ...worker.results.preview import EXACT
 from . import run_panel, wording
 
-MOST_PEERS, MOST_INPUTS, MOST_CELLS = 40, 20, 2000
+MOST_PEERS, MOST_INPUTS, MOST_CELLS, MOST_CURVES = 40, 20, 2000, 50
 LONGEST_TRACE, LONGEST_INPUT = 6000, 300  #: characters
 
 
@@ -34,7 +38,7 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
         "ran": rec.code[:12] if rec.code and rec.code != spec.code.digest.hex() else "",
         "result": shown_as_data(view.result_preview(name)),
         "peers": _peers(state, name, found), "failure": _failure(state, name),
-        "log": run_panel.log(lines, ""), "params": {key: repr(value) for key, value in own_params(spec).items()},
+        "log": run_panel.log(lines, ""), "params": {key: full_repr(value) for key, value in own_params(spec).items()},
         "inputs": [
             {"node": up, "state": state.nodes[up].state.value, "text": _short(view, up)}
             for up in sorted(state.dag.dependencies(name))[:MOST_INPUTS]
@@ -46,7 +50,7 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
 def shown_as_data(shown: Any) -> dict[str, Any]:
     """A preview as plain data."""
     data = {"kind": shown.kind, "text": shown.text, "data": _exact(shown.data)}
-    return data | {"metrics": dict(shown.metrics), "curves": dict(shown.curves)}
+    return data | numbers_to_json(shown.metrics, dict(islice(shown.curves.items(), MOST_CURVES)))
 
 
 def _exact(data: Any) -> Any:
@@ -71,27 +75,27 @@ def _failure(state: RunState, name: str) -> dict[str, str] | None:
 
 
 def _peers(state: RunState, name: str, found: NodeMetrics) -> dict[str, Any] | None:
-    """The leading metric of the nodes with the same function, and the rank of this one among them."""
-    metric, way = leading(state.dag, found)
-    code = state.dag.nodes[name].code.name
-    values = {n: found[n][metric] for n, spec in state.dag.nodes.items()
-              if spec.code.name == code and metric in found.get(n, {})}  # fmt: skip
-    if name not in values or len(values) < 2:
+    """The values of the nodes with the same function, and the rank of this one among them."""
+    ranking = rankings(state.dag, found).get(name)
+    values = {} if ranking is None else ranking.values(found)
+    if ranking is None or name not in values or len(values) < 2:
         return None
-    better = sum(value > values[name] if way == "max" else value < values[name] for value in values.values())
-    return {"metric": metric, "rank": better + 1, "of": len(values), "values": sorted(values.items())[:MOST_PEERS]}
+    better = sum(ranking.key(value) < ranking.key(values[name]) for value in values.values())
+    shown = [(peer, run_panel.cell(values[peer])) for peer in sorted(values, key=natural)[:MOST_PEERS]]
+    return {"metric": ranking.metric, "rank": better + 1, "of": len(values), "values": shown}
 
 
-def group_panel(state: RunState, names: Sequence[str], found: NodeMetrics) -> dict[str, Any]:
+def group_panel(view: RunView, names: Sequence[str], found: NodeMetrics) -> dict[str, Any]:
     """The nodes of one function as a grid over the two parameters that differ most, and its failed nodes by name."""
-    shown = [name for name in names if name in state.nodes]
-    metric, _ = leading(state.dag, found)
-    given = {name: state.dag.nodes[name].params for name in shown}
+    state, ranked = view.state, rankings(view.dag, found)
+    shown = sorted((name for name in names if name in state.nodes), key=natural)
+    metric = next((ranked[name].metric for name in shown if name in ranked), "")
+    given = {name: view.settings(name) for name in shown}
     values = {key: {run_panel.short(params.get(key)) for params in given.values()}
               for key in {key for params in given.values() for key in params}}  # fmt: skip
     axes = sorted((key for key in values if len(values[key]) > 1), key=lambda key: (-len(values[key]), key))[:2]
     cells = [
-        [name, state.nodes[name].state.value, found.get(name, {}).get(metric),
+        [name, state.nodes[name].state.value, run_panel.cell(found.get(name, {}).get(metric)),
          *(run_panel.short(given[name].get(key)) for key in axes)]
         for name in shown[:MOST_CELLS]
     ]  # fmt: skip

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import NamedTuple
 
 from ...core.machine.state import RunState
 from ...core.votes.ballot import Choice
 from ...core.votes.proposal import Proposal
-from .wording import clean
+from ...runtime.publish.receipts import Score
+from .wording import clean, number
 
 
 class VersionRow(NamedTuple):
@@ -29,6 +31,26 @@ def versions(state: RunState) -> tuple[VersionRow, ...]:
         votes = _votes(proposal, state) if proposal else ""
         rows.append(VersionRow(version.number, clean(version.by, 40), change, clean(version.reason, 80), votes))
     return tuple(rows)
+
+
+def objective_column(scores: Mapping[int, Score]) -> tuple[str, dict[int, str]]:
+    """The heading of the column with the objective, and its text for each version. Empty if none has an objective."""
+    heading = scores[max(scores)].metric if scores else ""
+    texts = {
+        version: number(score.value) + ("" if score.metric == heading else f" {clean(score.metric, 40)}")
+        for version, score in scores.items()
+        if score.value is not None
+    }
+    return clean(heading, 40), texts
+
+
+def history_table(state: RunState, scores: Mapping[int, Score]) -> tuple[list[str], list[list[str]]]:
+    """The headings and rows of a table with all versions, then the proposals that were not applied."""
+    objective, texts = objective_column(scores)
+    heads = ["version", "by", "change", "reason", "votes", *filter(None, [objective])]
+    rows = [[f"v{v.number}", v.by, v.change, v.reason, v.votes, texts.get(v.number, "")] for v in versions(state)]
+    rows += [["–", p.by, p.change, p.reason_and_outcome, p.votes, ""] for p in unapplied(state)]
+    return heads, [row[: len(heads)] for row in rows]
 
 
 class UnappliedRow(NamedTuple):

@@ -6,17 +6,24 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from ...core.base.field_types import full_repr
+from ...core.base.natural_order import natural
 from ...core.machine.events import AnyEvent
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import seen_by, sentence
 from ...core.machine.state import RunState
-from ...core.runs.metrics import NodeMetrics, best, leading
+from ...core.runs.metrics import NodeMetrics, objective_of, rankings
 from ...core.runs.run import SETTLED, NodeState, RunStatus
 from ...runtime.publish.node_output import Line
+from ...runtime.publish.receipts import Score
+from ...runtime.publish.results_shown import Receipt
+from ...runtime.publish.run_view import RunView
+from ...worker.metrics import as_json
 from . import outcomes, wording
 from .decision import heading
 
 MOST_ROWS, MOST_EVENTS, MOST_LINES = 500, 300, 500  #: rows of a table, events of the history, lines of the log
+MOST_COLUMNS = 40  #: parameters, and metrics, in a table
 WORDS = {
     RunStatus.RUNNING: "Running", RunStatus.PAUSED: "Paused", RunStatus.SUCCEEDED: "Succeeded",
     RunStatus.FAILED: "Failed", RunStatus.CANCELLED: "Cancelled",
@@ -38,12 +45,13 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
     old = outdated(state)
     chips += [{"text": f"{len(old)} stale", "search": "state:stale", "tone": "stale"}] if old else []
     used, limits = state.used(state.at), state.budget
-    metric, way = leading(state.dag, found)
-    value = best(found, metric, way)
+    best = None
+    if (objective := objective_of(state.dag)) is not None and (value := objective.top(found)) is not None:
+        best = {"metric": objective.metric, "text": wording.number(value)}
     return {
         "run": state.run, "status": state.status.value, "word": _word(state, viewer), "version": state.version,
         "done": done, "nodes": count.total(), "running": count[NodeState.RUNNING], "open": len(state.open),
-        "chips": chips, "best": None if value is None else {"metric": metric, "text": wording.number(value)},
+        "chips": chips, "best": best,
         "spent": "" if limits is None else _spent(used, limits), "left": None if left is None else round(left),
         "starting": not state.slots and not state.resting and state.started, "resting": state.resting,
         "finished": state.finished, "paused": state.status is RunStatus.PAUSED, "stale": len(old),
@@ -75,47 +83,63 @@ def _spent(used: Any, limits: Any) -> str:
     return " · ".join(parts)
 
 
-def receipt(found: Any) -> str:
+def receipt(found: Receipt) -> str:
     """The outcome of a decision: "12 s of work, cost 5, best score 0.96 → 0.983"."""
     parts = [f"{wording.duration(found.seconds)} of work"] + [f"cost {found.cost:g}"] * bool(found.cost)
     if found.after is not None:
         before = "" if found.before is None else f"{wording.number(found.before)} → "
         value = "unchanged" if found.before == found.after else f"{before}{wording.number(found.after)}"
-        parts.append(f"best {found.metric} {value}")
+        parts.append(f"{found.label} {value}")
+    elif found.done and found.before is not None:
+        parts.append(f"{found.label} {wording.number(found.before)} → no value")
     return ", ".join(parts) + ("" if found.done else " so far")
 
 
-def results(state: RunState, found: NodeMetrics, search: str) -> dict[str, Any]:
-    """A table with a row for each node: its state, seconds, parameters and metrics, the best first."""
-    metric, way = leading(state.dag, found)
-    names = [name for name in state.nodes if search.lower() in name.lower()]
-    worst = float("-inf") if way == "max" else float("inf")
-    sign = -1 if way == "max" else 1
-    names.sort(key=lambda name: (sign * found.get(name, {}).get(metric, worst), name))
-    shown = names[:MOST_ROWS]
-    params = sorted({key for name in shown for key in state.dag.nodes[name].params})
-    own = {key for name in shown for key in found.get(name, {}) if key not in state.dag.nodes[name].params}
-    metrics = sorted(own, key=lambda key: (key != metric, key))
+def results(view: RunView, found: NodeMetrics, search: str) -> dict[str, Any]:
+    """A table with a row for each node: its state, seconds, parameters and metrics."""
+    state, objective, ranked = view.state, objective_of(view.dag), rankings(view.dag, found)
+    groups = sorted(set(ranked.values()), key=lambda group: (group != objective, min(map(natural, group.nodes))))
+    order: list[str] = []  # the objective first, then function by function, each from best to worst
+    for group in groups:
+        values = group.values(found)
+        order += sorted(values, key=lambda name: (group.key(values[name]), natural(name)))
+    order += sorted(state.nodes.keys() - set(order), key=natural)
+    names = [name for name in order if search.lower() in name.lower()]
+    given = {name: view.settings(name) for name in names[:MOST_ROWS]}
+    params = sorted({key for values in given.values() for key in values}, key=natural)[:MOST_COLUMNS]
+    own = {key for name in given for key in found.get(name, {}) if key not in given[name]}
+    first = [group.metric for group in groups if group.metric in own]
+    metrics = list(dict.fromkeys([*first, *sorted(own, key=natural)]))[:MOST_COLUMNS]
     rows = []
-    for name in shown:
-        rec, given, numbers = state.nodes[name], state.dag.nodes[name].params, found.get(name, {})
-        texts = [short(given[key]) if key in given else "" for key in params]
-        rows.append([name, rec.state.value, round(rec.seconds, 3), *texts, *(numbers.get(key) for key in metrics)])
+    for name, settings in given.items():
+        rec, numbers = state.nodes[name], found.get(name, {})
+        texts = [short(settings[key]) if key in settings else "" for key in params]
+        rows.append([name, rec.state.value, round(rec.seconds, 3), *texts, *(cell(numbers.get(m)) for m in metrics)])
     heads = ["node", "state", "seconds", *params, *metrics]
-    return {"heads": heads, "metrics": len(metrics), "rows": rows, "more": len(names) - len(shown)}
+    return {"heads": heads, "metrics": len(metrics), "rows": rows, "more": len(names) - len(given)}
+
+
+def cell(value: float | None) -> float | str | None:
+    """A metric for a page; None if the node does not have it."""
+    return None if value is None else as_json(value)
 
 
 def short(value: Any) -> str:
     """A parameter in a few characters."""
-    text = wording.number(value) if isinstance(value, float) else value if isinstance(value, str) else repr(value)
+    text = wording.number(value) if isinstance(value, float) else value if isinstance(value, str) else full_repr(value)
     return wording.clean(text, 40)
 
 
-def history(state: RunState, events: Sequence[AnyEvent], search: str, viewer: str = "") -> dict[str, Any]:
-    """The versions with their reasons and votes, the proposals that were not applied, and the latest events."""
+def history(
+    state: RunState, events: Sequence[AnyEvent], scores: Mapping[int, Score], search: str, viewer: str = ""
+) -> dict[str, Any]:
+    """The versions with their reasons, votes and objective, the proposals that were not applied, and the latest
+    events."""
+    objective, texts = outcomes.objective_column(scores)
     at = {version.number: version.at for version in state.versions}
     made = {version.number: state.proposals.get(version.proposal or "") for version in state.versions}
-    versions = [{**row._asdict(), "at": at[row.number], "change": heading(p) if (p := made[row.number]) else row.change}
+    versions = [{**row._asdict(), "at": at[row.number], "change": heading(p) if (p := made[row.number]) else row.change,
+                 "score": texts.get(row.number, "")}
                 for row in reversed(outcomes.versions(state))]  # fmt: skip
     refused = [{**row._asdict(), "at": p.at, "change": heading(p), "state": p.state.value.capitalize()}
                for row in reversed(outcomes.unapplied(state)) if (p := state.proposals[row.id]).terminal]  # fmt: skip
@@ -126,7 +150,7 @@ def history(state: RunState, events: Sequence[AnyEvent], search: str, viewer: st
             told.append({"seq": event.seq, "at": event.at, "text": wording.clean(text, 300)})
             if len(told) == MOST_EVENTS:
                 break
-    return {"versions": versions, "refused": refused, "events": told}
+    return {"versions": versions, "refused": refused, "events": told, "objective": objective}
 
 
 def log(lines: Iterable[Line], search: str, longest: int = 400) -> list[list[Any]]:
@@ -141,9 +165,15 @@ def log(lines: Iterable[Line], search: str, longest: int = 400) -> list[list[Any
 
 
 def labels(state: RunState, found: NodeMetrics) -> Mapping[str, str]:
-    """The label of each node in the graph: its leading metric, or the kind of its failure."""
-    metric, _ = leading(state.dag, found)
-    texts = {name: wording.number(numbers[metric]) for name, numbers in found.items() if metric in numbers}
+    """The label of each node in the graph: the metric that ranks it, or the kind of its failure. Beside an objective,
+    only that metric and those that nodes name are shown."""
+    objective = objective_of(state.dag)
+    texts = {
+        name: wording.number(found[name][ranking.metric])
+        for name, ranking in rankings(state.dag, found).items()
+        if ranking.metric in found.get(name, {})
+        and (objective is None or ranking.metric in (objective.metric, state.dag.nodes[name].metric))
+    }
     for name, rec in state.nodes.items():
         if rec.state is NodeState.FAILED and rec.failure is not None:
             texts[name] = rec.failure.kind

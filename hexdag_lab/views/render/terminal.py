@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, TextIO
 
 from rich.console import Console, ConsoleOptions, Group, RenderableType
+from rich.markup import escape as markup_escape
 from rich.panel import Panel
 from rich.segment import Segment
 from rich.table import Table
@@ -21,6 +22,7 @@ from ...core.base.safe_text import UNSAFE, safe, safe_line
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
 from ...core.votes.proposal import Proposal
+from ...runtime.publish.receipts import Score
 from ..model import card_model, models, outcomes, wording
 from ..model.questions import question_card
 
@@ -216,18 +218,16 @@ def _checks(checks: tuple[tuple[bool, str], ...]) -> Text:
     return Text("  ").join(parts)
 
 
-def versions(state: RunState, width: int = 100) -> Table:
-    """All versions of the graph, then the proposals that were not applied."""
-    rows = [(f"v{row.number}", row.by, row.change, row.reason, row.votes) for row in outcomes.versions(state)]
-    for proposed in outcomes.unapplied(state):
-        rows.append(("–", proposed.by, proposed.change, proposed.reason_and_outcome, proposed.votes))
+def versions(state: RunState, width: int = 100, scores: Mapping[int, Score] | None = None) -> Table:
+    """All versions of the graph with their `scores`, then the proposals that were not applied."""
+    heads, rows = outcomes.history_table(state, scores or {})
     title = f"{state.run}: who changed what, and why"
     if width < NARROW:
         table = Table(title=title, title_justify="left", box=None, show_header=False, padding=(0, 1, 0, 0))
         for number, by, *rest in rows:
             table.add_row(Text(number), Text(" · ".join(part for part in (by, *rest) if part)))
         return table
-    table = Table("version", "by", "change", "reason", "votes", title=title, title_justify="left")
+    table = Table(*map(markup_escape, heads), title=title, title_justify="left")
     for row in rows:
         table.add_row(*map(Text, row), style="dim" if row[0] == "–" else "")
     return table

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from html import escape
 
 from ...core.dag.diff import diff
 from ...core.machine.state import RunState
+from ...runtime.publish.receipts import Score
 from ..model import outcomes
 from . import cards, html, lists, pictures
 
 
-def versions(state: RunState) -> str:
-    """All versions, then the proposals that were not applied."""
-    rows = [(f"v{row.number}", *map(escape, row[1:])) for row in outcomes.versions(state)]
-    for proposed in outcomes.unapplied(state):
-        rows.append(("–", *map(escape, (proposed.by, proposed.change, proposed.reason_and_outcome, proposed.votes))))
-    return html.wrap(lists.table(("version", "by", "change", "reason", "votes"), rows))
+def versions(state: RunState, scores: Mapping[int, Score] | None = None) -> str:
+    """All versions with their `scores`, then the proposals that were not applied."""
+    heads, rows = outcomes.history_table(state, scores or {})
+    return html.wrap(lists.table(heads, [[escape(text) for text in row] for row in rows]))
 
 
 def side_by_side(state: RunState, old: int, new: int) -> str:

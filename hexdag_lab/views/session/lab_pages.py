@@ -86,8 +86,8 @@ class LabPages:
             picture = versions.side_by_side(run.feed.state, old, new)
         return {
             "one": one, "two": two, "error": "", "names": list(found.names),
-            "params": [change._asdict() for change in found.params],
-            "metrics": [change._asdict() for change in found.metrics],
+            "params": [change.as_data() for change in found.settings],
+            "metrics": [change.as_data() for change in found.metrics],
             "previews": [{"node": name, "shown": [shown_as_data(each) for each in pair]}
                          for name, pair in list(found.previews.items())[:MOST_COMPARED]],
             "graph": str(found.graph).splitlines()[:MOST_COMPARED * 5] if found.graph else [],

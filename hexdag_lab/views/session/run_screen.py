@@ -16,6 +16,7 @@ from ...core.machine.state import RunState
 from ...core.runs.run import NodeRecord, NodeState
 from ...core.votes.proposal import Proposal
 from ...lab import Run
+from ...runtime.publish.receipts import Scores
 from ...runtime.publish.run_view import RunView
 from ..model import models, run_panel
 from ..model.decision import decided, decision
@@ -43,6 +44,7 @@ class RunScreen:
         self._replay, self._stream, self._spans = Replay(run.feed), Stream(), Spans()
         self._read: Overlay[NodeRecord] = Overlay({})  # the nodes whose metrics are in `_found`
         self._found: dict[str, dict[str, float]] = {}
+        self._scores = Scores()
         self._running = set[str]()
         self._estimate: float | None = None
         self._estimate_due = time.monotonic() + FIRST_ESTIMATE if self.is_large else 0.0
@@ -111,8 +113,8 @@ class RunScreen:
             "run": head, "questions": asked(state, self._viewer) if moment.live else [],
             "decisions": self._decisions(moment),
             "node": node_panel(view, self.node, found, moment.lines_of(self.node)) if self.node else None,
-            "more": self._more(moment), "group": group_panel(state, self.group, found) if self.group else None,
-            "pane": self._pane(moment, found),
+            "more": self._more(moment), "group": group_panel(view, self.group, found) if self.group else None,
+            "pane": self._pane(moment, view, found),
         }  # fmt: skip
 
     def _seconds_left(self, moment: Moment) -> float | None:
@@ -174,16 +176,17 @@ class RunScreen:
         except (HexdagError, OSError) as error:
             return {"code": "", "error": str(error)}
 
-    def _pane(self, moment: Moment, found: dict[str, dict[str, float]]) -> dict[str, Any]:
+    def _pane(self, moment: Moment, view: RunView, found: dict[str, dict[str, float]]) -> dict[str, Any]:
         """The pane below the graph."""
         state, pane = moment.state, {"name": self.pane}
         if self.pane == "Log":
             return pane | {"lines": run_panel.log(moment.lines, self.search)}
         if self.pane == "Results":
-            return pane | run_panel.results(state, found, self.search)
+            return pane | run_panel.results(view, found, self.search)
         if self.pane == "History":
             compared = {"compared": list(self.compared), "diff": self._diff(state)}
-            return pane | run_panel.history(state, moment.events, self.search, self._viewer) | compared
+            scores = (self._scores if moment.live else Scores()).of(view)
+            return pane | run_panel.history(state, moment.events, scores, self.search, self._viewer) | compared
         if len(moment.events) < self._spans.taken:
             self._spans = Spans()
         self._spans.take(moment.events)

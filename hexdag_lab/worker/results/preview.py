@@ -19,6 +19,7 @@ from numbers import Integral, Number
 from typing import Any, NamedTuple, cast
 
 from ...core.base.safe_text import safe
+from ..metrics import metrics_of
 from ..timeout import RunningCall, Stopped, call_with_timeout
 from .outline import outline_of
 from .preview_html import html_of
@@ -29,7 +30,6 @@ TEXT, PARTS, DEPTH = 1000, 12, 2  #: at most so many characters of a text, parts
 MOST = 64 * 1024  #: bytes of a preview without pictures
 SECONDS = 3.0  #: a preview that takes longer is cut off
 EXACT = 2**53  #: a float, and so a number in a browser, holds the integers up to this one
-VALUE = "value"  #: the name of the metric that a plain number is
 
 
 class Preview(NamedTuple):
@@ -69,16 +69,6 @@ def preview_of(value: Any, own: Callable[[Any], Any] | None = None) -> Preview:
     metrics = metrics_of(value)
     made = _guarded(_made, value) if own is None and _is_plain(value) else _in_time(value, own)
     return made._replace(metrics=metrics)
-
-
-def metrics_of(value: Any) -> dict[str, float]:
-    """The numbers in a result: a plain one is called "value", those of a dict by their keys."""
-    if (number := _number(value)) is not None:
-        return {VALUE: number}
-    if not isinstance(value, Mapping) or len(value) > COLUMNS:
-        return {}
-    found = {name: _number(item) for name, item in value.items() if isinstance(name, str)}
-    return {name: number for name, number in found.items() if number is not None}
 
 
 def _number(value: Any) -> float | None:

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 from ...base.canon import digest
 from ...base.errors import SchemaError
 from .content_digest import SCHEME, ContentDigest, plain_function
+from .defaults import defaults_text
 from .full_digest import FullDigest
 from .reached_names import OWN_SIZE, decorators_of, own_digest, reached_digests
 from .reading import Reading
@@ -50,6 +51,7 @@ class Code:
         reached: Short digests of the helpers, constants and packages that it reaches, by name.
         first: Its digest under the first scheme, if that is not `digest`.
         looks_up: Whether strings in a node's parameters can name globals that it uses. Not journaled.
+        defaults: The defaults of its parameters, for tables: see `defaults_text`. Empty in earlier releases.
     """
 
     name: str
@@ -61,6 +63,7 @@ class Code:
     reached: tuple[tuple[str, str], ...] = field(default=(), compare=False, repr=False, kw_only=True)
     first: bytes = field(default=b"", compare=False, repr=False, kw_only=True)
     looks_up: bool = field(default=False, compare=False, repr=False, kw_only=True)
+    defaults: str = field(default="", compare=False, repr=False, kw_only=True)
     _shape: Shape | None = field(default=None, init=False, compare=False, repr=False)
 
     @property
@@ -111,11 +114,22 @@ def code_of(
     params = _params(fn)
     if version is not None:
         whole = digest(SCHEME, b"version", name.encode(), version.encode())
-        return Code(name, module, whole, params, own=whole[:OWN_SIZE])
+        return Code(name, module, whole, params, own=whole[:OWN_SIZE], defaults=defaults_text(fn, _signature))
     walk = FullDigest(fn, reading or Reading(), given)
     whole = walk.digest()
-    own, reached, first = _details(walk, whole, module)
-    return Code(name, module, whole, params, walk.known, own=own, reached=reached, first=first, looks_up=walk.looks_up)
+    own, reached, first, defaults = _details(walk, whole, module)
+    return Code(
+        name,
+        module,
+        whole,
+        params,
+        walk.known,
+        own=own,
+        reached=reached,
+        first=first,
+        looks_up=walk.looks_up,
+        defaults=defaults,
+    )
 
 
 def class_digest(cls: type) -> bytes:
@@ -131,6 +145,7 @@ class _Details(NamedTuple):
     own: bytes
     reached: tuple[tuple[str, str], ...]
     first: bytes
+    defaults: str
 
 
 # These take more walks, and follow from the digest and the decorators. So code that has not changed is walked once.
@@ -145,7 +160,12 @@ def _details(walk: FullDigest, whole: bytes, module: str) -> _Details:
         first = ContentDigest(walk.root, walk.reading).digest() if walk.extended else whole
         if len(_DETAILS) >= _MAX_DETAILS:
             _DETAILS.clear()
-        found = _DETAILS[key] = _Details(own_digest(walk), reached_digests(walk), b"" if first == whole else first)
+        found = _DETAILS[key] = _Details(
+            own_digest(walk),
+            reached_digests(walk),
+            b"" if first == whole else first,
+            defaults_text(walk.root, _signature),
+        )
     return found
 
 

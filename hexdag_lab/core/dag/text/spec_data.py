@@ -47,6 +47,8 @@ def code_to_record(code: Code) -> dict[str, Any]:
         data["reached"] = " ".join([f"{name}={mark}" for name, mark in code.reached])
     if code.first:
         data["first"] = code.first.hex()
+    if code.defaults:
+        data["defaults"] = code.defaults
     return data
 
 
@@ -132,7 +134,7 @@ def _fraction(value: Any) -> Any:
 
 def _code_from_data(data: Mapping[str, Any]) -> Code:
     params = tuple([(str(name), bool(required), str(kind)) for name, required, kind in data["params"]])
-    more = (data.get("own", ""), data.get("reached", ""), data.get("first", ""))
+    more = (data.get("own", ""), data.get("reached", ""), data.get("first", ""), data.get("defaults", ""))
     return _code(str(data["name"]), str(data["module"]), data["digest"], params, bool(data.get("known", True)), more)
 
 
@@ -144,7 +146,7 @@ def _code(
     content = bytes.fromhex(digest)
     if len(content) != 32:
         raise SchemaError("the digest of code must be 32 bytes in hexadecimal")
-    own, reached, first = more
+    own, reached, first, defaults = more
     return Code(
         name,
         module,
@@ -154,6 +156,7 @@ def _code(
         own=bytes.fromhex(own),
         reached=tuple([item.rpartition("=")[::2] for item in reached.split()]),
         first=bytes.fromhex(first),
+        defaults=defaults,
     )
 
 

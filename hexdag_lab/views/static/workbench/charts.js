@@ -9,21 +9,23 @@ const WIDE = 320, HIGH = 110;
 
 // A curve of [step, value] pairs with its range.
 export function Curve({ name, points }) {
+  const last = points.at(-1)?.[1];
+  points = points.filter(([, y]) => typeof y === "number"); // NaN and infinities come as text
   if (points.length < 2) return null;
   const xs = points.map(([x]) => x), ys = points.map(([, y]) => y);
   const [x0, x1, y0, y1] = [Math.min(...xs), Math.max(...xs), Math.min(...ys), Math.max(...ys)];
   const at = ([x, y]) => `${((x - x0) / (x1 - x0 || 1) * (WIDE - 8) + 4).toFixed(1)},${((y1 - y) / (y1 - y0 || 1) * (HIGH - 12) + 6).toFixed(1)}`;
-  const words = `${name}: ${short(ys[0])} to ${short(ys.at(-1))} in ${points.length} points`;
-  return html`<figure class="curve"><figcaption><b>${name}</b> ${short(ys.at(-1))} <span class="dim">from ${short(y0)} to ${short(y1)}</span></figcaption>
+  const words = `${name}: ${short(ys[0])} to ${short(last)} in ${points.length} points`;
+  return html`<figure class="curve"><figcaption><b>${name}</b> ${short(last)} <span class="dim">from ${short(y0)} to ${short(y1)}</span></figcaption>
     <svg viewBox=${`0 0 ${WIDE} ${HIGH}`} role="img" aria-label=${words}><polyline points=${points.map(at).join(" ")} /></svg></figure>`;
 }
 
 // The same metric of all nodes with one function, to see how this one does.
 export function Bars({ peers, chosen, pick }) {
-  const most = Math.max(...peers.values.map(([, value]) => Math.abs(value))) || 1;
+  const most = Math.max(...peers.values.map(([, value]) => Math.abs(value) || 0)) || 1;
   return html`<div class="bars" role="group" aria-label=${`${peers.metric} of ${peers.of} nodes`}>${peers.values.map(([name, value]) => html`
     <button type="button" key=${name} class=${name === chosen ? "on" : ""} title=${`${name}: ${short(value)}`} aria-label=${`${name}: ${short(value)}`}
-      onClick=${() => pick(name)}><i style=${`height:${Math.max(3, Math.abs(value) / most * 100)}%`} /></button>`)}</div>`;
+      onClick=${() => pick(name)}><i style=${`height:${Math.max(3, (Math.abs(value) || 0) / most * 100)}%`} /></button>`)}</div>`;
 }
 
 export function Preview({ shown, peers, children }) {

@@ -23,7 +23,7 @@ function Results({ pane, chosen, go }) {
     const [x, y] = [a[by.column], b[by.column]], both = typeof x === "number" && typeof y === "number";
     return (by.down ? -1 : 1) * (both ? x - y : String(x ?? "").localeCompare(String(y ?? ""), "en", { numeric: true }));
   });
-  const numeric = pane.heads.map((_, k) => k > 1 && pane.rows.every((row) => typeof row[k] !== "string" || /^$|^-?[\d.,]+(e[-+]?\d+)?$/.test(row[k])));
+  const numeric = pane.heads.map((_, k) => k > 1 && pane.rows.every((row) => typeof row[k] !== "string" || /^$|^nan$|^-?inf$|^-?[\d.,]+(e[-+]?\d+)?$/.test(row[k])));
   const press = (column) => sort({ column, down: by.column === column && !by.down });
   return html`<div class="wide" tabIndex="0"><table class="results"><thead><tr>${pane.heads.map((head, k) => html`<th scope="col" key=${head} class=${numeric[k] ? "number" : ""}
       aria-sort=${by.column === k ? (by.down ? "descending" : "ascending") : "none"}><button type="button" onClick=${() => press(k)}>${head}</button></th>`)}</tr></thead>
@@ -35,11 +35,11 @@ function Results({ pane, chosen, go }) {
 function History({ pane, run, go, acts, may }) {
   const [said, say] = useState(""), [all, setAll] = useState(false), [old, young] = pane.compared;
   const compare = (number) => go({ compared: number === young ? [0, 0] : [Math.max(1, number - 1), number] });
-  return html`<div class="history"><div class="wide" tabIndex="0"><table class="plain rows"><thead><tr>${["version", "time", "by", "change", "reason", "votes", ""].map((head) => html`<th scope="col">${head}</th>`)}</tr></thead><tbody>
-    ${pane.versions.map((v) => html`<tr key=${v.number} class=${v.number === young ? "on" : ""}><th scope="row">v${v.number}</th><td data-head="time">${clock(v.at)}</td><td data-head="by">${v.by}</td><td data-head="change">${v.change}</td><td data-head="reason">${v.reason}</td><td data-head="votes">${v.votes}</td>
+  return html`<div class="history"><div class="wide" tabIndex="0"><table class="plain rows"><thead><tr>${["version", "time", "by", "change", "reason", "votes", ...(pane.objective ? [pane.objective] : []), ""].map((head) => html`<th scope="col">${head}</th>`)}</tr></thead><tbody>
+    ${pane.versions.map((v) => html`<tr key=${v.number} class=${v.number === young ? "on" : ""}><th scope="row">v${v.number}</th><td data-head="time">${clock(v.at)}</td><td data-head="by">${v.by}</td><td data-head="change">${v.change}</td><td data-head="reason">${v.reason}</td><td data-head="votes">${v.votes}</td>${pane.objective && html`<td data-head=${pane.objective}>${v.score}</td>`}
       <td><div class="acts">${v.number > 1 && html`<button type="button" aria-expanded=${String(v.number === young)} onClick=${() => compare(v.number)}>Changes</button>`}
       ${may && v.number < run.version && html`<${Twice} label="Go back to it" again=${`Propose to go back to v${v.number}?`} act=${async () => say(await acts({ act: "revert", to: v.number }) || `Proposed: back to v${v.number}`)} />`}</div></td></tr>`)}
-    ${pane.refused.map((p) => html`<tr key=${p.id} class="dim"><th scope="row">–</th><td data-head="time">${clock(p.at)}</td><td data-head="by">${p.by}</td><td data-head="change">${p.change}</td><td data-head="reason">${p.reason}</td><td data-head="outcome" colspan="2">${p.state}${p.why && `: ${p.why}`}</td></tr>`)}</tbody></table></div>
+    ${pane.refused.map((p) => html`<tr key=${p.id} class="dim"><th scope="row">–</th><td data-head="time">${clock(p.at)}</td><td data-head="by">${p.by}</td><td data-head="change">${p.change}</td><td data-head="reason">${p.reason}</td><td data-head="outcome" colspan=${pane.objective ? 3 : 2}>${p.state}${p.why && `: ${p.why}`}</td></tr>`)}</tbody></table></div>
     ${said && html`<p role="status">${said}</p>`}
     ${pane.diff && html`<h4>v${old} → v${young}</h4><${Markup} text=${pane.diff} />`}
     <h4>Events ${pane.events.length > 12 && html`<button type="button" class="link" onClick=${() => setAll(!all)}>${all ? "show fewer" : "show all"}</button>`}</h4>

@@ -1,0 +1,83 @@
+"""What each version of a run has brought: the receipt of its change, and the value of its objective."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from ...core.machine.explain.work import affected_in, current_results, ended_in, records_in, started_in
+from ...core.runs.metrics import Ranking, function_of, objective_of, rankings
+from ...core.runs.run import NodeRecord
+from .results_shown import Receipt
+from .run_view import RunView
+
+
+def receipt(view: RunView, number: int) -> Receipt:
+    """Return the receipt of the change that made version `number`."""
+    state = view.state
+    dag, old = state.versions[number - 1].dag, state.versions[number - 2].dag
+    affected, objective = affected_in(state, number), objective_of(dag)
+    ran = started_in(state, number) & affected
+    ended = ended_in(state, number, ran | (affected & objective.nodes) if objective else affected)
+    cost = float(sum(dag.nodes[name].cost for name in ran))
+    seconds = sum(rec.seconds for name, rec in ended.records.items() if name in ran)
+    made = _metrics(view, current_results(dag, records_in(state, number), ended))
+
+    # Nodes that the change does not affect count as they were before it, so that it gets no credit for other work.
+    measured = objective.nodes if objective else made
+    functions = {function_of(dag.nodes[name]) for name in measured}
+    if objective is None and len(functions) != 1:
+        return Receipt(ended.done, cost, seconds, "", None, None)
+    earlier = records_in(state, number - 1)
+    peers = [
+        name for name, entry in old.entries.items()
+        if name in measured or ((objective is None or entry.spec.metric) and function_of(entry.spec) in functions)
+    ]  # fmt: skip
+    before = _metrics(view, {name: earlier[name] for name in peers})
+    after = {name: found for name, found in before.items() if name in dag and name not in affected} | made
+    ranking = objective or rankings(dag, after).get(min(made))
+    if ranking is None or (objective is None and len(ranking.nodes) < 2):
+        return Receipt(ended.done, cost, seconds, "", None, None)
+    label = f"best {ranking.metric}" if objective else _label(ranking, dag.nodes[min(made)].code.name)
+    was = ranking._replace(nodes=frozenset(before)).top(before)
+    return Receipt(ended.done, cost, seconds, ranking.metric, was, ranking.top(after), label)
+
+
+def _label(ranking: Ranking, function: str) -> str:
+    return f"{'lowest' if ranking.best == 'min' else 'highest'} {ranking.metric} of {function.rpartition('.')[2]}"
+
+
+def _metrics(view: RunView, records: Mapping[str, NodeRecord]) -> dict[str, Mapping[str, float]]:
+    return {name: found for name, rec in records.items() if (found := view.preview_in(name, rec).metrics)}
+
+
+class Score(NamedTuple):
+    """The objective of a version: the name of its metric, and its best value, if it has a current one."""
+
+    metric: str
+    value: float | None
+
+
+class Scores:
+    """The objective of each version of one run. Values that cannot change any more are read once."""
+
+    def __init__(self) -> None:
+        self._fixed: dict[int, Score | None] = {}
+
+    def of(self, view: RunView) -> dict[int, Score]:
+        """Return the score of each version that has an objective, by its number."""
+        found = {version.number: self._score(view, version.number) for version in view.versions}
+        return {number: score for number, score in found.items() if score is not None}
+
+    def _score(self, view: RunView, number: int) -> Score | None:
+        state = view.state
+        if number in self._fixed and number < state.version:
+            return self._fixed[number]
+        dag = state.versions[number - 1].dag
+        objective = objective_of(dag)
+        ended = ended_in(state, number, objective.nodes if objective else ())
+        found = _metrics(view, current_results(dag, records_in(state, number), ended))
+        score = objective and Score(objective.metric, objective.top(found))
+        if ended.done and number < state.version:
+            self._fixed[number] = score
+        return score
