@@ -54,7 +54,8 @@ def with_objective(outcome: OutcomeText, view: RunView, proposal: Proposal) -> O
     number = proposal.version
     if not outcome.done or number is None or objective_of(view.version(number).dag) is None:
         return outcome
-    return outcome._replace(text=f"{outcome.text}; {receipt(view, number).change}")
+    change = receipt(view, number).change
+    return outcome._replace(text=f"{outcome.text}; {change}") if change else outcome
 
 
 def started_by(state: RunState, proposal: Proposal) -> list[str]:

@@ -179,6 +179,7 @@ def test_tables_and_comparisons_show_defaults_inputs_and_nested_values(lab: hx.L
     table = run.table()
     assert list(table.index) == ["fit_2", "fit_10"]
     assert table.iloc[0, 3:].to_dict() == {
+        "params.api_key": "<hidden>",
         "params.config.layers": 4,
         "params.config.optimizer.rate": 0.5,
         "params.depth": 3,

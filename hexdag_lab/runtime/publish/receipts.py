@@ -8,6 +8,7 @@ from typing import NamedTuple
 from ...core.machine.explain.work import affected_in, current_results, ended_in, records_in, started_in
 from ...core.runs.metrics import Ranking, function_of, objective_of, rankings
 from ...core.runs.run import NodeRecord
+from ...core.runs.value import Kept
 from .results_shown import Receipt
 from .run_view import RunView
 
@@ -63,6 +64,7 @@ class Scores:
 
     def __init__(self) -> None:
         self._fixed: dict[int, Score | None] = {}
+        self._read: dict[Kept | None, Mapping[str, float]] = {}  # most results are in many versions
 
     def of(self, view: RunView) -> dict[int, Score]:
         """Return the score of each version that has an objective, by its number."""
@@ -76,8 +78,14 @@ class Scores:
         dag = state.versions[number - 1].dag
         objective = objective_of(dag)
         ended = ended_in(state, number, objective.nodes if objective else ())
-        found = _metrics(view, current_results(dag, records_in(state, number), ended))
+        results = current_results(dag, records_in(state, number), ended)
+        found = {name: self._metrics(view, name, rec) for name, rec in results.items()}
         score = objective and Score(objective.metric, objective.top(found))
         if ended.done and number < state.version:
             self._fixed[number] = score
         return score
+
+    def _metrics(self, view: RunView, name: str, rec: NodeRecord) -> Mapping[str, float]:
+        if (kept := rec.preview or rec.result) not in self._read:
+            self._read[kept] = view.preview_in(name, rec).metrics
+        return self._read[kept]

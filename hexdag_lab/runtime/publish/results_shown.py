@@ -160,9 +160,9 @@ class Receipt(NamedTuple):
 
     @property
     def change(self) -> str:
-        """The values as text: "best rmse 20 -> 50"; empty without a metric."""
+        """The values as text: "best rmse 20 -> 50"; empty without any."""
         before, after = ("-" if value is None else f"{value:g}" for value in (self.before, self.after))
-        return f"{self.label} {before} -> {after}" if self.metric else ""
+        return f"{self.label} {before} -> {after}" if (self.before, self.after) != (None, None) else ""
 
     def __str__(self) -> str:
         text = "; ".join(filter(None, [f"{self.seconds:.1f} s of work, cost {self.cost:g}", self.change]))

@@ -9,7 +9,7 @@ from typing import Any
 
 from ...core.base.errors import HexdagError
 from ...core.base.typed import OBJECT, Typed
-from ...core.dag.code.defaults import SECRET, defaults_in
+from ...core.dag.code.defaults import defaults_in, masked
 from ...core.dag.code.params import as_given
 from ...core.dag.code_text import is_text
 from ...core.dag.dag import Entry
@@ -22,12 +22,10 @@ LARGEST_INPUT = 4096  #: bytes; a larger input is data, and is shown by its size
 
 def input_shown(name: str, kept: Kept, read: Callable[[Kept], Any]) -> Any:
     """Return the value of a small input of a run, or else text that differs if the value differs."""
-    if SECRET.search(name):
-        return "<hidden>"
     if kept.size <= LARGEST_INPUT:
         with suppress(HexdagError, OSError):
             if not getattr(value := read(kept), "shape", ()):  # an array or a frame does not fit into a cell
-                return value
+                return masked(name, value)
     return f"<{kept.size:,} bytes, {kept.sha256[:8]}>"
 
 

@@ -18,14 +18,15 @@ from ...base.codec import decode_data, encode_data
 from ...base.typed import Typed, kind_of
 
 LONGEST = 500  #: characters of one default; a longer one is data, not a setting
-SECRET = re.compile(r"(?:^|[_.-])(?:api_?key|auth|credentials?|dsn|key|passw(?:or)?d|pwd|secret|token)$", re.IGNORECASE)
-"""Matches the names of parameters whose values are not shown."""
-
+_SECRET = re.compile(
+    r"(?:^|[_.-])(?:(?:access|api|private|secret)_?key|auth|credentials?|passw(?:or)?d|pwd|secret|token)$",
+    re.IGNORECASE,
+)
 _URL_WITH_PASSWORD = re.compile(r"://[^/\s]*:[^/\s]*@")
 
 
 def defaults_text(fn: Callable[..., Any], signature_of: Callable[[Any], inspect.Signature]) -> str:
-    """Return a function's defaults as JSON, without secrets and without those that are large or not plain data."""
+    """Return a function's defaults as JSON, with secrets masked, and without those that are large or not plain data."""
     if type(fn) is FunctionType and not (fn.__dict__ or fn.__defaults__ or fn.__kwdefaults__):
         return ""
     try:
@@ -36,11 +37,11 @@ def defaults_text(fn: Callable[..., Any], signature_of: Callable[[Any], inspect.
     for p in parameters:
         with suppress(Exception):  # a default can be any object
             large = isinstance(p.default, Sized) and len(p.default) > LONGEST
-            if p.default is p.empty or large or SECRET.search(p.name):
+            if p.default is p.empty or large:
                 continue
-            data = encode_data(plain(p.default, _as_plain))
-            if len(text := json.dumps(data)) <= LONGEST and not _URL_WITH_PASSWORD.search(text):
-                found[p.name] = _without_secrets(data)
+            data = encode_data(masked(p.name, plain(p.default, _as_plain)))
+            if len(json.dumps(data)) <= LONGEST:
+                found[p.name] = data
     return json.dumps(found, separators=(",", ":")) if found else ""
 
 
@@ -54,10 +55,14 @@ def _as_plain(value: Any, copy: Callable[[Any], Any]) -> Any:
     return plain(value)
 
 
-def _without_secrets(data: Any) -> Any:
-    if not isinstance(data, dict):
-        return data
-    return {key: _without_secrets(item) for key, item in data.items() if not SECRET.search(key)}
+def masked(name: str, value: Any) -> Any:
+    """Return a value with "<hidden>" for each text that is named like a secret, or is a URL with a password."""
+    if isinstance(value, dict):
+        return {key: masked(name if _SECRET.search(name) else str(key), item) for key, item in value.items()}
+    if type(value) in (list, tuple):
+        return type(value)(masked(name, item) for item in value)
+    secret = isinstance(value, str | bytes) and (_SECRET.search(name) or _URL_WITH_PASSWORD.search(str(value)))
+    return "<hidden>" if secret else value
 
 
 @lru_cache(maxsize=1000)
