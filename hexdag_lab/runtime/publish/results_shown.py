@@ -9,7 +9,7 @@ from ...core.base.errors import SchemaError
 from ...core.base.field_types import full_repr
 from ...core.base.natural_order import natural
 from ...core.base.safe_text import safe
-from ...core.dag.code_text import SOURCE, is_text
+from ...core.dag.code_text import SOURCE, TEXT_PARAMS, is_text
 from ...core.dag.diff import Diff, diff
 from ...worker.metrics import as_json, as_number
 from ...worker.results.preview import NONE, Preview
@@ -121,7 +121,8 @@ def _values(view: RunView, name: str, *, defaults: bool) -> dict[str, Any]:
     if name not in view.dag:
         return {}
     spec = view.dag.nodes[name]
-    return view.settings(name, defaults=defaults) | ({SOURCE: spec.params.get(SOURCE)} if is_text(spec) else {})
+    text = ({SOURCE} if defaults else TEXT_PARAMS) if is_text(spec) else ()
+    return view.settings(name, defaults=defaults) | {key: spec.params[key] for key in text if key in spec.params}
 
 
 def _changes(node: str, old: Mapping[str, Any], new: Mapping[str, Any]) -> list[Change]:
