@@ -201,7 +201,7 @@ def _restored(task: Task, world: Services) -> Any:
 
 def _earlier_metrics(task: Task, world: Services) -> Metrics:
     """The metrics of an attempt, which can continue those of the last checkpoint."""
-    kept = task.bookmark and task.bookmark.metrics
+    kept = None if task.bookmark is None else task.bookmark.metrics
     if kept is not None and kept.codec == "json":
         with suppress(HexdagError, OSError):  # a lost curve must not fail the node
             return Metrics(read(kept, world.fetch))

@@ -44,7 +44,7 @@ def as_number(value: Any) -> float | None:
             if value.shape != () or getattr(value.dtype, "kind", "f") not in "iuf":
                 return None
             value = getattr(value, read)()
-        if isinstance(value, Real | Decimal) and not isinstance(value, bool):
+        if type(value) is not bool and isinstance(value, Real | Decimal):
             return float(value)
     return None
 

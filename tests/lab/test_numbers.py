@@ -174,6 +174,7 @@ def tuned(seed: int, config: dict[str, Any], depth: int = 3, api_key: str = "swo
     return {"test": {"accuracy": 1 - config["optimizer"].rate}}
 
 
+@pytest.mark.slow
 def test_tables_and_comparisons_show_defaults_inputs_and_nested_values(lab: hx.Lab) -> None:
     nodes = [hx.node(tuned).as_node(f"fit_{n}", config={"optimizer": Optimizer(1 / n), "layers": 4}) for n in (10, 2)]
     run = finished(lab, *nodes, inputs={"seed": 7})

@@ -46,7 +46,7 @@ def affected_in(state: RunState, number: int) -> set[str]:
 
 def ended_in(state: RunState, number: int, names: Iterable[str]) -> Ended:
     """Return how some nodes of a version ended, also if that was after later versions that did not affect them."""
-    waiting, records = set(names), {}
+    waiting, records = set(names), dict[str, NodeRecord]()
     for later in range(number, state.version + 1):
         now = records_in(state, later)
         if later > number:
