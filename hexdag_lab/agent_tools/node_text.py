@@ -13,6 +13,7 @@ from ..agents.prompt_context import TOKENS, WORDS, framed, framed_lines, node_li
 from ..core.dag.code_text import undecorated
 from ..core.machine.explain.outdated import outdated
 from ..lab import Run
+from ..worker.failures import shortened
 from ..worker.results.preview import Preview, parts_of
 from .assistant_view import AssistantView
 
@@ -46,7 +47,9 @@ def _error(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
     if not node.failure:
         return ""
     said = framed(node.failure, f"error of {name}")
-    trace = framed_lines(node.trace, f"traceback of {name}", tokens - tokens_of(said), end=True) if node.trace else ""
+    room = tokens - tokens_of(said)
+    lines = node.trace if tokens_of(node.trace) < room // 2 else shortened(node.trace)
+    trace = framed_lines(lines, f"traceback of {name}", room, end=True) if lines else ""
     return f"{said}\n{trace}".rstrip()
 
 

@@ -17,6 +17,7 @@ from ..core.machine.state import RunState
 from ..core.runs.run import SETTLED, Failure, NodeState, RunStatus
 from ..runtime.publish.run_view import RunView
 from .connection.connection import Connection
+from .tracebacks import caused_by
 from .waiting import people_only, wait
 
 STORED_WITHIN = 10.0  #: seconds that going back waits for results which are being stored
@@ -43,7 +44,10 @@ def outcome(view: RunView) -> dict[str, Any]:
                 partial[name] = view.result(name)
     bad = [f"{name}: {node.failure}" for name, node in view.nodes.items() if node.state == "FAILED"]
     warn_of_outdated(view, partial)
-    raise RunFailed(f"run {view.id} is {view.status}" + (f" ({'; '.join(bad)})" if bad else ""), partial)
+    error = RunFailed(f"run {view.id} is {view.status}" + (f" ({'; '.join(bad)})" if bad else ""), partial)
+    failed = [rec for _, rec in sorted(view.state.nodes.items()) if rec.state is NodeState.FAILED and rec.failure]
+    first = min(failed, key=lambda rec: rec.excused, default=None)
+    raise error if first is None or first.failure is None else caused_by(error, first.failure)
 
 
 def remake_lost(connection: Connection, state: RunState) -> bool:
@@ -72,15 +76,8 @@ def awaited_result(connection: Connection, run_id: str, name: str, timeout: floa
             rec = state.nodes[node]
             if rec.state is NodeState.FAILED and rec.failure and (node == name or not rec.excused):
                 text = f"{node} failed" if node == name else f"{name} has no result, because {node} failed"
-                raise _error(f"{text}: {rec.failure}", rec.failure) from NodeTraceback(safe(rec.failure.trace))
+                raise caused_by(_error(f"{text}: {rec.failure}", rec.failure), rec.failure)
     return RunView(state, connection.client.reader(run_id)).result(name)
-
-
-class NodeTraceback(Exception):
-    """The traceback of a node on its worker, as the cause of its error."""
-
-    def __str__(self) -> str:
-        return f"\n{self.args[0]}"
 
 
 def _error(text: str, failure: Failure) -> RunFailed:

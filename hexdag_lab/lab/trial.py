@@ -13,6 +13,7 @@ from ..core.runs.trial import Trial, Tried
 from ..runtime.publish.run_view import preview
 from ..worker.results.preview import Preview
 from .connection.connection import Connection
+from .tracebacks import caused_by
 from .waiting import wait
 
 
@@ -67,7 +68,9 @@ class TrialHandle(Mapping[str, Any]):
         self._wait(timeout)
         bad = [f"{name}: {tried.why}" for name, tried in self.nodes.items() if tried.state is NodeState.FAILED]
         if bad:
-            raise RunFailed(f"the trial of {self._proposal} has failed ({'; '.join(bad)})", dict(self))
+            error = RunFailed(f"the trial of {self._proposal} has failed ({'; '.join(bad)})", dict(self))
+            failure = next((tried.failure for tried in self.nodes.values() if tried.failure), None)
+            raise error if failure is None else caused_by(error, failure)
         return dict(self)
 
     def _wait(self, timeout: float | None = None) -> None:

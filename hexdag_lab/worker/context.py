@@ -56,6 +56,7 @@ class Note:
         left_out: The number of lines that were dropped before these.
         passing: Whether the line will be overwritten, as in a progress bar.
         metric: The name, value and step (or None) of a number that `RunContext.metric` reported.
+        output: All that the attempt has displayed so far, as JSON. Only its cell in a notebook gets such a note.
     """
 
     at: float
@@ -68,6 +69,7 @@ class Note:
     left_out: int = 0
     passing: bool = False
     metric: tuple[Any, ...] = ()
+    output: str = ""
 
 
 @record
@@ -83,7 +85,7 @@ class Notes:
     def of(cls, notes: Sequence[Note]) -> Notes:
         """Pack the notes of one attempt. Common fields are stored once."""
         first = notes[0]
-        rows = tuple((n.at, n.text, n.fraction, n.stream, n.left_out, n.passing, n.metric) for n in notes)
+        rows = tuple((n.at, n.text, n.fraction, n.stream, n.left_out, n.passing, n.metric, n.output) for n in notes)
         return cls(first.node, first.fence, first.attempt, rows)
 
     def each(self) -> Iterator[Note]:

@@ -33,6 +33,7 @@ from .calls import (
     validated_output,
     with_positional,
 )
+from .cell.capture import Cell, NoCell
 from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend, enter
 from .failures import failure_of
 from .files.watch import Watch
@@ -91,6 +92,7 @@ def execute(
     """Run one attempt. `upstream` has the outcomes of the inputs that were made in the pool."""
     if not all(outcome.ok for outcome in upstream.values()):
         return NOTHING
+    cell = Cell(task, say) if task.in_notebook else NoCell()
     say(ms.Started(time.time(), task.node, task.fence, world.worker))
     began = time.perf_counter()
 
@@ -113,7 +115,7 @@ def execute(
         if loaded.has_safe_points:
             points.reach(None)
         try:
-            with printing(tell) as printed:
+            with printing(tell, cell.copy) as printed, cell.recording(printed):
 
                 def save(state: Any, bookmark: Bookmark | None) -> None:
                     printed.flush()
@@ -132,6 +134,7 @@ def execute(
                 took = seconds()
                 files = watch.files()
                 made = _original(value)
+                cell.show_result(value, loaded.preview)
                 preview = _preview(loaded, value, made, ctx, world)
         except Skip as skip:
             say(ms.Skipped(time.time(), task.node, task.fence, seconds(), skip.why))
@@ -144,11 +147,12 @@ def execute(
             )
             return NOTHING
         del value, arguments, ctx  # a node may return one of its inputs, and `apart` counts references to it
-        return _finished(task, made.apart(), took, preview, say, world, sampled, files)
+        return _finished(task, made.apart(), took, preview, say, world, sampled, files, cell.kept(world.keep))
     except Displaced:  # the node runs on another worker now, so reports of this attempt do not count
         return NOTHING
     except BaseException as error:  # the user's code may raise anything
-        say(ms.Failed(time.time(), task.node, task.fence, seconds(), failure_of(error), world.worker))
+        failure = replace(failure_of(error), output=cell.kept(world.keep))
+        say(ms.Failed(time.time(), task.node, task.fence, seconds(), failure, world.worker))
         return NOTHING
 
 
@@ -286,9 +290,14 @@ def _finished(
     world: Services,
     sampled: bool,
     files: Files | None,
+    output: Kept | None,
 ) -> AttemptOutcome:
     def report(result: Kept) -> None:
-        say(ms.Succeeded(time.time(), task.node, task.fence, seconds, result, world.worker, preview, sampled, files))
+        say(
+            ms.Succeeded(
+                time.time(), task.node, task.fence, seconds, result, world.worker, preview, sampled, files, output
+            )
+        )
 
     # A node with side effects must not run again if its worker dies, so save its result before reporting success.
     at_once = task.durable or (task.durable is None and task.effects and world.keep is not None)

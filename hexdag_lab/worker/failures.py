@@ -10,9 +10,10 @@ import traceback
 from contextlib import suppress
 from dataclasses import replace
 from email.utils import parsedate_to_datetime
-from itertools import zip_longest
+from itertools import groupby, zip_longest
 from math import isfinite
 from pathlib import Path
+from types import TracebackType
 from typing import Any
 
 from ..core.base.errors import HexdagError, NoRetry, SchemaError
@@ -109,14 +110,38 @@ def with_sources(trace: str) -> str:
     found = []
     for line, following in zip_longest(lines, lines[1:], fillvalue=""):
         found.append(line)
-        frame = _FRAME.fullmatch(line.rstrip("\n"))
+        frame = FRAME.fullmatch(line.rstrip("\n"))
         if frame is not None and not following.startswith("    "):
             source = linecache.getline(frame[1], int(frame[2])).strip()
             found += [f"    {source}\n"] if source else []
     return "".join(found)
 
 
-_FRAME = re.compile(r'  File "(.+)", line (\d+), in .+')
+def shortened(trace: str) -> str:
+    """A trace with only the last of consecutive frames in installed packages, so that the user's lines stand out."""
+    parts = []
+    for installed, group in groupby(frames_in(trace), key=lambda frame: bool(_INSTALLED.match(frame))):
+        frames = list(group)
+        if installed and len(frames) > 2:
+            frames = [f"  [{len(frames) - 1} frames in libraries]\n", frames[-1]]
+        parts += frames
+    return "".join(parts)
+
+
+def frames_in(trace: str) -> list[str]:
+    """The parts of a trace: each frame with its source, and each line between frames."""
+    return [part for part in re.split(r"(?m)^(?!    )", trace) if part]
+
+
+def user_frames(tb: TracebackType | None) -> str:
+    """A traceback of this process as a trace, without the frames of this package and of IPython."""
+    own = (f"{_PACKAGE}{os.sep}", f"{os.sep}IPython{os.sep}")
+    frames = [frame for frame in traceback.extract_tb(tb) if not any(part in frame.filename for part in own)]
+    return "".join(traceback.format_list(frames))
+
+
+FRAME = re.compile(r'  File "(.+)", line (\d+), in (.+)')
+_INSTALLED = re.compile(r'  File "(.*[/\\](site|dist)-packages[/\\]|.*\.px[di]"|.*\.pyx")')
 
 
 def _ours(filename: str) -> bool:

@@ -26,6 +26,8 @@ MAX_LINES = 40  #: lines in a note; if there are more, the last ones are kept
 MAX_LENGTH = 1000  #: characters of a line
 STREAMS = ("stdout", "stderr")
 
+Copy = Callable[[str, str], None]
+
 
 class Output(NamedTuple):
     """Lines of one stream, after `left_out` lines that were dropped. `passing`: the line is not complete, or will be
@@ -38,10 +40,10 @@ class Output(NamedTuple):
 
 
 class Printed:
-    """The output of one attempt. `tell(output)` gets its lines in order."""
+    """The output of one attempt. `tell(output)` gets its lines in order, and `copy(stream, text)` each write."""
 
-    def __init__(self, tell: Callable[[Output], None]) -> None:
-        self._tell = tell
+    def __init__(self, tell: Callable[[Output], None], copy: Copy | None = None) -> None:
+        self._tell, self._copy = tell, copy
         self._lines: deque[tuple[str, str]] = deque()
         self._left_out = 0
         self._open: dict[str, _Open] = {}  # filled on the first write, because most attempts print nothing
@@ -58,6 +60,8 @@ class Printed:
 
     def write(self, stream: str, text: str) -> None:
         """Add text, and send it now or soon."""
+        if self._copy is not None:
+            self._copy(stream, text)
         with self._lock:
             if not self._open:
                 self._open = {name: _Open() for name in STREAMS}
@@ -213,9 +217,9 @@ _replacements: deque[_Stream] = deque(maxlen=64)
 
 
 @contextmanager
-def printing(tell: Callable[[Output], None]) -> Iterator[Printed]:
+def printing(tell: Callable[[Output], None], copy: Copy | None = None) -> Iterator[Printed]:
     """Capture the output of the current context."""
-    printed = Printed(tell)
+    printed = Printed(tell, copy)
     _replace_streams()
     before = _printed.set(printed)
     try:

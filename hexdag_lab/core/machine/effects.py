@@ -76,6 +76,7 @@ class Index(NamedTuple):
     preview: Kept | None = None
     files: Files | None = None
     scheme: int = 2  # of the digests in the key
+    output: Kept | None = None
 
 
 class AskVote(NamedTuple):

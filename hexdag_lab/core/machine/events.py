@@ -236,6 +236,7 @@ class NodeReused(Event):
     made: Made
     why: str
     files: Files | None = None
+    output: Kept | None = None
 
 
 # -- agents

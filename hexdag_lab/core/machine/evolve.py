@@ -81,6 +81,7 @@ def _run_started(state: RunState, e: ev.RunStarted) -> RunState:
             records[name] = records[name]._replace(
                 why=known.why if known.by else why, seconds=known.seconds, code=known.code, stale=known.stale,
                 set_by=known.by, preview=known.preview, files=known.files, changed_file=known.changed_file,
+                output=known.output,
             )  # fmt: skip
     left = sum(rec.state not in SETTLED for rec in records.values())
     state = state._replace(nodes=type(state.nodes)(records), left=left)
@@ -202,7 +203,7 @@ def _begun_again(rec: NodeRecord, e: ev.NodeRepeated) -> NodeRecord:
 
 
 def _result_held(state: RunState, e: ev.ResultHeld) -> RunState:
-    held = FrozenDict({**state.held, e.node: (e.fence, e.seconds, e.result, e.worker, e.preview, e.files)})
+    held = FrozenDict({**state.held, e.node: (e.fence, e.seconds, e.result, e.worker, e.preview, e.files, e.output)})
     return state._replace(held=held)
 
 
@@ -211,7 +212,7 @@ def _node_succeeded(state: RunState, e: ev.NodeSucceeded) -> RunState:
     paid = {} if rec.begun else charge(state, e.node, rec)  # the report of its start was lost
     done = rec._replace(
         state=NodeState.SUCCEEDED, submitted=False, result=e.result, preview=e.preview, seconds=e.seconds, why="",
-        failure=None, files=e.files, changed_file="",
+        failure=None, files=e.files, changed_file="", output=e.output,
         worker=e.worker or rec.worker, started=rec.started + (not rec.begun), begun=rec.begun or 1,
         saved=None, waits_for="", version=e.version,
         reuse=made(state, rec.reuse, e.seq), place="",

@@ -256,6 +256,7 @@ class Succeeded:
     preview: Kept | None = None
     sampled: bool = False
     files: Files | None = None
+    output: Kept | None = None
 
 
 @record

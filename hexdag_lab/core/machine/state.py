@@ -30,6 +30,8 @@ from ..votes.proposal import Proposal, ProposalState
 from ..votes.question import Question
 from ..votes.trust import Trust
 
+AS_IN = "as in "  #: how the reasons of changes begin that come from a notebook's cells
+
 
 class Version(NamedTuple):
     """One version of a run's graph.
@@ -149,7 +151,7 @@ class RunState(NamedTuple):
     outstanding: int = 0
     left: int = 0
     dues: FrozenDict[float] = FrozenDict()
-    held: FrozenDict[tuple[int, float, Kept, str, Kept | None, Files | None]] = FrozenDict()
+    held: FrozenDict[tuple[int, float, Kept, str, Kept | None, Files | None, Kept | None]] = FrozenDict()
     moves: FrozenDict[Moving] = FrozenDict()
     waiters: FrozenDict[tuple[str, ...]] = FrozenDict()
     claims: FrozenDict[Claim] = FrozenDict()

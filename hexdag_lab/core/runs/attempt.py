@@ -70,6 +70,7 @@ class Task(NamedTuple):
     bookmark: Bookmark | None = None  # of `saved`
     files: tuple[str, ...] = ()  # those that the node declares
     site: Site | None = None  # where the lab is; None: files are not watched
+    in_notebook: bool = False  # its output is recorded for a cell
 
     @property
     def id(self) -> AttemptId:

@@ -65,8 +65,8 @@ class Made(NamedTuple):
 
 class Found(NamedTuple):
     """The answer to the look-up of an action key: the result. If there is none, `before` is the recipe of the last
-    result of a node with the same name, and `run` its run. `files` are those of the result; `changed_file` says why a
-    stored result cannot be used."""
+    result of a node with the same name, and `run` its run. `files` and `output` are those of the result;
+    `changed_file` says why a stored result cannot be used."""
 
     node: str
     key: str
@@ -75,6 +75,7 @@ class Found(NamedTuple):
     run: str = ""
     files: Files | None = None
     changed_file: str = ""
+    output: Kept | None = None
 
 
 for _kind in (KeyedInput, Part, Recipe, Made, Found):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import field
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -83,6 +84,7 @@ class Failure:
     types        the names of its class and of those that it derives from
     final        another attempt would fail as well
     retry_after  seconds that a server wants to be left alone
+    output       what the attempt printed and displayed before, for its cell in a notebook
     """
 
     kind: str
@@ -91,6 +93,7 @@ class Failure:
     types: tuple[str, ...] = ()
     final: bool = False
     retry_after: float | None = None
+    output: Kept | None = field(default=None, repr=False)
 
     def __str__(self) -> str:
         return safe(f"{self.kind}: {self.message}" if self.message else self.kind)
@@ -135,6 +138,7 @@ class NodeRecord(NamedTuple):
     bookmark   the answers and proposals that `saved` already accounts for
     files      the files that its result was made of; None: they are not watched
     changed_file  how these files had changed when they were last compared: "data/a.csv changed"
+    output     what its attempt printed and displayed, for its cell in a notebook
     """
 
     state: NodeState = N.WAITING
@@ -177,6 +181,7 @@ class NodeRecord(NamedTuple):
     bookmark: Bookmark = Bookmark()
     files: Files | None = None
     changed_file: str = ""
+    output: Kept | None = None
 
     def is_new(self, fence: int, repeat: int) -> bool:
         """Whether an execution of one of its last submissions has not been counted yet."""
@@ -221,6 +226,7 @@ class Outcome:
     preview: Kept | None = None
     files: Files | None = None
     changed_file: str = ""
+    output: Kept | None = None
 
 
 def backoff(seconds: float, failures: int) -> float:

@@ -28,6 +28,7 @@ class Tried:
     failure: Failure | None = None
     sampled: bool = False
     files: Files | None = None
+    output: Kept | None = None
 
 
 @record

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import inspect
 import linecache
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 
 from ...core.dag.code.function_code import code_of
@@ -16,12 +16,11 @@ from ...core.dag.code_change import changed_names, same_code, same_node
 from ...core.dag.code_text import is_text, own_params, undecorated
 from ...core.dag.node import NodeSpec
 from ...core.dag.text.spec_data import PLAIN_FIELDS
-from ...core.machine.state import RunState, Version
+from ...core.machine.state import AS_IN, RunState, Version
 from ...runtime.artifacts.shipping import Shipping
 from ...worker.ship import function_text
 from ..source_change import rewritten, source_of
 
-AS_IN = "as in "  #: how the reasons of changes begin that come from a notebook's cells
 _OPTIONS = (*(name for name in PLAIN_FIELDS if name not in ("blob", "version")), "requires", "cost")
 
 
@@ -41,6 +40,17 @@ class History(NamedTuple):
 
 def history(state: RunState, name: str) -> History:
     """Return the history of a node."""
+    return next((found for _, found in reversed(list(_histories(state, name)))), History())
+
+
+def own_code(state: RunState, name: str, owner: str) -> set[str]:
+    """Return the digests of the code that the cells of `owner` have given to a node, in hexadecimal."""
+    given = (found.given for version, found in _histories(state, name) if version.by == owner and not found.decided)
+    return {spec.code.digest.hex() for spec in given if spec is not None and not is_text(spec)}
+
+
+def _histories(state: RunState, name: str) -> Iterator[tuple[Version, History]]:
+    """Yield each version that has changed a node, with the node's history until then."""
     found, before = History(), None
     for version in state.versions:
         entry = version.dag.entries.get(name)
@@ -52,7 +62,7 @@ def history(state: RunState, name: str) -> History:
             found = found._replace(decided=True, approved=spec)
         elif not _is_merged(found, spec):
             found = History(spec)
-    return found
+        yield version, found
 
 
 def _is_notebooks(state: RunState, version: Version) -> bool:

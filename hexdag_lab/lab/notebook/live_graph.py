@@ -21,19 +21,19 @@ from ...core.dag.changeset import Changeset
 from ...core.dag.followers import FollowingRun, followers
 from ...core.dag.node import part_of
 from ...core.machine.proposals.other_results import rerun_stale
-from ...core.machine.state import RunState
+from ...core.machine.state import AS_IN, RunState
 from ...core.runs.inputs import readers
 from ...core.runs.value import Kept
 from ...core.votes.proposal import Proposal, ProposalState
 from ...runtime.publish.feed import Feed
-from ...runtime.publish.run_view import RunView
+from ...runtime.publish.run_view import Read, RunView
 from ..connection.connection import Connection
 from ..file_check import changed_file, check_files
 from ..kernel import current_shell, deleted_cells
 from ..proposal import ProposalHandle, submit
 from ..results import STORED_WITHIN, awaited_result, warn_of_outdated
 from ..waiting import needed, wait
-from .approved import AS_IN, history, merged
+from .approved import history, merged
 from .definitions import Defined, definitions_in
 from .follower import NotebookClaim, notebook_name
 from .graph_update import GraphUpdate, content, graph_update
@@ -124,7 +124,17 @@ class LiveGraph(FollowingRun):
     @property
     def view(self) -> RunView:
         """The run as it is now, without an update."""
-        return RunView(self.feed.state, self._connection.client.reader(self.run_id), behind=self.sync.behind)
+        return RunView(self.feed.state, self.read, behind=self.sync.behind)
+
+    @property
+    def read(self) -> Read:
+        """Reads the run's stored values."""
+        return self._connection.client.reader(self.run_id)
+
+    @property
+    def owner(self) -> str:
+        """The person in whose name the cells change the graph."""
+        return self._connection.owner.id
 
     def stop(self) -> None:
         """Stop following the cells. The run stays as it is."""

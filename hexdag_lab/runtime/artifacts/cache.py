@@ -37,6 +37,8 @@ def entries(run: str, index: Index) -> dict[str, bytes]:
     }
     if index.preview is not None:
         row["preview"] = dumps(index.preview).decode()
+    if index.output is not None:
+        row["output"] = dumps(index.output).decode()
     if index.files is not None:
         row["files"] = dumps(index.files).decode()
     last = {"run": run, "recipe": dumps(index.recipe).decode()}
@@ -96,7 +98,8 @@ class Cache:
         preview = loads(row["preview"]) if "preview" in row else None
         made = Made(run, node, int(row["version"]), float(row["seconds"]), event.result, preview)
         here = await asyncio.to_thread(self._shipping.has, made.result, f"the cached result of {node}")
-        return Found(wanted, key, made, files=files) if here else None
+        output = loads(row["output"]) if "output" in row else None
+        return Found(wanted, key, made, files=files, output=output) if here else None
 
     async def _before(self, node: str) -> tuple[Recipe | None, str]:
         value = await self._store.get(store_schema.last(node))

@@ -36,6 +36,7 @@ class Feed:
         self.state = state or RunState()
         self.events = Past()
         self.notes: dict[str, Any] = {}
+        self.displayed: dict[str, Note] = {}  #: by running node, the latest note with its `output`
         self.log = Log()
         self._metrics: dict[str, tuple[int, Metrics]] = {}  # of running nodes, with their attempt
         self.broken: Exception | None = None  #: why no states arrive now
@@ -73,6 +74,9 @@ class Feed:
         with self._lock:
             self.state = state
             self.events.extend(events)
+            if self.displayed:
+                running = (name for name in self.displayed if name in state.nodes and state.nodes[name].submitted)
+                self.displayed = {name: self.displayed[name] for name in running}
             for observer in self._observers:
                 observer.tell(events)
             met, self._waiting = _split(self._waiting, state)
@@ -93,6 +97,12 @@ class Feed:
         if rec is None or rec.fence != said.fence:
             return  # it is from an attempt that is not wanted any more
         notes = [said] if isinstance(said, Note) else list(said.each())
+        if shown := [note for note in notes if note.output]:
+            self.displayed[said.node] = shown[-1]
+            notes = [note for note in notes if not note.output]
+            if not notes:
+                self._tell_readers()
+                return
         self.notes[said.node] = notes[-1]
         self.log.add_all(notes)
         self._measure(notes)

@@ -4,28 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from IPython.display import DisplayHandle, display
+from IPython.display import display
 
 from ...core.base.safe_text import safe
-from ...core.runs.run import NodeState
 from ...lab.kernel import in_kernel
 from ...lab.notebook.live_graph import LiveGraph
 from ...lab.results import listed
 from ...runtime.publish.run_view import RunView
-
-SHORT = 200  #: characters of a result that a cell shows
+from .node_displays import NodeDisplays
 
 
 class LiveCells:
-    """Shows the state of each node below its cell, and prints each remark of a sync once."""
+    """Shows the output of each node below its cell, and prints each remark of a sync once."""
 
     def __init__(self, graph: LiveGraph) -> None:
         self._graph, self._told = graph, set[str]()
-        self._shown: dict[DisplayHandle, tuple[list[str], str]] = {}  # the nodes of each output, and its text
-        graph.on_sync, graph.on_cell = self._synced, self._cell_ended
-        graph.on_stop = graph.feed.observe(lambda event: self._redraw())
-
-    # -- remarks
+        self._displays = NodeDisplays(graph)
+        graph.on_sync, graph.on_cell, graph.on_stop = self._synced, self._displays.cell_ended, self._displays.stop
 
     def _synced(self) -> None:
         view = self._graph.view
@@ -40,7 +35,7 @@ class LiveCells:
         if fresh and in_kernel():
             self._offer(view)
         self._told = {*remarks, *marks}
-        self._redraw()
+        self._displays.synced()
 
     def _remarks(self, view: RunView) -> Iterator[str]:
         sync, defined = self._graph.sync, self._graph.defined
@@ -87,31 +82,3 @@ class LiveCells:
         what = f"{listed(old)}: {sum(view.state.nodes[name].seconds for name in old):.0f} s of work"
         kept = "the results stay as they are, marked as outdated"
         display(AskWidget(what, self._graph.run_stale, "Run again", "Keep results", kept))
-
-    # -- the nodes of a cell
-
-    def _cell_ended(self, names: list[str]) -> None:
-        if not names:
-            return
-        text = "\n".join(f"{name}: new" for name in names)
-        handle = display({"text/plain": text}, raw=True, display_id=True)
-        others = {old: shown for old, shown in self._shown.items() if not set(shown[0]) <= set(names)}
-        self._shown = {**others, handle: (names, text)}
-
-    def _redraw(self) -> None:
-        view, shown = self._graph.view, self._shown
-        for handle, (names, before) in list(shown.items()):
-            text = safe("\n".join(self._line(view, name) for name in names))
-            if text != before:
-                shown[handle] = names, text
-                handle.update({"text/plain": text}, raw=True)
-
-    def _line(self, view: RunView, name: str) -> str:
-        rec, behind = view.state.nodes.get(name), view.behind.get(name)
-        if rec is None:
-            return f"{name}: {behind or 'new'}"
-        if rec.state is not NodeState.SUCCEEDED:
-            return f"{name}: {rec.state}" + (f" ({why})" if (why := behind or rec.why) else "")
-        shown, outdated = view.result_preview(name), view.outdated.get(name)
-        value = f" = {shown.text[:SHORT]}" if shown.text else ""
-        return f"{name}{value}  ({rec.seconds:.1f} s)" + (f", outdated: {outdated}" if outdated else "")

@@ -17,6 +17,7 @@ from pydantic_core import from_json
 
 from ...core.base.errors import SchemaError
 from ...core.runs.value import Kept
+from ..cell.figures import figures_closed
 from .pickling import dumps, loads
 
 INLINE = 64 * 1024  #: bytes; up to this size, a result is part of its report and stored in the journal
@@ -44,7 +45,10 @@ def written(value: Any, buffers: list[PickleBuffer] | None = None) -> tuple[str,
 def loaded(codec: str, data: bytes, buffers: Iterable[Any] = ()) -> Any:
     """The value that was written. Raises `SchemaError` if it cannot be read in this process."""
     try:
-        return from_json(data) if codec == "json" else loads(data, buffers)
+        if codec == "json":
+            return from_json(data)
+        with figures_closed(data):
+            return loads(data, buffers)
     except (Exception, SystemExit) as error:  # unpickling runs any class's own code
         raise SchemaError(
             f"cannot read a stored value ({type(error).__name__}: {error}); "

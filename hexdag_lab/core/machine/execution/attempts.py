@@ -28,7 +28,7 @@ from ..budget.limits import Purse, purse
 from ..questions.questions import answered, ask
 from ..reuse.cache_inputs import first_key, given
 from ..reuse.reuse import index, to_look_up
-from ..state import RunState
+from ..state import AS_IN, RunState, Version
 from ..step import Step
 from .attempt_failures import FAULTS, ended_again, lost, premature
 from .concurrency import MAIN, Queue, Taken, lane_of
@@ -40,7 +40,7 @@ from .suspension import resume
 
 NOTHING = Kept("json", 4, sha256(b"null").hexdigest(), b"null")  #: None, which clean-up gets where there is no result
 EXECUTOR = "executor"  #: the lab's own agent: proposes for nodes that do not name one
-_RESULT = ("fence", "seconds", "result", "worker", "preview", "files")  #: in the order of `RunState.held`
+_RESULT = ("fence", "seconds", "result", "worker", "preview", "files", "output")  #: in the order of `RunState.held`
 _NUMBERED = re.compile("(.+)-([1-9][0-9]{0,8})")
 
 
@@ -198,7 +198,14 @@ def task_of(state: RunState, name: str) -> Task:
         shares=_shares(spec, rec),
         questions=questions, proposals=_proposals(state, name) if rec.fence > 1 else (),
         bookmark=None if rec.saved is None else rec.bookmark, files=spec.files,
+        in_notebook=_has_cells(state.versions),
     )  # fmt: skip
+
+
+@last_answer
+def _has_cells(versions: tuple[Version, ...]) -> bool:
+    """Whether a notebook's cells have changed the graph, so that there is a place for the output of nodes."""
+    return any(version.reason.startswith(AS_IN) for version in versions)
 
 
 @last_answer

@@ -80,6 +80,7 @@ class NodeSucceeded(Event):
     worker: str = ""
     preview: Kept | None = None
     files: Files | None = None
+    output: Kept | None = None
 
 
 @record
@@ -94,6 +95,7 @@ class ResultHeld(Event):
     worker: str = ""
     preview: Kept | None = None
     files: Files | None = None
+    output: Kept | None = None
 
 
 @record

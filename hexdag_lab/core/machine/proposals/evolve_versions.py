@@ -94,7 +94,7 @@ def _with_outcome(rec: NodeRecord, outcome: Outcome, version: int, optional: boo
         state=outcome.state, submitted=False, result=outcome.result, seconds=outcome.seconds, why=outcome.why,
         failure=outcome.failure, code=outcome.code, stale=outcome.stale, set_by=outcome.by, version=version,
         preview=outcome.preview, reuse=UNUSED, saved=None, waits_for="", place="", excused=failed and optional,
-        declined=skipped, files=outcome.files, changed_file=outcome.changed_file,
+        declined=skipped, files=outcome.files, changed_file=outcome.changed_file, output=outcome.output,
     )  # fmt: skip
 
 

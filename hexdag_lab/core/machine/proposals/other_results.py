@@ -140,7 +140,7 @@ def restored(rec: NodeRecord, version: int) -> Outcome:
     """The outcomes of nodes when a version was replaced, to be restored later."""
     return Outcome(
         rec.state, rec.result, rec.seconds, rec.why, rec.failure, rec.code, rec.stale, rec.set_by, version,
-        rec.preview, rec.files, rec.changed_file,
+        rec.preview, rec.files, rec.changed_file, rec.output,
     )  # fmt: skip
 
 

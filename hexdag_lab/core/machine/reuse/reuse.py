@@ -37,7 +37,7 @@ def to_look_up(state: RunState, name: str) -> tuple[str, str]:
 def looked_up(step: Step, m: ms.LookedUp) -> None:
     """Use the results that were found; nodes without one have to run."""
     missed = {}
-    for name, key, made, before, run, files, changed_file in m.found:
+    for name, key, made, before, run, files, changed_file, output in m.found:
         rec = step.record(name)
         if rec is None or rec.reuse.asked != key or step.state.resting:
             continue
@@ -50,7 +50,8 @@ def looked_up(step: Step, m: ms.LookedUp) -> None:
             missed[name] = reuse.why_run(last, recipe_of(step.state, name), where)
         else:
             why = reuse.origin(made, step.state.run, name)
-            step.emit(ev.NodeReused, node=name, version=step.state.version, made=made, why=why, files=files)
+            version = step.state.version
+            step.emit(ev.NodeReused, node=name, version=version, made=made, why=why, files=files, output=output)
     if missed:
         step.emit(ev.ResultsMissed, why=FrozenDict(missed))
 
@@ -74,4 +75,8 @@ def index(step: Step, names: Iterable[str]) -> None:
         if key := made.key:
             code = step.state.dag.nodes[name].code
             scheme = 2 if code.own or code.digest != made.code else 1
-            step.act(ef.Index(key, name, rec.version, rec.seconds, rec.reuse.seq, made, rec.preview, rec.files, scheme))
+            step.act(
+                ef.Index(
+                    key, name, rec.version, rec.seconds, rec.reuse.seq, made, rec.preview, rec.files, scheme, rec.output
+                )
+            )

@@ -133,7 +133,7 @@ def _results(then: RunState, trial: Trial, sampled: bool = False) -> list[ev.Nod
             assert tried.result is not None
             made = Made(then.run, name, then.version, tried.seconds, tried.result, tried.preview)
             why = f"tried by {trial.by} before the vote"
-            event = ev.NodeReused(then.seq + 1, then.at, name, then.version, made, why, tried.files)
+            event = ev.NodeReused(then.seq + 1, then.at, name, then.version, made, why, tried.files, tried.output)
             found.append(event)
             then = evolve(then, event)
         left = [name for name in left if name not in ready]
@@ -211,7 +211,7 @@ def _ended(tried: Tried, m: Any) -> Tried | None:
     match m:
         case ms.Succeeded():
             done = replace(tried, state=NodeState.SUCCEEDED, result=m.result, preview=m.preview, seconds=m.seconds)
-            return replace(done, sampled=tried.sampled or m.sampled, files=m.files)
+            return replace(done, sampled=tried.sampled or m.sampled, files=m.files, output=m.output)
         case ms.Failed():
             return replace(tried, state=NodeState.FAILED, failure=m.failure, why=str(m.failure), seconds=m.seconds)
         case ms.Skipped():
@@ -229,7 +229,7 @@ def use_results(step: Step, id_: str) -> None:
     """A proposal is applied: its nodes have the results of its trial, where these hold."""
     trial = step.state.trials.get(id_)
     for event in () if trial is None else _results(step.state, trial):
-        fields = {name: getattr(event, name) for name in ("node", "version", "made", "why", "files")}
+        fields = {name: getattr(event, name) for name in ("node", "version", "made", "why", "files", "output")}
         step.emit(ev.NodeReused, **fields)
 
 

@@ -1,0 +1,72 @@
+"""Shows the failure of a node as Python and Jupyter show an error of the user's own code."""
+
+from __future__ import annotations
+
+import linecache
+from pathlib import Path
+from textwrap import dedent
+
+from ..core.base.errors import RunFailed
+from ..core.base.safe_text import safe
+from ..core.runs.run import Failure
+from ..worker.failures import FRAME, frames_in, shortened, user_frames, with_sources
+from .kernel import current_shell
+
+CONTEXT = 2  #: lines of a cell before and after the one that failed
+WIDTH = 75
+
+
+class NodeTraceback(Exception):
+    """The traceback of a node on its worker, as the cause of its error."""
+
+    def __str__(self) -> str:
+        return f"\n{self.args[0]}"
+
+
+def caused_by(error: RunFailed, failure: Failure) -> RunFailed:
+    """Return an error with a node's traceback as its cause. IPython shows it without the frames of this package."""
+
+    def in_ipython() -> list[str]:
+        trace = user_frames(error.__traceback__) + failure.trace
+        return [as_in_jupyter(type(error).__name__, str(error), trace)]
+
+    error.__cause__ = NodeTraceback(f"{safe(with_sources(failure.trace))}{failure}")
+    vars(error)["_render_traceback_"] = in_ipython
+    return error
+
+
+def as_in_jupyter(kind: str, message: str, trace: str) -> str:
+    """Return an error as text, with the number of each cell and the lines around the one that failed."""
+    head = kind + "Traceback (most recent call last)".rjust(WIDTH - len(kind))
+    frames = [_frame(frame) for frame in frames_in(shortened(with_sources(trace)))]
+    return safe("\n".join([*([head] if frames else []), *frames, f"{kind}: {message}" if message else kind]))
+
+
+def _frame(text: str) -> str:
+    first, _, source = text.partition("\n")
+    found = FRAME.fullmatch(first)
+    if found is None:
+        return text.rstrip()
+    file, number, function = found[1], int(found[2]), found[3]
+    where = "" if function == "<module>" else f", in {function}"
+    cell, lines = _cell(file)
+    if not 0 < number <= len(lines):
+        return f"File {file}:{number}{where}\n" + "".join(
+            f"{number:>7} {line}\n" for line in dedent(source).splitlines()[:1]
+        )
+    shown = range(max(1, number - CONTEXT), min(len(lines), number + CONTEXT) + 1)
+    rows = (f"{'-' * (5 - len(str(n)))}> {n}" if n == number else f"{n:>7}" for n in shown)
+    code = "".join(f"{row} {lines[n - 1].rstrip()}\n" for row, n in zip(rows, shown, strict=True))
+    return f"{cell}, line {number}{where}\n{code}"
+
+
+def _cell(file: str) -> tuple[str, list[str]]:
+    """Return the name and the lines of the cell that a file stands for; no lines if this notebook has not run it."""
+    compiler = getattr(current_shell(), "compile", None)
+    if compiler is None:
+        return "", []
+    # ipykernel names the file after the cell's text, in a folder that changes with each restart.
+    for name in (file, str(Path(compiler.get_code_name("", "", 0)).parent / Path(file).name)):
+        if label := compiler.format_code_name(name):
+            return " ".join(label), linecache.getlines(name)
+    return "", []

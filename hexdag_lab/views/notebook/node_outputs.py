@@ -1,0 +1,169 @@
+"""What stands below a node's cell, as MIME bundles: a line with its state, its output, and its result or its error."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Mapping
+from html import escape
+from typing import Any, NamedTuple
+
+from ...core.base.errors import HexdagError
+from ...core.base.safe_text import safe, safe_line
+from ...core.runs.run import NodeRecord, NodeState
+from ...core.runs.value import Kept
+from ...lab.notebook.approved import own_code
+from ...lab.tracebacks import as_in_jupyter
+from ...runtime.publish.feed import Feed
+from ...runtime.publish.run_view import Read, RunView
+from ...worker.cell.recording import Item
+
+PLAIN = frozenset({"text/plain", "image/png", "image/jpeg"})  #: all that is shown of code that others wrote
+_ERROR = "background:var(--jp-rendermime-error-background,#fdd);color:var(--jp-content-font-color1,#000)"
+_STATE = "color:var(--jp-ui-font-color2,#666);font-size:var(--jp-ui-font-size1,13px)"
+_MARKS = {
+    "✓": "var(--jp-success-color1,#388e3c)",
+    "✗": "var(--jp-error-color1,#d32f2f)",
+    "⚠": "var(--jp-warn-color0,#e65100)",
+}
+
+
+class Bundle(NamedTuple):
+    """One output of a cell."""
+
+    data: Mapping[str, Any]
+    metadata: Mapping[str, Any] = {}
+
+
+def state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
+    """Return a mark, and the words that follow a node's name. `since` is when its cell ran."""
+    rec, behind = view.state.nodes.get(name), view.behind.get(name)
+    if rec is None:
+        return "○", f"has not run: {behind}" if behind else "is not in the graph"
+    if rec.state is NodeState.SUCCEEDED:
+        if outdated := view.outdated.get(name):
+            return "⚠", f"is outdated: {outdated}"
+        if rec.set_by:
+            return "✓", f"was set by {rec.set_by}"
+        ran = rec.began >= since and not rec.reuse.origin
+        return "✓", f"ran in {rec.seconds:.1f} s" if ran else f"is up to date (took {rec.seconds:.1f} s)"
+    if rec.state is NodeState.FAILED:
+        return "✗", f"failed after {rec.seconds:.1f} s" + (f" ({behind})" if behind else "")
+    why = behind or rec.why
+    return "●" if rec.state is NodeState.RUNNING else "○", f"is {rec.state.lower()}" + (f" ({why})" if why else "")
+
+
+def state_lines(lines: Iterable[tuple[str, str, str]]) -> Bundle:
+    """Return a line for each node, given its mark, its name and the words after that."""
+    plain, html = [], []
+    for mark, name, words in lines:
+        plain.append(safe_line(f"{mark} {name} {words}"))
+        colored = f'<span style="color:{_MARKS.get(mark, "inherit")}">{mark}</span>'
+        html.append(f"{colored} <b>{escape(name)}</b> {escape(safe_line(words))}")
+    return Bundle({"text/plain": "\n".join(plain), "text/html": f'<div style="{_STATE}">{"<br>".join(html)}</div>'})
+
+
+def is_own(view: RunView, name: str, owner: str) -> bool:
+    """Whether a node's output comes from code that the owner's cells gave it, and so may have HTML and scripts."""
+    state, rec = view.state, view.state.nodes[name]
+    version = state.version if rec.state is NodeState.RUNNING else rec.version
+    spec = next((v.dag.nodes.get(name) for v in state.versions if v.number == version), None)
+    if spec is None or (spec.agent and spec.agent != owner):
+        return False
+    return {spec.code.digest.hex(), rec.code} - {""} <= own_code(state, name, owner)
+
+
+def outputs_of(view: RunView, name: str, feed: Feed, read: Read, owner: str) -> list[Bundle]:
+    """Return the outputs of a node, as far as it has come."""
+    rec = view.state.nodes[name]
+    if rec.state in (NodeState.RUNNING, NodeState.SUSPENDED):
+        items = _so_far(feed, name, rec)
+    elif rec.state is NodeState.FAILED and rec.failure is not None:
+        error = as_in_jupyter(rec.failure.kind, rec.failure.message, rec.failure.trace)
+        items = [*_stored(read, name, rec, rec.failure.output), {"stream": "stderr", "text": error}]
+    elif rec.state is NodeState.SUCCEEDED:
+        items = _stored(read, name, rec, rec.output)
+    else:
+        return []
+    if any("data" in item for item in items) and not is_own(view, name, owner):
+        items = [plain for item in items if (plain := _plain(item))]
+    bundles = [_bundle(item) for item in items]
+    returned = rec.state is NodeState.SUCCEEDED and rec.result is not None and rec.result.inline != b"null"
+    if returned and not any(item.get("result") for item in items):
+        preview = view.result_preview(name)
+        bundles += [Bundle(preview._repr_mimebundle_())] if preview.text else []
+    return [bundle for bundle in bundles if bundle.data]
+
+
+def _stored(read: Read, name: str, rec: NodeRecord, output: Kept | None) -> list[Item]:
+    try:
+        return [] if output is None or output.codec != "json" else list(read(name, rec.fence, output))
+    except (HexdagError, OSError) as error:
+        return [{"stream": "stderr", "text": f"its output cannot be read: {error}"}]
+
+
+def _so_far(feed: Feed, name: str, rec: NodeRecord) -> list[Item]:
+    """Return the displays that a running node has sent, and the lines that it has printed since."""
+    note = feed.displayed.get(name)
+    items, after = (json.loads(note.output), note.at) if note and note.fence == rec.fence else ([], 0.0)
+    streams = dict[str, list[str]]()
+    for line in feed.log.lines(name):
+        if line.attempt == rec.started and line.at > after and not line.metric:
+            gap = [f"… {line.left_out:,} lines …"] if line.left_out else []
+            streams.setdefault(line.stream, []).extend([*gap, line.text])
+    return [*items, *({"stream": stream, "text": "\n".join(lines)} for stream, lines in streams.items())]
+
+
+def _plain(item: Item) -> Item | None:
+    """Return an item without HTML and scripts. None for a result that its preview shows better."""
+    if not item.get("data"):
+        return item
+    data = {kind: value for kind, value in item["data"].items() if kind in PLAIN and isinstance(value, str)}
+    if item.get("result") and len(data) < len(item["data"]) and data.keys() <= {"text/plain"}:
+        return None
+    data["text/plain"] = safe(data.get("text/plain", "(not shown: this code is not from the notebook)"))
+    return {**item, "data": data, "metadata": {}}
+
+
+def _bundle(item: Item) -> Bundle:
+    if "data" in item:
+        return Bundle(item["data"], item["metadata"])
+    text = safe(item["text"]).rstrip().lstrip("\n")
+    if item["stream"] != "stderr" or not text:
+        return Bundle({"text/plain": text} if text else {})
+    return Bundle({"text/plain": text, "text/html": _pre(text, _ERROR)})
+
+
+def _pre(text: str, style: str = "") -> str:
+    """The classes give it the font of Jupyter's own text, and keep MathJax from reading `$`."""
+    inner = f'<pre style="margin:0;background:none;color:inherit">{escape(text)}</pre>'
+    return f'<div class="jp-RenderedText tex2jax_ignore mathjax_ignore" style="padding:0;{style}">{inner}</div>'
+
+
+def fitted(bundles: list[Bundle], places: int) -> list[Bundle]:
+    """Return at most `places` outputs. Neighbours are joined as HTML; the last output stays as it is."""
+    groups = [[bundle] for bundle in bundles]
+    for place in reversed(range(len(groups) - 2)):
+        if len(groups) > places and _html(groups[place][0]) and _html(groups[place + 1][0]):
+            groups[place : place + 2] = [groups[place] + groups[place + 1]]
+    if len(groups) > places:  # charts that need an output of their own
+        count = sum(map(len, groups[places - 2 : -1]))
+        note = f"{count} more outputs need more room; run this cell again to see them"
+        groups[places - 2 : -1] = [[Bundle({"text/plain": note})]]
+    return [group[0] if len(group) == 1 else _joined(group) for group in groups]
+
+
+def _joined(group: list[Bundle]) -> Bundle:
+    text = "\n".join(str(bundle.data.get("text/plain", "")) for bundle in group)
+    return Bundle({"text/plain": text, "text/html": "".join(f"<div>{_html(bundle)}</div>" for bundle in group)})
+
+
+def _html(bundle: Bundle) -> str:
+    """Return an output as HTML; empty if that would lose something."""
+    data = bundle.data
+    for kind in ("text/html", "image/svg+xml"):
+        if kind in data:
+            return str(data[kind])
+    for kind in ("image/png", "image/jpeg"):
+        if kind in data:
+            return f'<img src="data:{kind};base64,{escape(str(data[kind]))}">'
+    return _pre(str(data["text/plain"])) if set(data) == {"text/plain"} else ""

@@ -1,0 +1,1 @@
+"""Records what a node prints and displays, for its cell in a notebook."""

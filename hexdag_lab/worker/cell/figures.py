@@ -1,0 +1,126 @@
+"""Sends the matplotlib figures of a node to its recording. Nothing here imports matplotlib before the user does."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from functools import cache
+from importlib.machinery import ModuleSpec, PathFinder
+from io import BytesIO
+from types import ModuleType
+from typing import Any
+from weakref import WeakKeyDictionary
+
+from .recording import Recording, current
+
+_BASES = "matplotlib.backend_bases"
+_opened_by: WeakKeyDictionary[Any, Recording] = WeakKeyDictionary()  # by figure manager
+_shown_in: WeakKeyDictionary[Any, Recording] = WeakKeyDictionary()  # by figure
+
+
+def png_of(figure: Any) -> bytes:
+    """Draw a figure as Jupyter does."""
+    out = BytesIO()
+    figure.savefig(out, format="png", bbox_inches="tight", dpi="figure")
+    if (recording := current.get()) is not None:
+        _shown_in[figure] = recording
+    return out.getvalue()
+
+
+def figure_of(value: Any) -> Any:
+    """Return the figure that a value is or belongs to, as axes and seaborn's grids do; otherwise None."""
+    if not any(str(kind.__module__).partition(".")[0] in ("matplotlib", "seaborn") for kind in type(value).__mro__):
+        return None
+    figure = getattr(value, "figure", None)
+    return figure if hasattr(figure, "savefig") else None
+
+
+def was_shown(figure: Any, recording: Recording) -> bool:
+    """Whether a figure is in a recording already."""
+    return _shown_in.get(figure) is recording
+
+
+def show(figure: Any, recording: Recording) -> None:
+    """Add a figure to a recording, unless it is empty."""
+    if figure.get_children()[1:] and recording.has_room():  # the first child is the background
+        try:
+            recording.display({"text/plain": repr(figure), "image/png": png_of(figure)})
+        except Exception as error:  # such as a label with bad TeX; the result does not depend on it
+            recording.write("stderr", f"a figure cannot be drawn: {type(error).__name__}: {error}\n")
+
+
+def open_figures(recording: Recording) -> list[Any]:
+    """Return the figures that an attempt has opened with pyplot, and not closed."""
+    return [manager.canvas.figure for manager in _managers() if _opened_by.get(manager) is recording]
+
+
+def close(figure: Any) -> None:
+    """Remove a figure from pyplot. It can still be drawn."""
+    sys.modules["matplotlib._pylab_helpers"].Gcf.destroy_fig(figure)
+
+
+def _managers() -> list[Any]:
+    figures = getattr(sys.modules.get("matplotlib._pylab_helpers"), "Gcf", None)
+    return [] if figures is None else sorted(figures.get_all_fig_managers(), key=lambda manager: manager.num)
+
+
+@contextmanager
+def figures_closed(pickle: bytes) -> Iterator[None]:
+    """In a kernel, close the figures that reading a pickle opens. Jupyter would draw them below the running cell."""
+    if "ipykernel.zmqshell" not in sys.modules or b"matplotlib.figure" not in pickle:
+        yield
+        return
+    from matplotlib import pyplot
+
+    pyplot.draw_if_interactive()  # loads the backend, without which Jupyter shows a figure as text
+    before = _managers()
+    try:
+        yield
+    finally:
+        for manager in _managers():
+            if manager not in before:
+                close(manager.canvas.figure)
+
+
+@cache
+def install() -> None:
+    """Let `plt.show()` in a node add its figures to the recording, now or when matplotlib is imported."""
+    if _BASES in sys.modules:
+        _patch(__import__(_BASES, fromlist=["FigureManagerBase"]))  # waits if another thread is importing it
+    else:
+        sys.meta_path.insert(0, _PatchOnImport())
+
+
+def _patch(module: ModuleType) -> None:
+    base = module.FigureManagerBase
+    plain_init, plain_show = base.__init__, base.show
+
+    def init(manager: Any, *args: Any, **kwargs: Any) -> None:
+        plain_init(manager, *args, **kwargs)
+        if (recording := current.get()) is not None:
+            _opened_by[manager] = recording
+
+    def show_in_cell(manager: Any) -> None:
+        recording = current.get()
+        if recording is None:
+            plain_show(manager)
+        elif _opened_by.get(manager, recording) is recording:  # not that of a node on another thread
+            show(manager.canvas.figure, recording)
+            close(manager.canvas.figure)
+
+    base.__init__, base.show = init, show_in_cell
+
+
+class _PatchOnImport:
+    def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
+        spec = PathFinder.find_spec(name, path) if name == _BASES else None
+        if spec is not None and spec.loader is not None:
+            execute = spec.loader.exec_module
+
+            def execute_and_patch(module: ModuleType) -> None:
+                execute(module)
+                _patch(module)
+
+            spec.loader.exec_module = execute_and_patch  # type: ignore[method-assign]
+        return spec

@@ -1,0 +1,199 @@
+"""`Recording`: the prints and displays of one attempt in order, within limits.
+
+The stored form is a JSON list of items. An item has `stream` and `text`, or `data` and `metadata` as in Jupyter's
+`display_data`. The items that show the returned value also have `result`.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import threading
+from base64 import b64encode
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from contextvars import ContextVar
+from typing import Any, NamedTuple
+
+EDGE = 10_000  #: characters that are kept at the start and at the end of a long text
+MOST_DISPLAYS = 50
+MOST_SIZE = 10_000_000  #: characters of all displays
+MOST_RESULT = 5_000_000  #: characters of the result; a larger one is shown by its preview
+MOST_RESULT_TEXT = 50_000  #: the same for a result that is only text
+_MOVES = re.compile(r"(\n|\r|\x1b\[A)")
+
+Item = dict[str, Any]
+current: ContextVar[Recording | None] = ContextVar("hexdag_lab_recording", default=None)
+
+
+class _Text:
+    """The start and the end of what was written to a stream."""
+
+    def __init__(self, stream: str) -> None:
+        self.stream = stream
+        self._head, self._left_out = "", 0
+        self._parts: list[str] = []
+        self._size = 0
+
+    def add(self, text: str) -> None:
+        self._parts.append(text)
+        self._size += len(text)
+        if self._size > 8 * EDGE:
+            self._compact()
+
+    def _compact(self) -> None:
+        written = "".join(self._parts)
+        text = _overwritten(written) + "\r" * written.endswith("\r")
+        if not self._head and len(text) > 2 * EDGE:
+            end = text.rfind("\n", 0, EDGE) + 1 or EDGE
+            self._head, text = text[:end], text[end:]
+        if self._head and len(text) > EDGE:
+            start = text.find("\n", len(text) - EDGE, -1) + 1 or len(text) - EDGE
+            self._left_out, text = self._left_out + start, text[start:]
+        self._parts, self._size = [text], len(text)
+
+    def json(self) -> str:
+        text = _overwritten("".join(self._parts))
+        if len(text) > (EDGE if self._head else 2 * EDGE):
+            self._compact()
+            text = self._parts[0].rstrip("\r")
+        gap = f"… {self._left_out:,} characters are not shown …\n" if self._left_out else ""
+        return _json({"stream": self.stream, "text": f"{self._head}{gap}{text}"})
+
+
+def _overwritten(text: str) -> str:
+    """Apply the cursor movements with which progress bars redraw themselves."""
+    if "\r" not in text:
+        return text
+    lines, row, returned = [""], 0, False
+    for part in _MOVES.split(text):
+        if part == "\n":
+            row, returned = row + 1, True
+            lines += [""] * (row == len(lines))
+        elif part == "\r":
+            returned = True
+        elif part == "\x1b[A":
+            row = max(0, row - 1)
+        elif part:
+            lines[row], returned = part if returned else lines[row] + part, False
+    return "\n".join(lines)
+
+
+class _Display(NamedTuple):
+    id: str | None
+    encoded: str
+
+    def json(self) -> str:
+        return self.encoded
+
+
+class Recording:
+    """The output of one attempt. Any thread may add to it. `on_display` is called when its displays have changed."""
+
+    def __init__(self, on_display: Callable[[], None]) -> None:
+        self._on_display = on_display
+        self._items: list[_Text | _Display] = []
+        self._texts: dict[str, _Text] = {}  # since the last display, so that prints do not split a progress bar
+        self._count = self._size = self._left_out = 0
+        self._clear_next = self._closed = False
+        self._lock = threading.RLock()
+        self.at_result = False  #: whether further displays show the returned value
+
+    def write(self, stream: str, text: str) -> None:
+        """Add printed text."""
+        with self._lock:
+            if self._closed or not text:
+                return
+            if self._clear_next:
+                self.clear()
+            if stream not in self._texts:
+                self._texts[stream] = _Text(stream)
+                self._items.append(self._texts[stream])
+            self._texts[stream].add(text)
+
+    def has_room(self) -> bool:
+        """Whether another display is kept. If not, it is counted as left out."""
+        with self._lock:
+            room = self.at_result or self._clear_next or self._count < MOST_DISPLAYS
+            self._left_out += not room
+            return room
+
+    def display(
+        self,
+        data: Mapping[str, Any],
+        metadata: Mapping[str, Any] | None = None,
+        *,
+        id_: str | None = None,
+        update: bool = False,
+    ) -> None:
+        """Add a MIME bundle. With `update`, replace those that have this id."""
+        item = {"data": data, "metadata": metadata or {}, **({"result": True} if self.at_result else {})}
+        with self._lock, suppress(ValueError, TypeError, RecursionError):  # a bundle that is not JSON
+            if not self._closed:
+                made = _Display(id_, _json(item))
+                if update:
+                    self._replace(made)
+                elif not self.at_result:
+                    self._append(made)
+                elif len(made.encoded) <= (MOST_RESULT_TEXT if set(data) == {"text/plain"} else MOST_RESULT):
+                    self._items.append(made)
+        self._on_display()
+
+    def _append(self, made: _Display) -> None:
+        if self._clear_next:
+            self.clear()
+        if self._size + len(made.encoded) > MOST_SIZE:
+            self._left_out += 1
+        elif self.has_room():
+            self._items.append(made)
+            self._count, self._size, self._texts = self._count + 1, self._size + len(made.encoded), {}
+
+    def _replace(self, made: _Display) -> None:
+        for place, old in enumerate(self._items):
+            if isinstance(old, _Display) and made.id is not None and old.id == made.id:
+                size = self._size + len(made.encoded) - len(old.encoded)
+                if size <= MOST_SIZE:
+                    self._items[place], self._size = made, size
+
+    def clear(self, *, wait: bool = False) -> None:
+        """Forget all output; with `wait`, only when the next one arrives."""
+        with self._lock:
+            self._clear_next = wait
+            if not wait:
+                self._items, self._texts = [], {}
+                self._count = self._size = self._left_out = 0
+        self._on_display()
+
+    def note_left_out(self) -> None:
+        """Say how many displays were not kept, if any."""
+        with self._lock:
+            count, self._left_out, self._clear_next = self._left_out, 0, False
+            if count:
+                limits = f"{MOST_DISPLAYS} of them, or {MOST_SIZE // 10**6} MB"
+                self.write("stderr", f"{count:,} more figures or displays are not shown; a node shows {limits}\n")
+
+    def close(self) -> None:
+        """Take no more output."""
+        self.note_left_out()
+        self._closed = True
+
+    def json(self, most: int | None = None) -> str:
+        """Return the stored form; with `most`, of the latest items that fit in that many characters."""
+        with self._lock:
+            items = [item.json() for item in self._items]
+        while most is not None and sum(map(len, items)) > most:
+            items.pop(0)
+        return f"[{','.join(items)}]"
+
+
+def _json(item: Item) -> str:
+    text = json.dumps(item, ensure_ascii=False, default=_plain)
+    if "NaN" in text or "Infinity" in text:  # Jupyter's messages cannot have them
+        text = json.dumps(json.loads(text, parse_constant=lambda _: None), ensure_ascii=False)
+    return text.encode("utf-8", "replace").decode()
+
+
+def _plain(value: Any) -> Any:
+    if isinstance(value, bytes):
+        return b64encode(value).decode()
+    return value.tolist() if hasattr(value, "tolist") else str(value)

@@ -1,0 +1,115 @@
+"""Sends what a node passes to `display` to its recording.
+
+`display`, plotly and others need an IPython shell, so a worker gets one that runs no cells. A kernel's own
+shell is used, and only the calls of nodes are diverted.
+"""
+
+from __future__ import annotations
+
+import sys
+import threading
+import warnings
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from tempfile import TemporaryDirectory
+from typing import Any
+from weakref import WeakSet
+
+from IPython.core.getipython import get_ipython
+from IPython.core.interactiveshell import InteractiveShell
+from IPython.lib.pretty import pretty
+from traitlets.config import Config
+
+from ..failures import message_of
+from . import figures
+from .recording import Recording, current
+
+WIDGET = "application/vnd.jupyter.widget-view+json"
+_lock = threading.Lock()
+_diverted: WeakSet[InteractiveShell] = WeakSet()
+
+
+class _WorkerShell(InteractiveShell):
+    def init_sys_modules(self) -> None:
+        """Leave `__main__` alone."""
+
+    def init_virtualenv(self) -> None:
+        """Leave `sys.path` alone."""
+
+    def init_ipython_dir(self, ipython_dir: str | None) -> None:
+        """Use a folder of its own, because a worker may have no home folder."""
+        self._folder = TemporaryDirectory(prefix="hexdag-ipython-", ignore_cleanup_errors=True)
+        self.ipython_dir = self._folder.name
+
+    def enable_gui(self, gui: str | None = None) -> None:
+        """Do nothing: a worker has no windows."""
+
+
+def prepare() -> None:
+    """Make this process ready to record displays. Call it before a node's code is loaded."""
+    # Any call of `filterwarnings` lets warnings appear again that an earlier node has caused at the same line.
+    warnings.filterwarnings("default", category=DeprecationWarning, module="__main__", append=True)
+    with _lock:
+        shell = get_ipython() or _new_shell()
+        if shell not in _diverted:
+            _diverted.add(shell)
+            publisher = shell.display_pub
+            publisher.publish = _for_nodes(_publish, publisher.publish)
+            publisher.clear_output = _for_nodes(_clear, publisher.clear_output)
+            shell.showtraceback = _for_nodes(_cannot_show, shell.showtraceback)
+            figures.install()
+
+
+def _new_shell() -> Any:
+    shell = _WorkerShell.instance(config=Config({"HistoryManager": {"enabled": False}}))
+    shell.display_formatter.formatters["image/png"].for_type("matplotlib.figure.Figure", figures.png_of)
+    renderers = getattr(sys.modules.get("plotly.io._renderers"), "renderers", None)
+    if renderers is not None and renderers.default == "browser":  # it was imported when there was no shell
+        renderers.default = "plotly_mimetype"
+    return shell
+
+
+def _for_nodes(in_node: Callable[..., None], elsewhere: Callable[..., Any]) -> Callable[..., Any]:
+    def call(*args: Any, **kwargs: Any) -> Any:
+        recording = current.get()
+        return elsewhere(*args, **kwargs) if recording is None else in_node(recording, *args, **kwargs)
+
+    return call
+
+
+def _publish(
+    recording: Recording,
+    data: Mapping[str, Any],
+    metadata: Mapping[str, Any] | None = None,
+    *_: Any,
+    transient: Mapping[str, Any] | None = None,
+    update: bool = False,
+    **__: Any,
+) -> None:
+    if WIDGET in data:
+        _show_widget(recording, data[WIDGET]["model_id"], data.get("text/plain", ""))
+    else:
+        recording.display(data, metadata, id_=(transient or {}).get("display_id"), update=update)
+
+
+def _show_widget(recording: Recording, id_: str, text: str) -> None:
+    """Show a widget as text that follows its parts, which makes tqdm's bar move. The widget stays in this process."""
+    recording.display({"text/plain": text}, id_=id_)
+    widget = getattr(sys.modules.get("ipywidgets.widgets.widget"), "_instances", {}).get(id_)
+
+    def changed(_: object) -> None:
+        with suppress(Exception):  # the bar is gone
+            recording.display({"text/plain": pretty(widget)}, id_=id_, update=True)
+
+    for part in getattr(widget, "children", ()):
+        part.observe(changed, "value")
+
+
+def _clear(recording: Recording, wait: bool = False) -> None:
+    recording.clear(wait=wait)
+
+
+def _cannot_show(recording: Recording, *_: Any, **__: Any) -> None:
+    """IPython reports the error of a `__repr__` in this way, and continues."""
+    if (error := sys.exception()) is not None:
+        recording.write("stderr", f"a value cannot be shown: {type(error).__name__}: {message_of(error)}\n")
