@@ -50,7 +50,7 @@ def prepare() -> None:
     # Any call of `filterwarnings` lets warnings appear again that an earlier node has caused at the same line.
     warnings.filterwarnings("default", category=DeprecationWarning, module="__main__", append=True)
     with _lock:
-        shell = get_ipython() or _new_shell()
+        shell: Any = get_ipython() or _new_shell()
         if shell not in _diverted:
             _diverted.add(shell)
             publisher = shell.display_pub
@@ -61,7 +61,7 @@ def prepare() -> None:
 
 
 def _new_shell() -> Any:
-    shell = _WorkerShell.instance(config=Config({"HistoryManager": {"enabled": False}}))
+    shell: Any = _WorkerShell.instance(config=Config({"HistoryManager": {"enabled": False}}))
     shell.display_formatter.formatters["image/png"].for_type("matplotlib.figure.Figure", figures.png_of)
     renderers = getattr(sys.modules.get("plotly.io._renderers"), "renderers", None)
     if renderers is not None and renderers.default == "browser":  # it was imported when there was no shell
