@@ -216,6 +216,9 @@ class _Loaded:
 load = _Loaded(256)
 
 
+_CACHED: Any = type(lru_cache(len))
+
+
 class _Pickler(Pickler):
     def __init__(self, file: io.BytesIO, given: Any) -> None:
         super().__init__(file, protocol=5)
@@ -224,6 +227,8 @@ class _Pickler(Pickler):
     def reducer_override(self, obj: Any) -> Any:
         if isinstance(obj, Node):  # by value, because the worker may not be able to import its module
             return _rebuild, (obj.__hexdag_fn__, obj._options, obj.name)
+        if isinstance(obj, _CACHED) and _is_local(obj):  # `lru_cache` always pickles by name
+            return _cached, (obj.__wrapped__, dict(obj.cache_parameters()))
         reduced = super().reducer_override(obj)
         if isinstance(obj, FunctionType) and isinstance(reduced, tuple):  # cloudpickle only takes the names it loads
             _, slots = reduced[2]
@@ -233,6 +238,17 @@ class _Pickler(Pickler):
     def id_of(self, cls: type, id_: str) -> str:
         """Includes the digest of the class. Otherwise a changed class would also replace the old one in older code."""
         return f"{id_}-{code_of(cls).digest.hex()[:16]}"
+
+
+def _is_local(fn: Any) -> bool:
+    """Whether a function's module is pickled by value, so that a worker cannot import it."""
+    by_value = {"__main__", *cloudpickle.list_registry_pickle_by_value()}
+    return fn.__module__ in by_value or "<locals>" in fn.__qualname__
+
+
+def _cached(fn: Callable[..., Any], options: dict[str, Any]) -> Callable[..., Any]:
+    cached: Callable[..., Any] = lru_cache(**options)(fn)
+    return cached
 
 
 def _rebuild(fn: Any, options: dict[str, Any], name: str) -> Node[..., Any]:

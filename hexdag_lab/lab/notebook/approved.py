@@ -65,6 +65,16 @@ def _histories(state: RunState, name: str) -> Iterator[tuple[Version, History]]:
         yield version, found
 
 
+def wired_by_cells(state: RunState, up: str, down: str) -> bool:
+    """Whether the notebook's cells have added an edge of the graph."""
+    added = state.versions[-1]
+    for version in reversed(state.versions):
+        if down not in version.dag or up not in version.dag.dependencies(down):
+            break
+        added = version
+    return added.number > 1 and _is_notebooks(state, added)
+
+
 def _is_notebooks(state: RunState, version: Version) -> bool:
     seat = state.seats.get(version.by)
     return version.number == 1 or (version.reason.startswith(AS_IN) and seat is not None and seat.human)
@@ -94,7 +104,7 @@ def merged(past: History, cell: NodeSpec, shipping: Shipping) -> NodeSpec | None
     namespace = getattr(inspect.unwrap(cell.fn), "__globals__", {})
     names = [] if same_code(given.code, cell.code) else _affected(source, namespace, edited)
     if names:
-        return rewritten(approved, source, shipping, params, scope=_scope(names, namespace)).but(**options)
+        return rewritten(approved, source, shipping, params, scope=scope_of(names, namespace)).but(**options)
     return approved.but(params={**approved.params, **params}, **options)
 
 
@@ -115,10 +125,10 @@ def _affected(source: str, namespace: dict[str, Any], edited: set[str]) -> list[
     """Return the notebook's names that a text uses and that reach something edited. If that is unknown, all do."""
     used = {name for code in codes_in(compile(source, "<approved>", "exec")) for name in code.co_names}
     names = sorted(name for name in used & namespace.keys() if not hasattr(namespace[name], "__hexdag_fn__"))
-    return [name for name in names if not edited or edited & dict(code_of(_scope([name], namespace)).reached).keys()]
+    return [name for name in names if not edited or edited & dict(code_of(scope_of([name], namespace)).reached).keys()]
 
 
-def _scope(names: Iterable[str], namespace: dict[str, Any]) -> Callable[[], Any]:
+def scope_of(names: Iterable[str], namespace: dict[str, Any]) -> Callable[[], Any]:
     """Return a function that uses just these names. Digests and pickles then see their values as for any node."""
     source = f"def scope():\n    return [{', '.join(names)}]\n"
     file, made = f"<{source.split('return ')[1].strip()}>.scope", dict[str, Callable[[], Any]]()

@@ -71,6 +71,7 @@ class Definitions:
         self._names, self._hidden = shell.user_ns, shell.user_ns_hidden
         self._cells: dict[str, _Cell] = {}  # in the order in which they last ran
         self._running: _Cell | None = None
+        self._replaced: dict[str, _Cell] = {}  # the last execution of the running cell
         self._seen: set[str] = set()
         self._decorated: WeakKeyDictionary[FunctionType, Mapping[str, Any]] = WeakKeyDictionary()
 
@@ -78,6 +79,7 @@ class Definitions:
         """Forget what a cell defined before, and what deleted cells defined."""
         text = str(info.raw_cell)
         key = getattr(info, "cell_id", None) or text
+        self._replaced = {key: self._cells[key]} if key in self._cells else {}
         for gone in (key, *deleted):
             self._cells.pop(gone, None)
         proposed = frozenset(re.findall(r"\w+", text) if _PROPOSES.search(text) else ())
@@ -85,8 +87,10 @@ class Definitions:
         self._cells[key] = self._running
         self._seen.update(self._running.functions)
 
-    def cell_ended(self) -> None:
-        """Collect no more nodes until the next cell."""
+    def cell_ended(self, *, ran: bool) -> None:
+        """Collect no more nodes until the next cell. A cell with a syntax error still defines what it did."""
+        if not ran:
+            self._cells |= self._replaced
         self._running = None
 
     def node_made(self, node: object, caller: FrameType) -> None:

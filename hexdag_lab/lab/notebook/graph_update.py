@@ -21,7 +21,7 @@ from ...core.dag.wiring import wire
 from ...core.machine.state import RunState
 from ...core.runs.inputs import differing
 from ...core.runs.value import Kept
-from .approved import History, history
+from .approved import History, history, wired_by_cells
 
 
 class GraphUpdate(NamedTuple):
@@ -50,23 +50,27 @@ def graph_update(
     *,
     inputs: Mapping[str, Kept],
     merged: Callable[[History, NodeSpec], NodeSpec | None],
+    renewed: Mapping[str, NodeSpec],
 ) -> GraphUpdate:
     """Return the update of a run to the nodes and inputs that a notebook defines.
 
-    `merged(history, cell)` returns the node for a cell that differs from the graph: see `approved.merged`."""
+    `merged(history, cell)` returns the node for a cell that differs from the graph: see `approved.merged`.
+    `renewed` has new code for nodes that no cell defines."""
     head, cells = state.dag, {spec.name: spec for spec in all_current(defined)}
-    new, rewritten = dict[str, NodeSpec](), list[str]()
+    new = {name: spec.after(sorted(head.dependencies(name))) for name, spec in renewed.items()}
+    rewritten: list[str] = []
     try:
         for name, cell in _with_parts(cells).items():
-            if name in head and same_node(head.nodes[name], cell):
-                if not head.dependencies(name).issuperset(cell.deps):
-                    new[name] = head.nodes[name].after(cell.deps)
+            spec, cut = head.nodes[name] if name in head else None, _cut_edges(state, cell)
+            if spec is not None and same_node(spec, cell):
+                if cut or not head.dependencies(name).issuperset(cell.deps):
+                    new[name] = spec.after(cell.deps, sorted(head.dependencies(name) - cut))
                 continue
             spec = merged(history(state, name), cell)
             if spec is None or not same_node(spec, cell):
                 rewritten += [] if part_of(cell) else [name]
-            if spec is not None and (name not in head or not same_node(head.nodes[name], spec)):
-                new[name] = spec if spec is cell else spec.after(_explicit(head, name))
+            if spec is not None and (cut or name not in head or not same_node(head.nodes[name], spec)):
+                new[name] = spec if spec is cell else spec.after(sorted(_explicit(head, name) - cut))
         dropped = _dropped_parts(head, cells, rewritten)
         fresh = new or dropped or not _is_wired(head)
         target, waiting = _wired(head, new, dropped, inputs) if fresh else (head, {})
@@ -101,9 +105,15 @@ def _dropped_parts(head: Dag, cells: Mapping[str, NodeSpec], rewritten: Containe
     return {name for name in gone if not head.dependents(name) and (name not in cells or part_of(cells[name]))}
 
 
-def _explicit(head: Dag, name: str) -> list[str]:
+def _cut_edges(state: RunState, cell: NodeSpec) -> set[str]:
+    """Return the upstreams that the notebook has given a node by `deps` or `after`, and no longer does."""
+    ups = _explicit(state.dag, cell.name).difference(cell.deps)
+    return {up for up in ups if wired_by_cells(state, up, cell.name)}
+
+
+def _explicit(head: Dag, name: str) -> set[str]:
     """Return the upstreams of a node that its parameters do not name."""
-    return [w.up for w in head.wires(name) if w.param != w.up] if name in head else []
+    return {w.up for w in head.wires(name) if w.param != w.up} if name in head else set()
 
 
 def _is_edited(old: NodeSpec, new: NodeSpec) -> bool:

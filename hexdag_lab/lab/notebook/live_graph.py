@@ -34,13 +34,14 @@ from ..proposal import ProposalHandle, submit
 from ..results import STORED_WITHIN, awaited_result, warn_of_outdated
 from ..waiting import needed, wait
 from .approved import history, merged
+from .borrowed import borrowed
 from .definitions import Defined, definitions_in
 from .follower import NotebookClaim, notebook_name
 from .graph_update import GraphUpdate, content, graph_update
 from .refresh import Refresh, refresh
 
 if TYPE_CHECKING:
-    from IPython.core.interactiveshell import ExecutionInfo, InteractiveShell
+    from IPython.core.interactiveshell import ExecutionInfo, ExecutionResult, InteractiveShell
 
 IDLE = 1.0  #: seconds without a cell until the graph is updated
 REPEAT_AT_ONCE = 30.0  #: seconds of work that a cell may repeat without asking
@@ -160,9 +161,9 @@ class LiveGraph(FollowingRun):
     def node_made(self, node: object, caller: FrameType) -> None:
         self._definitions.node_made(node, caller)
 
-    def _cell_ended(self, _: object) -> None:
+    def _cell_ended(self, result: ExecutionResult | None) -> None:
         with self._lock:
-            self._definitions.cell_ended()
+            self._definitions.cell_ended(ran=result is None or result.error_before_exec is None)
             self._scan()
             made, self._made = list(dict.fromkeys(self._made)), []
         self.on_cell(made)
@@ -261,13 +262,15 @@ class LiveGraph(FollowingRun):
         if self._asked is not None and state.proposals[self._asked[0]].terminal:
             self._wanted -= self._asked[1]
             self._asked = None
+        others = borrowed(state, self.defined, self.shell.user_ns, self._connection.owner.id)
         found = graph_update(
             state,
             [one.spec for one in self.defined.values()],
             inputs=state.inputs if self._inputs is None else self._inputs,
             merged=partial(merged, shipping=self._connection.shipping),
+            renewed=others.renewed,
         )
-        behind = {name: one.problem for name, one in self.defined.items() if one.problem}
+        behind = others.behind | {name: one.problem for name, one in self.defined.items() if one.problem}
         behind |= {name: f"nothing fills its parameter {param!r}" for name, param in found.waiting.items()}
         problem = "\n".join(
             f"{name} stays as it is: {one.problem}" for name, one in self.defined.items() if one.problem

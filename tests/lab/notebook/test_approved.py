@@ -53,3 +53,33 @@ def test_approved_parameters_survive_edits_of_helpers_and_options(book):
 def test_an_older_function_that_the_run_went_back_to_gets_the_edit_of_a_helper(book):
     book.cells(FEATURES.replace("OFFSET]", "9]"), "run.wait(20)", "run.revert(to=2)", DOUBLE.replace("2", "3"))
     assert book.get("features.result(20)") == [3, 0]
+
+
+def test_an_edit_of_a_helper_is_applied_to_a_node_that_an_agent_has_added(book):
+    approve(book, "run.propose(hx.Changeset.on(run.dag).add_node(features.as_node('large', scale=10)), by='claude')")
+    book.cell(DOUBLE.replace("2", "3"))
+    assert book.get("run.stale") == {"features": "double changed", "large": "double changed"}
+    book.cell("run.run_stale()")
+    assert book.get("run.wait(20)") == {"features": [3, 0], "large": [30, 0]}
+
+
+def test_a_node_that_an_agent_has_made_of_an_older_function_is_outdated_until_it_is_reloaded(book):
+    approve(book, "run.propose(hx.Changeset.on(run.dag).add_node(features.as_node('large', scale=10)), by='claude')")
+    book.cell(FEATURES.replace("OFFSET", "1"))
+    value, warned = book.read("run.result('large')")
+    assert value == [20, 0]
+    assert "features changed since it was added; run.reload(features)" in warned
+    book.cell("run.reload(features, rerun=True)")
+    assert book.get("run.wait(20)") == {"features": [2, 1], "large": [20, 1]}
+
+
+def test_an_agents_lambda_is_outdated_while_a_constant_that_it_uses_differs(book):
+    approve(
+        book,
+        "run.propose(hx.Changeset.on(run.dag).add_node(hx.NodeSpec('extra', lambda: double(OFFSET))), by='claude')",
+    )
+    assert book.get("run.result('extra')") == 0
+    book.cell("OFFSET = 5")
+    assert "OFFSET changed since it was added" in book.read("run.result('extra')")[1]
+    book.cell("OFFSET = 0")
+    assert book.get("run.result('extra')") == 0

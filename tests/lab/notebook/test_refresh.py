@@ -3,6 +3,7 @@
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.notebook.live_graph import live_graph_of
 
 SCALED = "@hx.node\ndef scaled():\n    return 10 * RATE"
 REPORT = "@hx.node\ndef report(scaled):\n    return scaled + 1"
@@ -141,3 +142,44 @@ def test_running_the_cell_of_a_failed_node_tries_again(notebook, tmp_path):
     (tmp_path / "n.txt").write_text("rows")
     notebook.cell(load)
     assert notebook.get("run.wait(20)") == {"load": "rows"}
+
+
+@pytest.mark.parametrize("by_after", [False, True])
+def test_an_upstream_that_a_cell_no_longer_names_is_no_input_any_more(notebook, by_after):
+    def total(ups):
+        plain = "@hx.node\ndef total(**parts):\n    return sum(parts.values())"
+        return f"{plain}\nwired = total.after({ups})" if by_after else plain.replace("node", f"node(deps={ups})")
+
+    notebook.live()
+    notebook.cells("@hx.node\ndef a():\n    return 1", "@hx.node\ndef b():\n    return 10")
+    for ups, expected in ((["a", "b"], 11), (["a"], 1), (["a", "b"], 11), ([], 0)):
+        notebook.cell(total(ups), "total")
+        assert notebook.get("total.result(20)") == expected
+
+
+def test_an_edge_that_was_added_by_a_proposal_stays(notebook):
+    notebook.live()
+    total = "@hx.node(deps=['a'])\ndef total(**parts):\n    return sorted(parts)"
+    notebook.cells(*(f"@hx.node\ndef {name}():\n    return 1" for name in "ab"), total, "run.wait(20)")
+    change = "hx.Changeset.on(run.dag).replace_node('total', total.after('b'), finished='rerun')"
+    notebook.cell(f"run.propose({change}).wait(20)")
+    assert notebook.get("total.result(20)") == ["a", "b"]
+    notebook.cell(total.replace("deps=['a']", ""))
+    assert notebook.get("total.result(20)") == ["b"]
+
+
+def test_a_cell_with_a_syntax_error_still_defines_its_node(notebook):
+    notebook.live()
+    notebook.cell("@hx.node\ndef load():\n    return 1", "load")
+    assert notebook.get("load.result(20)") == 1
+    assert notebook.shell.run_cell("@hx.node\ndef load(:\n    return 2", cell_id="load").error_before_exec
+    assert list(live_graph_of(notebook.get("lab._connection"), "r").defined) == ["load"]
+
+
+def test_a_helper_of_the_notebook_may_be_cached(notebook):
+    notebook.live()
+    notebook.cell("import functools\n@functools.cache\ndef fib(n):\n    return n if n < 2 else fib(n - 1) + fib(n - 2)")
+    notebook.cell("@hx.node\ndef large():\n    return fib(60)")
+    assert notebook.get("large.result(20)") == 1548008755920
+    notebook.cell("@functools.cache\ndef fib(n):\n    return n")
+    assert notebook.get("large.result(20)") == 60
