@@ -69,6 +69,7 @@ def test_a_receipt_and_the_history_keep_their_values_after_later_changes_and_a_r
         history = run_panel.history(run.state, (), scores, "")
         assert (history["objective"], [v["score"] for v in history["versions"]]) == ("error", ["10", "50", "20"])
         assert ">error</th>" in versions.versions(run.state, scores)
+        assert ">error</th>" in run.report(tmp_path / "report.html").read_text("utf-8")
         assert "best error 20 -> 50" in Toolbox(lab, "dana").outcome("r/p1")["text"]
 
 

@@ -21,6 +21,7 @@ from ...core.machine.events import AnyEvent
 from ...core.machine.evolve import evolve
 from ...core.machine.explain.story import seen_by, sentence
 from ...core.machine.state import RunState
+from ...runtime.publish.receipts import Scores
 from ...runtime.publish.run_view import RunView
 from ..model import wording
 from ..model.graph import Stream
@@ -76,7 +77,7 @@ def report(
     title = f"{state.run}: {state.status.value}, v{state.version}"
     parts = {
         "timeline": f'<div class="cursor">{html.wrap(timeline(spans, state.at))}<i id="cursor"></i></div>',
-        "versions": versions(state) + _pairs(state),
+        "versions": versions(state, None if view is None else Scores().of(view)) + _pairs(state),
         "agents": lists.agents(state, standings),
         "workers": lists.workers([], state),
         "failures": html.output(state, ()),
