@@ -112,7 +112,10 @@ class LiveGraph(FollowingRun):
         self._claim = NotebookClaim(connection, run_id, self.notebook, take_over=take_over)
         connection.surroundings.hold(run_id, take_over=True)
         followers.append(self)
-        self._listeners = {"pre_run_cell": self._cell_begins, "post_run_cell": self._cell_ended}
+        self._listeners: dict[str, Callable[..., None]] = {
+            "pre_run_cell": self._cell_begins,
+            "post_run_cell": self._cell_ended,
+        }
         for event, function in self._listeners.items():
             self.shell.events.register(event, function)
         screens.show(self, "cells")
