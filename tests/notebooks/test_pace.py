@@ -22,7 +22,7 @@ TUTORIALS = [
 ]
 READING = """
 import time as _time
-from hexdag_lab.lab.connection.registry import open_labs as _labs
+from hexdag_lab.lab.lab import open_labs as _labs
 from hexdag_lab.lab.waiting import people_only as _people
 
 def _moves(state):
