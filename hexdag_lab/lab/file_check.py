@@ -37,7 +37,7 @@ def checked_state(connection: Connection, run_id: str) -> RunState:
     if not marks:
         return state
     message = ms.MarkFiles(time.time(), tuple(marks))
-    with suppress(HexdagError, TimeoutError):  # the store or the leader is away; the next check tries again
+    with suppress(HexdagError, TimeoutError):  # the store or the leader is unavailable; the next check tries again
         if connection.open and not state.finished and connection.goes_on(run_id):
             connection.command(run_id, message)
     state = connection.feed(run_id).state

@@ -101,6 +101,18 @@ def test_a_node_depends_on_the_file_that_it_has_read_and_on_no_other(lab: hx.Lab
     assert run.stale == {"load": "data/a.txt changed"}
 
 
+@pytest.mark.parametrize("module", ["importlib.metadata", "importlib_metadata"])
+def test_a_search_for_installed_packages_is_no_read(
+    lab: hx.Lab, project: Path, monkeypatch: pytest.MonkeyPatch, module: str
+) -> None:
+    monkeypatch.syspath_prepend(project)  # as in a notebook
+
+    def release() -> str:
+        return __import__(module, fromlist=["version"]).version("pandas")
+
+    assert finished(lab, release).nodes["load"].files == ()
+
+
 def test_a_name_that_is_only_passed_on_is_no_read(lab: hx.Lab) -> None:
     node = finished(lab, lambda: {"data": "data/a.txt"}).nodes["load"]
     assert (node.files, node.files_watched) == ((), True)

@@ -23,7 +23,7 @@ NodeMetrics = Mapping[str, Mapping[str, float]]
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
 _LOSS = re.compile(
     r"\w*(?:loss|losses|crossentropy)|m?errors?|err|n?r?msl?e|w?mae|medae|[sw]?mape|mase|perplexity|ppl|nll|nloglik"
-    r"|wer|cer|brier|deviance|fid"
+    r"|wer|cer|brier|deviance|fid|w?aicc?|bic"
 )
 _NEGATED = re.compile(r"(?:^|[^a-z])(?:neg|d2)_")  # scikit-learn's scores that are made of a loss
 
@@ -76,7 +76,7 @@ def objective_of(dag: Dag) -> Ranking | None:
 
 
 def _has_own_options(spec: NodeSpec) -> bool:
-    """False for the operation that runs any text: whoever proposes the text also chooses its options."""
+    """False for `python_source`, because an agent that proposes such a node also sets its options."""
     return not is_text(spec) or REPLACED in spec.code.names()
 
 

@@ -29,7 +29,7 @@ class Succession:
 
     Args:
         store: The lab's store.
-        owner: The person for whom the runs are continued.
+        owner: The owner of the runs that are continued.
         client: Returns the current client of the connection.
         take_lead: Makes this process the leader, unless another one is faster.
     """

@@ -123,7 +123,7 @@ class SharedSurroundings:
     def warn(self, run: str) -> None:
         """Show the new notices of a run as warnings."""
         if run in self._runs:
-            with suppress(HexdagError):  # the lab is closed, or its store is away
+            with suppress(HexdagError):  # the lab is closed, or its store is unavailable
                 self._in_store(partial(self._fetch, run))
             self.show()
 
@@ -151,7 +151,7 @@ class SharedSurroundings:
         seen: dict[str, int] = {}
         while True:
             await asyncio.sleep(POLL_INTERVAL)
-            with suppress(HexdagError):  # the store is away
+            with suppress(HexdagError):  # the store is unavailable
                 now = {run: state.seq for run, state in held.states().items() if run in self._runs}
                 for run, _ in now.items() - seen.items():
                     await self._fetch(run, store)

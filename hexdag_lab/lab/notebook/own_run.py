@@ -72,7 +72,9 @@ def _run_of(path: str, cells: list[str], known: Mapping[str, Known], folder: Pat
     for run, old in known.items():
         if old.is_in(cells) and not old.is_in(_ids(folder / old.path)):  # renamed, and not copied
             return run
-    for run, old in reversed(same_path.items()):  # written anew, unless a new notebook got the name of a renamed one
+    for run, old in reversed(
+        same_path.items()
+    ):  # the file was saved again, or a new notebook took a renamed one's name
         if not any(old.is_in(_ids(other)) for other in (folder / path).parent.glob("*.ipynb")):
             return run
     name = run_name(path)

@@ -36,7 +36,7 @@ class RunSurroundings:
         self._read_at.pop(run, None)
 
     async def update(self, run: str) -> None:
-        """Give the pool the current surroundings of a run. If the store is away, the last ones stay."""
+        """Give the pool the current surroundings of a run. If the store is unavailable, the last ones stay."""
         now = time.monotonic()
         if self._pool is None or now - self._read_at.get(run, now - FRESH - 1) < FRESH:
             return

@@ -23,7 +23,10 @@ from .stamps import fixed_part, is_below, signature_of
 
 _WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT
 #: modules that read source code and the metadata of packages
-_LOADERS = ("importlib", "_frozen_importlib", "zipimport", "tokenize", "linecache", "pkgutil", "pkg_resources")
+_LOADERS = (
+    "importlib", "importlib_metadata", "_frozen_importlib", "_frozen_importlib_external", "zipimport", "tokenize",
+    "linecache", "pkgutil", "pkg_resources",
+)  # fmt: skip
 
 
 class Accesses:

@@ -6,7 +6,7 @@ import logging
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ...core.machine.messages import Succeeded
+from ...core.machine.messages import Message, Succeeded
 from ...core.runs.attempt import Task
 from ..context import Say
 from ..execute import AttemptOutcome, Services, execute
@@ -36,7 +36,7 @@ def execute_watched(
     def watch(loaded: Loaded, data: bytes) -> None:
         draws.watch(_reach(loaded.fn, data))
 
-    def say_notices_first(message: Any) -> None:
+    def say_notices_first(message: Message) -> None:
         if type(message) is Succeeded:
             for notice in draws.notices(task.node, task.label):
                 say(notice)

@@ -19,7 +19,8 @@ def evaluate() -> Any: ...
 
 
 @pytest.mark.parametrize(
-    "name", ["val/loss", "logloss", "test-rmse", "loss_val", "mean_squared_error", "valLoss", "MAPE", "test.mlogloss"]
+    "name",
+    ["val/loss", "logloss", "test-rmse", "loss_val", "mean_squared_error", "valLoss", "MAPE", "aic", "test.mlogloss"],
 )
 def test_a_loss_or_an_error_is_better_when_lower(name: str) -> None:
     assert direction_of(name) == "min"

@@ -1,4 +1,4 @@
-"""What a function reaches through the imports inside it, read from the files of the modules.
+"""Reads the files of modules that a function imports in its body, to find the code that it uses.
 
 The modules are not imported: they may be slow to load, or load only on a worker. A module that is loaded already gives
 the same digests, as long as its objects are what its file says. Other objects are hashed in addition.
