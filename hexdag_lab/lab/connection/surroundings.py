@@ -141,7 +141,8 @@ class SharedSurroundings:
                     self._passed.add((run, notice.key))
                 else:
                     self._heard.add(notice.key)
-                    warnings.warn(notice.text, stacklevel=4)
+                    # The caller may be a thread, so no line of the user's is the place of the warning.
+                    warnings.warn_explicit(notice.text, UserWarning, f"run {run}", 0)
 
     async def keep_warning(self, held: HeldRuns, store: Store) -> None:
         """Show the notices of runs that nobody waits for. Runs until it is cancelled.
