@@ -26,7 +26,7 @@ MAX_LINES = 40  #: lines in a note; if there are more, the last ones are kept
 MAX_LENGTH = 1000  #: characters of a line
 STREAMS = ("stdout", "stderr")
 
-Copy = Callable[[str, str], None]
+Tee = Callable[[str, str], None]
 
 
 class Output(NamedTuple):
@@ -42,7 +42,7 @@ class Output(NamedTuple):
 class Printed:
     """The output of one attempt. `tell(output)` gets its lines in order, and `copy(stream, text)` each write."""
 
-    def __init__(self, tell: Callable[[Output], None], copy: Copy | None = None) -> None:
+    def __init__(self, tell: Callable[[Output], None], copy: Tee | None = None) -> None:
         self._tell, self._copy = tell, copy
         self._lines: deque[tuple[str, str]] = deque()
         self._left_out = 0
@@ -217,7 +217,7 @@ _replacements: deque[_Stream] = deque(maxlen=64)
 
 
 @contextmanager
-def printing(tell: Callable[[Output], None], copy: Copy | None = None) -> Iterator[Printed]:
+def printing(tell: Callable[[Output], None], copy: Tee | None = None) -> Iterator[Printed]:
     """Capture the output of the current context."""
     printed = Printed(tell, copy)
     _replace_streams()

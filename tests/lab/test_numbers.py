@@ -12,7 +12,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
-from hexdag_lab.runtime.publish.receipts import Scores
+from hexdag_lab.runtime.publish.receipts import VersionScores
 from hexdag_lab.views.model import run_panel
 from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.model.node_panel import node_panel
@@ -65,7 +65,7 @@ def test_a_receipt_and_the_history_keep_their_values_after_later_changes_and_a_r
         assert str(lab.proposal("r/p1").receipt).endswith("best error 20 -> 50")
         assert values(lab.proposal("r/p2")) == (True, 50, 10)
         assert run.compare(1, 2).settings == (("model", "depth", 2, 5),)
-        scores = Scores().of(run.view)
+        scores = VersionScores().of(run.view)
         history = run_panel.history(run.state, (), scores, "")
         assert (history["objective"], [v["score"] for v in history["versions"]]) == ("error", ["10", "50", "20"])
         assert ">error</th>" in versions.versions(run.state, scores)
@@ -99,7 +99,7 @@ def test_a_change_that_leaves_the_objective_stale_has_no_value(lab: hx.Lab) -> N
     run = finished(lab, model, evaluate)
     p = run.reload(hx.node(lambda: 7, name="model"))
     assert values(p) == (True, 20, None)
-    assert [score.value for score in Scores().of(run.view).values()] == [20, None]
+    assert [score.value for score in VersionScores().of(run.view).values()] == [20, None]
 
 
 def test_a_holdout_or_a_new_node_with_the_same_metric_is_not_the_objective(lab: hx.Lab) -> None:

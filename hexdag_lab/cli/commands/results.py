@@ -81,7 +81,7 @@ def _set_result(run: Run, options: argparse.Namespace) -> ProposalHandle:
 
 def _propose(change: Callable[[Run, argparse.Namespace], ProposalHandle], options: argparse.Namespace) -> int:
     """Propose it. The outcome is shown if this process has to run it."""
-    from ...runtime.publish.receipts import Scores
+    from ...runtime.publish.receipts import VersionScores
     from ...views.render import terminal
     from ..follow import follow
 
@@ -95,7 +95,7 @@ def _propose(change: Callable[[Run, argparse.Namespace], ProposalHandle], option
             return 0 if proposal.state in ("OPEN", "APPROVED", "APPLIED") else 1
         console = screen()
         follow(run, console, lab.owner.id if sys.stdin.isatty() else None, after=seen)
-        console.print(terminal.versions(run.view.state, console.width, Scores().of(run.view)))
+        console.print(terminal.versions(run.view.state, console.width, VersionScores().of(run.view)))
         console.print(f"run {run.id} is {run.status}", highlight=False)
         return 0 if run.status == "SUCCEEDED" else 1
 

@@ -69,7 +69,7 @@ def add(commands: Commands) -> None:
 def _demo(options: argparse.Namespace) -> int:
     from ...demo import first_graph, join, policy, show
     from ...demo.digits import BUDGET
-    from ...demo.search import Scores
+    from ...demo.search import VersionScores
     from ..follow import follow
 
     console = screen()
@@ -89,7 +89,7 @@ def _demo(options: argparse.Namespace) -> int:
         inputs = {"seed": options.seed}
         run = lab.start(first_graph(), inputs=inputs, run_id=options.run_id, policy=policy(), budget=BUDGET)
         _started(options, run, console)
-        follow(run, console, lab.owner.id if person_here else None, Scores())
+        follow(run, console, lab.owner.id if person_here else None, VersionScores())
         show.finish(run, console, options.seed, time.monotonic() - began)
         with contextlib.suppress(KeyboardInterrupt, EOFError):
             if options.serve:
@@ -129,7 +129,7 @@ def _dashboard(store: str, agent: str) -> Iterator[None]:
 
 def _run(options: argparse.Namespace) -> int:
     from ...core.dag.dag import Dag
-    from ...runtime.publish.receipts import Scores
+    from ...runtime.publish.receipts import VersionScores
     from ...views.render import terminal
     from ..follow import follow
 
@@ -149,7 +149,7 @@ def _run(options: argparse.Namespace) -> int:
             run = _continued(lab, id_, dag, options.retry)
         _started(options, run, console)
         follow(run, console, lab.owner.id)
-        console.print(terminal.versions(run.view.state, console.width, Scores().of(run.view)))
+        console.print(terminal.versions(run.view.state, console.width, VersionScores().of(run.view)))
         _traces(run)
         for name, value in run.wait().items():
             console.print(f"{name} = {value!r}"[:200], soft_wrap=True)
@@ -209,7 +209,7 @@ def _traces(run: Run) -> None:
 
 
 def _attach(options: argparse.Namespace) -> int:
-    from ...runtime.publish.receipts import Scores
+    from ...runtime.publish.receipts import VersionScores
     from ...views.render import terminal
     from ..follow import follow
 
@@ -222,7 +222,7 @@ def _attach(options: argparse.Namespace) -> int:
         console.print(f"{what} {run.id}")
         options.started = run.id
         follow(run, console, lab.owner.id if sys.stdin.isatty() else None, gone=lambda: not lab.led)
-        console.print(terminal.versions(run.view.state, console.width, Scores().of(run.view)))
+        console.print(terminal.versions(run.view.state, console.width, VersionScores().of(run.view)))
         _traces(run)
         if run.status in GOING_ON:
             raise HexdagError(f"the process that led {run.id} has ended; continue with hexdag-lab attach {run.id}")

@@ -18,7 +18,7 @@ from ...core.machine.state import RunState
 from .approved import scope_of
 
 
-class Borrowed(NamedTuple):
+class BorrowedCode(NamedTuple):
     """What edits of the notebook mean for such nodes.
 
     Attributes:
@@ -30,7 +30,7 @@ class Borrowed(NamedTuple):
     behind: dict[str, str]
 
 
-def borrowed(state: RunState, cells: Container[str], namespace: dict[str, Any], owner: str) -> Borrowed:
+def borrowed(state: RunState, cells: Container[str], namespace: dict[str, Any], owner: str) -> BorrowedCode:
     """Compare the nodes that others have added with the notebook's names."""
 
     @cache
@@ -44,7 +44,7 @@ def borrowed(state: RunState, cells: Container[str], namespace: dict[str, Any], 
         now = dict(code_of(scope_of(names, namespace)).reached) if names else {}
         return tuple(name for name, digest in reached if now.get(name, digest) != digest)
 
-    found = Borrowed({}, {})
+    found = BorrowedCode({}, {})
     for name, spec in state.dag.nodes.items():
         code = spec.code
         if name in cells or code.module != "__main__" or not code.own or spec.version is not None:

@@ -10,7 +10,7 @@ from ...core.runs.metrics import Ranking, function_of, objective_of, rankings
 from ...core.runs.run import NodeRecord
 from ...core.runs.value import Kept
 from .results_shown import Receipt
-from .run_view import RunView
+from .run_view import RunView, preview_in
 
 
 def receipt(view: RunView, number: int) -> Receipt:
@@ -49,7 +49,7 @@ def _label(ranking: Ranking, function: str) -> str:
 
 
 def _metrics(view: RunView, records: Mapping[str, NodeRecord]) -> dict[str, Mapping[str, float]]:
-    return {name: found for name, rec in records.items() if (found := view.preview_in(name, rec).metrics)}
+    return {name: found for name, rec in records.items() if (found := preview_in(view, name, rec).metrics)}
 
 
 class Score(NamedTuple):
@@ -59,7 +59,7 @@ class Score(NamedTuple):
     value: float | None
 
 
-class Scores:
+class VersionScores:
     """The objective of each version of one run. Values that cannot change any more are read once."""
 
     def __init__(self) -> None:
@@ -87,5 +87,5 @@ class Scores:
 
     def _metrics(self, view: RunView, name: str, rec: NodeRecord) -> Mapping[str, float]:
         if (kept := rec.preview or rec.result) not in self._read:
-            self._read[kept] = view.preview_in(name, rec).metrics
+            self._read[kept] = preview_in(view, name, rec).metrics
         return self._read[kept]

@@ -13,7 +13,7 @@ from ...core.dag.code_text import SOURCE, TEXT_PARAMS, is_text
 from ...core.dag.diff import Diff, diff
 from ...worker.metrics import as_json, as_number
 from ...worker.results.preview import NONE, Preview
-from .run_view import RunView
+from .run_view import RunView, settings_of
 
 
 class Change(NamedTuple):
@@ -122,7 +122,7 @@ def _values(view: RunView, name: str, *, defaults: bool) -> dict[str, Any]:
         return {}
     spec = view.dag.nodes[name]
     text = ({SOURCE} if defaults else TEXT_PARAMS) if is_text(spec) else ()
-    return view.settings(name, defaults=defaults) | {key: spec.params[key] for key in text if key in spec.params}
+    return settings_of(view, name, defaults=defaults) | {key: spec.params[key] for key in text if key in spec.params}
 
 
 def _changes(node: str, old: Mapping[str, Any], new: Mapping[str, Any]) -> list[Change]:

@@ -440,23 +440,7 @@ class RunView:
         """
         if (running := self._measured(name)) is not None:
             return NONE._replace(metrics=dict(running.last), curves=running.curves)
-        return self.preview_in(name, self._record(name))
-
-    def preview_in(self, name: str, rec: NodeRecord) -> Preview:
-        """Return the preview of the result in a node's record, which may be of an earlier version.
-
-        :meta private:
-        """
-        return preview(self._read, name, rec)
-
-    def settings(self, name: str, *, defaults: bool = True) -> dict[str, Any]:
-        """Return the values of a node's parameters by dotted names: defaults, given values and inputs of the run.
-
-        :meta private:
-        """
-        entry = self.dag.entries[name]
-        usual = defaults_of(entry) if defaults and entry.spec.code.defaults else {}
-        return flat(usual | own_params(entry.spec) | inputs_of(entry, self._inputs))
+        return preview_in(self, name, self._record(name))
 
     @cached_property
     def _inputs(self) -> dict[str, Any]:
@@ -483,7 +467,7 @@ class RunView:
         found, rows, columns = self.metrics, [], set[str]()
         for name in sorted(self.state.nodes, key=natural):
             rec = self.state.nodes[name]
-            row = {f"params.{key}": _cell(value) for key, value in self.settings(name).items()}
+            row = {f"params.{key}": _cell(value) for key, value in settings_of(self, name).items()}
             row |= {f"metrics.{key}": value for key, value in found.get(name, {}).items()}
             columns.update(row)
             rows.append(row | {"node": name, "state": rec.state.value, "seconds": rec.seconds, "version": rec.version})
@@ -520,3 +504,15 @@ class RunView:
         if rec is None:
             raise UnknownNode(f"there is no node {name!r} in v{self.state.version} of run {self.id}")
         return rec
+
+
+def preview_in(view: RunView, name: str, rec: NodeRecord) -> Preview:
+    """Return the preview of the result in a node's record, which may be of an earlier version."""
+    return preview(view._read, name, rec)
+
+
+def settings_of(view: RunView, name: str, *, defaults: bool = True) -> dict[str, Any]:
+    """Return the values of a node's parameters by dotted names: defaults, given values and inputs of the run."""
+    entry = view.dag.entries[name]
+    usual = defaults_of(entry) if defaults and entry.spec.code.defaults else {}
+    return flat(usual | own_params(entry.spec) | inputs_of(entry, view._inputs))

@@ -16,7 +16,7 @@ from ...core.machine.state import RunState
 from ...core.runs.metrics import NodeMetrics, rankings
 from ...core.runs.run import NodeState
 from ...runtime.publish.node_output import Line
-from ...runtime.publish.run_view import RunView
+from ...runtime.publish.run_view import RunView, settings_of
 from ...worker.metrics import numbers_to_json
 from ...worker.results.preview import EXACT
 from . import run_panel, wording
@@ -90,7 +90,7 @@ def group_panel(view: RunView, names: Sequence[str], found: NodeMetrics) -> dict
     state, ranked = view.state, rankings(view.dag, found)
     shown = sorted((name for name in names if name in state.nodes), key=natural)
     metric = next((ranked[name].metric for name in shown if name in ranked), "")
-    given = {name: view.settings(name) for name in shown}
+    given = {name: settings_of(view, name) for name in shown}
     values = {key: {run_panel.short(params.get(key)) for params in given.values()}
               for key in {key for params in given.values() for key in params}}  # fmt: skip
     axes = sorted((key for key in values if len(values[key]) > 1), key=lambda key: (-len(values[key]), key))[:2]

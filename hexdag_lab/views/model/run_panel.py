@@ -17,7 +17,7 @@ from ...core.runs.run import SETTLED, NodeState, RunStatus
 from ...runtime.publish.node_output import Line
 from ...runtime.publish.receipts import Score
 from ...runtime.publish.results_shown import Receipt
-from ...runtime.publish.run_view import RunView
+from ...runtime.publish.run_view import RunView, settings_of
 from ...worker.metrics import as_json
 from . import outcomes, wording
 from .decision import heading
@@ -105,7 +105,7 @@ def results(view: RunView, found: NodeMetrics, search: str) -> dict[str, Any]:
         order += sorted(values, key=lambda name: (group.key(values[name]), natural(name)))
     order += sorted(state.nodes.keys() - set(order), key=natural)
     names = [name for name in order if search.lower() in name.lower()]
-    given = {name: view.settings(name) for name in names[:MOST_ROWS]}
+    given = {name: settings_of(view, name) for name in names[:MOST_ROWS]}
     params = sorted({key for values in given.values() for key in values}, key=natural)[:MOST_COLUMNS]
     own = {key for name in given for key in found.get(name, {}) if key not in given[name]}
     first = [group.metric for group in groups if group.metric in own]

@@ -15,7 +15,7 @@ from ...lab.notebook.approved import own_code
 from ...lab.tracebacks import as_in_jupyter
 from ...runtime.publish.feed import Feed
 from ...runtime.publish.run_view import Read, RunView
-from ...worker.cell.recording import Item
+from ...worker.cell.recording import OutputItem
 
 PLAIN = frozenset({"text/plain", "image/png", "image/jpeg"})  #: all that is shown of code that others wrote
 _ERROR = "background:var(--jp-rendermime-error-background,#fdd);color:var(--jp-content-font-color1,#000)"
@@ -94,14 +94,14 @@ def outputs_of(view: RunView, name: str, feed: Feed, read: Read, owner: str) -> 
     return [bundle for bundle in bundles if bundle.data]
 
 
-def _stored(read: Read, name: str, rec: NodeRecord, output: Kept | None) -> list[Item]:
+def _stored(read: Read, name: str, rec: NodeRecord, output: Kept | None) -> list[OutputItem]:
     try:
         return [] if output is None or output.codec != "json" else list(read(name, rec.fence, output))
     except (HexdagError, OSError) as error:
         return [{"stream": "stderr", "text": f"its output cannot be read: {error}"}]
 
 
-def _so_far(feed: Feed, name: str, rec: NodeRecord) -> list[Item]:
+def _so_far(feed: Feed, name: str, rec: NodeRecord) -> list[OutputItem]:
     """Return the displays that a running node has sent, and the lines that it has printed since."""
     note = feed.displayed.get(name)
     items, after = (json.loads(note.output), note.at) if note and note.fence == rec.fence else ([], 0.0)
@@ -113,7 +113,7 @@ def _so_far(feed: Feed, name: str, rec: NodeRecord) -> list[Item]:
     return [*items, *({"stream": stream, "text": "\n".join(lines)} for stream, lines in streams.items())]
 
 
-def _plain(item: Item) -> Item | None:
+def _plain(item: OutputItem) -> OutputItem | None:
     """Return an item without HTML and scripts. None for a result that its preview shows better."""
     if not item.get("data"):
         return item
@@ -124,7 +124,7 @@ def _plain(item: Item) -> Item | None:
     return {**item, "data": data, "metadata": {}}
 
 
-def _bundle(item: Item) -> Bundle:
+def _bundle(item: OutputItem) -> Bundle:
     if "data" in item:
         return Bundle(item["data"], item["metadata"])
     text = safe(item["text"]).rstrip().lstrip("\n")

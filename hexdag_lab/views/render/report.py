@@ -21,14 +21,14 @@ from ...core.machine.events import AnyEvent
 from ...core.machine.evolve import evolve
 from ...core.machine.explain.story import seen_by, sentence
 from ...core.machine.state import RunState
-from ...runtime.publish.receipts import Scores
+from ...runtime.publish.receipts import VersionScores
 from ...runtime.publish.run_view import RunView
 from ..model import wording
 from ..model.graph import Stream
 from ..model.spans import spans_of
 from . import html, lists
 from .module import STATIC, report_script
-from .report_results import Results
+from .report_results import ReportResults
 from .timeline import timeline
 from .versions import side_by_side, versions
 
@@ -61,7 +61,7 @@ def report(
     Returns:
         The text of the file.
     """
-    results = Results(view) if view is not None else None
+    results = ReportResults(view) if view is not None else None
     frames, state = _frames(events, viewer, results)
     spans = spans_of(events)
     data = {
@@ -77,7 +77,7 @@ def report(
     title = f"{state.run}: {state.status.value}, v{state.version}"
     parts = {
         "timeline": f'<div class="cursor">{html.wrap(timeline(spans, state.at))}<i id="cursor"></i></div>',
-        "versions": versions(state, None if view is None else Scores().of(view)) + _pairs(state),
+        "versions": versions(state, None if view is None else VersionScores().of(view)) + _pairs(state),
         "agents": lists.agents(state, standings),
         "workers": lists.workers([], state),
         "failures": html.output(state, ()),
@@ -87,7 +87,7 @@ def report(
 
 
 def _frames(
-    events: Sequence[AnyEvent], viewer: str, results: Results | None = None
+    events: Sequence[AnyEvent], viewer: str, results: ReportResults | None = None
 ) -> tuple[list[dict[str, Any]], RunState]:
     """A frame for each step of the slider: the graph's messages, the header, and changed cards and results."""
     stream, state, frames = Stream(), RunState(), list[dict[str, Any]]()
@@ -156,7 +156,7 @@ def _page(title: str, data: Mapping[str, Any], parts: Mapping[str, str], preview
 <h2>Output</h2>{parts["failures"]}<div class="hx"><pre class="log" id="lines" tabindex="0"></pre></div></section>
 <section><h2>Proposals</h2><div id="cards"></div><h2 id="of">Events</h2>
 <div class="hx"><pre class="log" id="events" tabindex="0"></pre></div></section></main>
-<h2 id="results-of">Results</h2><div class="hx" id="results"></div><div id="previews" hidden>{templates}</div>
+<h2 id="results-of">ReportResults</h2><div class="hx" id="results"></div><div id="previews" hidden>{templates}</div>
 <h2>Versions</h2>{parts["versions"]}<h2>Agents</h2>{parts["agents"]}<h2>Workers</h2>{parts["workers"]}
 <script type="application/json" id="data">{text}</script>
 <script type="module">{report_script()}</script></body></html>

@@ -18,7 +18,7 @@ MOST_METRICS = 12
 LATEST = 0.6  #: the share of the room that the latest results may take from earlier ones
 
 
-class Results:
+class ReportResults:
     """Collects the distinct previews of a run while its journal is folded.
 
     Args:

@@ -16,7 +16,7 @@ from ...core.machine.state import RunState
 from ...core.runs.run import NodeRecord, NodeState
 from ...core.votes.proposal import Proposal
 from ...lab import Run
-from ...runtime.publish.receipts import Scores
+from ...runtime.publish.receipts import VersionScores
 from ...runtime.publish.run_view import RunView
 from ..model import models, run_panel
 from ..model.decision import decided, decision
@@ -44,7 +44,7 @@ class RunScreen:
         self._replay, self._stream, self._spans = Replay(run.feed), Stream(), Spans()
         self._read: Overlay[NodeRecord] = Overlay({})  # the nodes whose metrics are in `_found`
         self._found: dict[str, dict[str, float]] = {}
-        self._scores = Scores()
+        self._scores = VersionScores()
         self._running = set[str]()
         self._estimate: float | None = None
         self._estimate_due = time.monotonic() + FIRST_ESTIMATE if self.is_large else 0.0
@@ -185,7 +185,7 @@ class RunScreen:
             return pane | run_panel.results(view, found, self.search)
         if self.pane == "History":
             compared = {"compared": list(self.compared), "diff": self._diff(state)}
-            scores = (self._scores if moment.live else Scores()).of(view)
+            scores = (self._scores if moment.live else VersionScores()).of(view)
             return pane | run_panel.history(state, moment.events, scores, self.search, self._viewer) | compared
         if len(moment.events) < self._spans.taken:
             self._spans = Spans()

@@ -17,7 +17,7 @@ from ...core.runs.attempt import Task
 from ...core.runs.value import Kept
 from ..context import Note, Say
 from ..results import values
-from ..stdout_capture import Copy, Printed
+from ..stdout_capture import Printed, Tee
 from ..timeout import call_with_timeout
 from . import figures
 from .recording import Recording, current
@@ -35,7 +35,7 @@ Keep = Callable[[bytes], str]
 class NoCell:
     """Stands in for `Cell` in a run that no notebook has defined, and records nothing."""
 
-    copy: Copy | None = None
+    copy: Tee | None = None
 
     def recording(self, printed: Printed) -> AbstractContextManager[None]:
         """Do nothing."""
@@ -55,7 +55,7 @@ class Cell:
     def __init__(self, task: Task, say: Say) -> None:
         self._task, self._say = task, say
         self._recording = Recording(self._send_soon)
-        self.copy: Copy | None = self._recording.write
+        self.copy: Tee | None = self._recording.write
         self._printed: Printed | None = None  # while the attempt runs
         self._timer: threading.Timer | None = None
         self._pause = LIVE_INTERVAL

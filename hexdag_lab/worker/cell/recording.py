@@ -22,11 +22,11 @@ MOST_RESULT = 5_000_000  #: characters of the result; a larger one is shown by i
 MOST_RESULT_TEXT = 50_000  #: the same for a result that is only text
 _MOVES = re.compile(r"(\n|\r|\x1b\[A)")
 
-Item = dict[str, Any]
+OutputItem = dict[str, Any]
 current: ContextVar[Recording | None] = ContextVar("hexdag_lab_recording", default=None)
 
 
-class _Text:
+class _StreamText:
     """The start and the end of what was written to a stream."""
 
     def __init__(self, stream: str) -> None:
@@ -92,8 +92,8 @@ class Recording:
 
     def __init__(self, on_display: Callable[[], None]) -> None:
         self._on_display = on_display
-        self._items: list[_Text | _Display] = []
-        self._texts: dict[str, _Text] = {}  # since the last display, so that prints do not split a progress bar
+        self._items: list[_StreamText | _Display] = []
+        self._texts: dict[str, _StreamText] = {}  # since the last display, so that prints do not split a progress bar
         self._count = self._size = self._left_out = 0
         self._clear_next = self._closed = False
         self._lock = threading.RLock()
@@ -107,7 +107,7 @@ class Recording:
             if self._clear_next:
                 self.clear()
             if stream not in self._texts:
-                self._texts[stream] = _Text(stream)
+                self._texts[stream] = _StreamText(stream)
                 self._items.append(self._texts[stream])
             self._texts[stream].add(text)
 
@@ -186,7 +186,7 @@ class Recording:
         return f"[{','.join(items)}]"
 
 
-def _json(item: Item) -> str:
+def _json(item: OutputItem) -> str:
     text = json.dumps(item, ensure_ascii=False, default=_plain)
     if "NaN" in text or "Infinity" in text:  # Jupyter's messages cannot have them
         text = json.dumps(json.loads(text, parse_constant=lambda _: None), ensure_ascii=False)

@@ -20,7 +20,7 @@ STATISTICS = 0.5  #: seconds of processor time; later columns of a huge table ge
 UNREAD = "…"  #: a cell that is lazy or cannot be read
 
 
-class Table(NamedTuple):
+class TablePreview(NamedTuple):
     """The text and the data of a table's preview."""
 
     text: str
@@ -86,7 +86,7 @@ def _described(column: _Column, *, measure: bool = True) -> dict[str, Any]:
     return found
 
 
-def _table(shape: Sequence[int], length: int, columns: Iterable[_Column], width: int, size: str = "") -> Table:
+def _table(shape: Sequence[int], length: int, columns: Iterable[_Column], width: int, size: str = "") -> TablePreview:
     """A table of `length` rows and `width` columns. `size` replaces the shape in its text."""
     heads, cells, rows = [], [], min(length, ROWS)
     deadline = time.thread_time() + STATISTICS
@@ -98,14 +98,14 @@ def _table(shape: Sequence[int], length: int, columns: Iterable[_Column], width:
     size = size or _size(shape)
     names = ", ".join(head["name"] for head in heads[:8]) + (", …" if width > 8 else "")
     data = {"shape": list(shape), "columns": heads, "rows": [[each[row] for each in cells] for row in range(rows)]}
-    return Table(f"{size}: {names}" if names else size, data)
+    return TablePreview(f"{size}: {names}" if names else size, data)
 
 
 def _size(shape: Sequence[int]) -> str:
     return " x ".join(f"{length:,}" for length in shape)
 
 
-def _add_index(table: Table, names: Iterable[Any], labels: Iterable[Iterable[Any]]) -> None:
+def _add_index(table: TablePreview, names: Iterable[Any], labels: Iterable[Iterable[Any]]) -> None:
     table.data["index"] = {
         "names": ["" if name is None else _name(name) for name in names],
         "rows": [[_cell(label) for label in row] for row in labels],
@@ -115,7 +115,7 @@ def _add_index(table: Table, names: Iterable[Any], labels: Iterable[Iterable[Any
 # -- numpy
 
 
-def of_numpy(array: Any) -> Table:
+def of_numpy(array: Any) -> TablePreview:
     """Describe an array as one column. The rows are the corner of a matrix, or the beginning of a vector."""
     np = import_module("numpy")
     masked = hasattr(array, "filled")
@@ -132,7 +132,7 @@ def of_numpy(array: Any) -> Table:
         "columns": [_described(_Column("array", array.dtype, list, statistics))],
         "rows": [[_cell(value) for value in row] for row in corner],
     }
-    return Table(shortened(f"{' x '.join(map(str, array.shape))} {array.dtype}", 200), data)
+    return TablePreview(shortened(f"{' x '.join(map(str, array.shape))} {array.dtype}", 200), data)
 
 
 def _numpy_statistics(array: Any) -> _Statistics:
@@ -151,7 +151,7 @@ def _numpy_statistics(array: Any) -> _Statistics:
 # -- pandas
 
 
-def of_pandas(frame: Any) -> Table:
+def of_pandas(frame: Any) -> TablePreview:
     """Describe a DataFrame, with its index unless that only counts the rows."""
 
     def column(place: int) -> _Column:
@@ -168,7 +168,7 @@ def of_pandas(frame: Any) -> Table:
     return table
 
 
-def _of_series(series: Any) -> Table:
+def _of_series(series: Any) -> TablePreview:
     table = of_pandas(series.to_frame())
     if series.name is not None:  # of `frame.iloc[0]`, that is the label of a row, which not every reader may see
         table.data["series"] = True
@@ -193,7 +193,7 @@ def _pandas_statistics(values: Any) -> _Statistics:
 # -- polars and Arrow: NaN is not null there, but it counts as missing, as in pandas
 
 
-def of_polars(frame: Any) -> Table:
+def of_polars(frame: Any) -> TablePreview:
     """Describe a DataFrame of polars."""
     columns = (
         _Column(values.name, values.dtype, values.head(ROWS).to_list, partial(_polars_statistics, values))
@@ -209,7 +209,7 @@ def _polars_statistics(values: Any) -> _Statistics:
     return _Statistics(missing, values.min(), values.max())
 
 
-def of_arrow(table: Any) -> Table:
+def of_arrow(table: Any) -> TablePreview:
     """Describe a Table or a RecordBatch."""
     columns = (
         _Column(field.name, field.type, values.slice(0, ROWS).to_pylist, partial(_arrow_statistics, values))
@@ -232,7 +232,7 @@ def _arrow_statistics(values: Any) -> _Statistics:
 # -- xarray
 
 
-def of_xarray(value: Any) -> Table:
+def of_xarray(value: Any) -> TablePreview:
     """Describe a Dataset or a DataArray as `to_dataframe` lays it out: dimensions label rows, variables are columns."""
     dims, shape = list(value.sizes), list(value.sizes.values())
     variables = value.data_vars if hasattr(value, "data_vars") else {value.name or "values": value}
@@ -261,7 +261,7 @@ def _unravel(number: int, shape: Sequence[int]) -> list[int]:
 
 
 #: by library and name of a class, so that no library is imported for a result of another
-TABLES: dict[tuple[str, str], Callable[[Any], Table]] = {
+TABLES: dict[tuple[str, str], Callable[[Any], TablePreview]] = {
     ("numpy", "ndarray"): of_numpy,
     ("pandas", "DataFrame"): of_pandas,
     ("pandas", "Series"): _of_series,
