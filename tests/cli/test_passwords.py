@@ -87,7 +87,7 @@ def test_no_command_and_no_invitation_gives_the_password_away(shell, store, monk
     with hx.Lab(pool="inline", store=store, controller="process") as lab:
         try:
             invitations = [lab.invite("claude", host) for host in HOSTS]
-            texts["reprs"] = f"{lab!r} {lab._entrance!r} {invitations} {invitations[0].command}"
+            texts["reprs"] = f"{lab!r} {lab._connection._entrance!r} {invitations} {invitations[0].command}"
             texts["the processes of a lab"] = command_lines()
         finally:
             texts["down"] = shell("down")

@@ -69,7 +69,7 @@ def add(commands: Commands) -> None:
 def _demo(options: argparse.Namespace) -> int:
     from ...demo import first_graph, join, policy, show
     from ...demo.digits import BUDGET
-    from ...demo.search import VersionScores
+    from ...demo.search import Scores
     from ..follow import follow
 
     console = screen()
@@ -89,7 +89,7 @@ def _demo(options: argparse.Namespace) -> int:
         inputs = {"seed": options.seed}
         run = lab.start(first_graph(), inputs=inputs, run_id=options.run_id, policy=policy(), budget=BUDGET)
         _started(options, run, console)
-        follow(run, console, lab.owner.id if person_here else None, VersionScores())
+        follow(run, console, lab.owner.id if person_here else None, Scores())
         show.finish(run, console, options.seed, time.monotonic() - began)
         with contextlib.suppress(KeyboardInterrupt, EOFError):
             if options.serve:
@@ -216,8 +216,9 @@ def _attach(options: argparse.Namespace) -> int:
     console = screen()
     must_exist(options.store)
     with Lab(pool=options.pool, store=options.store) as lab:
+        # Asked first, because a short run may end while it is attached.
+        over = any(row.id == options.run and row.status not in GOING_ON for row in lab.runs())
         run = lab.attach(options.run)
-        over = run.status not in GOING_ON
         what = "showing" if over else "continuing" if lab.leads else "watching"
         console.print(f"{what} {run.id}")
         options.started = run.id
