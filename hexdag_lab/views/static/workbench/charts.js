@@ -69,9 +69,9 @@ const Frame = ({ text, data }) => html`<div class="wide" tabIndex="0"><table cla
   <tbody>${data.rows.map((row, k) => html`<tr>${data.index?.rows[k].map((label) => html`<th scope="row">${cellText(label)}</th>`)}
     ${row.map((cell, place) => html`<td class=${aligned(data.columns[place] ?? data.columns[0])}>${cellText(cell)}</td>`)}</tr>`)}</tbody></table></div>`;
 
-const Parts = ({ data }) => html`${data.parts.map((part) => html`<div class="part"><b>${part.name}</b>
+const Parts = ({ data: { parts: shown, more } }) => html`${shown.map((part) => html`<div class="part"><b>${part.name}</b>
   <${Picture} shown=${part.kind === "number" ? { ...part, kind: "text" } : part} /></div>`)}
-  ${data.more > 0 && html`<p class="dim">and ${short(data.more)} more</p>`}`;
+  ${more > 0 && html`<p class="dim">and ${short(more)} more</p>`}`;
 
 // Charts are drawn by the libraries that Panel's server has; where there are none, the text says what to do.
 const SCRIPTS = { "vega-lite": ["vegaplot/vega@6.1.2", "vegaplot/vega-lite@6.3.0", "vegaplot/vega-embed@7.0.2"], plotly: ["plotlyplot/plotly-3.1.0.min.js"] };
