@@ -267,3 +267,9 @@ def test_a_table_of_an_earlier_release_still_shows():
     old = Preview("table", "1 x 1: a", {"shape": [1, 1], "columns": [{"name": "a", "type": "int64"}], "rows": [[ID]]})
     assert f"<td>{ID}</td>" in old._repr_mimebundle_()["text/html"]
     assert shown_as_data(old)["data"]["rows"] == [[str(ID)]]
+
+
+def test_a_grid_of_seaborn_is_a_picture():
+    import seaborn
+
+    assert preview_of(seaborn.relplot(x=[1, 2], y=[2, 1])).kind == "image"
