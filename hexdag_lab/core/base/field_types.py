@@ -42,10 +42,12 @@ def checked(value: T) -> T:
     """
     kind: type = type(value)
     changes = {}
-    for name, check in _checks(kind):
+    for name, check, valid in _checks(kind):
         item = getattr(value, name)
-        new = _run(check, item, kind.__name__, name)
-        if new is not item:
+        found = type(item)
+        if found in valid and (found not in _NUMBERS or -LARGEST < item < LARGEST):  # each report of a node passes here
+            continue
+        if (new := _run(check, item, kind.__name__, name)) is not item:
             changes[name] = new
     if not changes:
         return value
@@ -100,14 +102,22 @@ def builtin(value: Any) -> Any:
 
 
 _SCALARS = (str, int, float, bool, NoneType)
+_NUMBERS = frozenset({int, float})
 
 
 @cache
-def _checks(kind: Any) -> tuple[tuple[str, Converter], ...]:
+def _checks(kind: Any) -> tuple[tuple[str, Converter, frozenset[type]], ...]:
+    """For each field: its name, its converter, and the types that need no conversion."""
     names = [field.name for field in fields(kind)] if is_dataclass(kind) else kind._fields
     hints = get_type_hints(kind)
     optional = {field.name for field in fields(kind) if field.default == ""} if is_dataclass(kind) else ()
-    return tuple((name, _optional_text if name in optional else _check_for(hints[name])) for name in names)
+    checks = {name: _optional_text if name in optional else _check_for(hints[name]) for name in names}
+    return tuple((name, check, _builtins_in(hints[name])) for name, check in checks.items())
+
+
+def _builtins_in(hint: Any) -> frozenset[type]:
+    members = get_args(hint) if get_origin(hint) in (Union, UnionType) else (hint,)
+    return frozenset(member for member in members if member in (*_SCALARS, bytes))
 
 
 @cache
