@@ -52,6 +52,7 @@ def own_code(state: RunState, name: str, owner: str) -> set[str]:
 def _histories(state: RunState, name: str) -> Iterator[tuple[Version, History]]:
     """Yield each version that has changed a node, with the node's history until then."""
     found, before = History(), None
+    base: NodeSpec | None = None
     for version in state.versions:
         entry = version.dag.entries.get(name)
         spec = entry and entry.spec
@@ -59,9 +60,11 @@ def _histories(state: RunState, name: str) -> Iterator[tuple[Version, History]]:
             continue
         before = spec
         if not _is_notebooks(state, version):
-            found = found._replace(decided=True, approved=spec)
+            found = History(base, True, spec)
         elif not _is_merged(found, spec):
-            found = History(spec)
+            found, base = History(spec), spec
+        elif base is not None and spec is not None and spec.code.own == base.code.own:
+            base = base.but(code=spec.code, blob=spec.blob)  # the next approval builds on these helpers
         yield version, found
 
 
@@ -92,19 +95,23 @@ def merged(past: History, cell: NodeSpec, shipping: Shipping) -> NodeSpec | None
     given, approved = past.given, past.approved
     if given is None or not past.decided or _is_edited(given, cell, shipping):
         return cell
-    if approved is None or same_node(given, cell):
+    if approved is None:
+        return None
+    namespace = getattr(inspect.unwrap(cell.fn), "__globals__", {})
+    # A text that was approved after an earlier merge has the helpers of that merge, not those of `given`.
+    outdated = edited_since(approved.code.reached, namespace) if is_text(approved) else ()
+    if same_node(given, cell) and not outdated:
         return approved
     params = _merge(dict(given.params), own_params(approved), dict(cell.params))
     options = _merge(*({name: getattr(spec, name) for name in _OPTIONS} for spec in (given, approved, cell)))
-    edited = set(changed_names(given.code, cell.code))
+    edited = {*changed_names(given.code, cell.code), *outdated}
     same_function = approved.code.own == cell.code.own and edited.issuperset(changed_names(approved.code, cell.code))
     if same_function or approved.code.digest == given.code.digest:
         return cell.but(params=params, **options)
     source = undecorated(source_of(approved, shipping))
-    namespace = getattr(inspect.unwrap(cell.fn), "__globals__", {})
-    names = [] if same_code(given.code, cell.code) else _affected(source, namespace, edited)
+    names = [] if same_code(given.code, cell.code) and not outdated else _affected(source, namespace, edited)
     if names:
-        return rewritten(approved, source, shipping, params, scope=scope_of(names, namespace)).but(**options)
+        return rewritten(approved, source, shipping, params, scope=_scope(names, namespace)).but(**options)
     return approved.but(params={**approved.params, **params}, **options)
 
 
@@ -125,10 +132,17 @@ def _affected(source: str, namespace: dict[str, Any], edited: set[str]) -> list[
     """Return the notebook's names that a text uses and that reach something edited. If that is unknown, all do."""
     used = {name for code in codes_in(compile(source, "<approved>", "exec")) for name in code.co_names}
     names = sorted(name for name in used & namespace.keys() if not hasattr(namespace[name], "__hexdag_fn__"))
-    return [name for name in names if not edited or edited & dict(code_of(scope_of([name], namespace)).reached).keys()]
+    return [name for name in names if not edited or edited & dict(code_of(_scope([name], namespace)).reached).keys()]
 
 
-def scope_of(names: Iterable[str], namespace: dict[str, Any]) -> Callable[[], Any]:
+def edited_since(reached: tuple[tuple[str, str], ...], namespace: dict[str, Any]) -> tuple[str, ...]:
+    """Return those of the helpers and constants that some code has reached which differ in the notebook now."""
+    names = sorted({name.partition(".")[0] for name, _ in reached} & namespace.keys())
+    now = dict(code_of(_scope(names, namespace)).reached) if names else {}
+    return tuple(name for name, digest in reached if now.get(name, digest) != digest)
+
+
+def _scope(names: Iterable[str], namespace: dict[str, Any]) -> Callable[[], Any]:
     """Return a function that uses just these names. Digests and pickles then see their values as for any node."""
     source = f"def scope():\n    return [{', '.join(names)}]\n"
     file, made = f"<{source.split('return ')[1].strip()}>.scope", dict[str, Callable[[], Any]]()

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Container
-from functools import cache
+from functools import cache, partial
 from types import FunctionType
 from typing import Any, NamedTuple
 
@@ -15,7 +15,7 @@ from ...core.dag.code.function_code import Code, code_of
 from ...core.dag.code_change import changed_names
 from ...core.dag.node import CALLBACKS, MODELS, NodeSpec
 from ...core.machine.state import RunState
-from .approved import scope_of
+from .approved import edited_since
 
 
 class BorrowedCode(NamedTuple):
@@ -38,12 +38,7 @@ def borrowed(state: RunState, cells: Container[str], namespace: dict[str, Any], 
         fn = inspect.getattr_static(namespace.get(name), "__hexdag_fn__", namespace.get(name))
         return (fn, code_of(fn)) if isinstance(fn, FunctionType) else None
 
-    @cache
-    def edited(reached: tuple[tuple[str, str], ...]) -> tuple[str, ...]:
-        names = sorted({name.partition(".")[0] for name, _ in reached} & namespace.keys())
-        now = dict(code_of(scope_of(names, namespace)).reached) if names else {}
-        return tuple(name for name, digest in reached if now.get(name, digest) != digest)
-
+    edited = cache(partial(edited_since, namespace=namespace))
     found = BorrowedCode({}, {})
     for name, spec in state.dag.nodes.items():
         code = spec.code

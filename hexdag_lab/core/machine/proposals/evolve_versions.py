@@ -108,8 +108,12 @@ def _made_stale(state: RunState, dag: Dag, e: ev.VersionCommitted, reopened: set
             found |= dict.fromkeys(downs, f"its input {name} {verb}")
         elif _result(state.nodes, name) != outcome.result:
             then = state.versions[outcome.version - 1].nodes
-            newer = [down for down in downs if _result(state.nodes, down) != _result(then, down)]
-            found |= dict.fromkeys(newer, f"its input {name} is back at v{outcome.version}")
+            other = [
+                down
+                for down in downs
+                if _result(state.nodes, down) != _result(then, down) or (down in then and then[down].stale)
+            ]
+            found |= dict.fromkeys(other, f"its input {name} is back at v{outcome.version}")
     rewired = sorted({down for up, down in change.edges if up in dag and down in dag})
     found |= dict.fromkeys(rewired, f"its inputs were changed in v{e.version}")
     changed = [name for name in change.changed if change.nodes[name].old != change.nodes[name].after]
