@@ -93,7 +93,8 @@ def refresh(
     results = {**back, **dict.fromkeys(sorted(name for name in again - running if name in state.nodes))}
     results = {name: outcome for name, outcome in results.items() if outcome or _is_settled(records[name])}
     change = replace(change, handling=FrozenDict(handling)).with_results(results)
-    return Refresh(change, held, deferred=bool(old & scope & running - replaced))
+    late = (old | dag.below(*again)) & scope & running - replaced  # they work on an old input
+    return Refresh(change, held, deferred=bool(late))
 
 
 def _around(dag: Dag, names: Set[str]) -> set[str]:
