@@ -8,11 +8,12 @@ Reading never executes code: an unknown tag, or a record with other fields, is a
 from __future__ import annotations
 
 import json
-from base64 import b64decode, b64encode
+from binascii import a2b_base64, b2a_base64
 from collections.abc import Callable, Mapping
 from dataclasses import MISSING, dataclass, field, fields
 from enum import Enum
 from fractions import Fraction
+from functools import cache
 from math import isfinite
 from operator import attrgetter
 from reprlib import recursive_repr
@@ -27,6 +28,7 @@ T = TypeVar("T")
 Encoder = Callable[[Any], Any]
 
 _COMPACT = json.JSONEncoder(separators=(",", ":"), allow_nan=False, check_circular=False)  # `encode` makes trees
+_SMALL = 1e15  #: smaller numbers need no encoder
 _ENCODERS: dict[type, Encoder] = {}
 _DECODERS: dict[str, Callable[[dict[str, Any]], Any]] = {}
 _MODULES: dict[str, str] = {}
@@ -39,11 +41,7 @@ def record(cls: type[T]) -> type[T]:
     tag = made.__name__
     defaults = [(f.name, f.default) for f in fields(made)]  # type: ignore[arg-type]  # mypy does not see that it is a dataclass
     written: dict[str, Any] = {}  # the defaults as data, encoded on first use
-
-    def default_of(name: str, default: Any) -> Any:
-        if name not in written:
-            written[name] = encode(default)
-        return written[name]
+    blank = cache(made)  # records with only default values are shared
 
     def to_data(value: Any) -> dict[str, Any]:
         data = {"!": tag}
@@ -51,19 +49,27 @@ def record(cls: type[T]) -> type[T]:
             item = getattr(value, name)
             if item is default:  # defaults are left out: rows are smaller, and a new field does not change old rows
                 continue
-            encoded = item if type(item) is str else encode(item)  # a fast path: most fields are text
-            if default is MISSING:
-                data[name] = encoded
-                continue
-            usual = default_of(name, default)  # an unpickled default is another object; `repr` tells 0 from 0.0
-            if encoded != usual or (type(encoded) is not str and repr(encoded) != repr(usual)):
-                data[name] = encoded
+            kind = type(item)
+            if not (kind is str or ((kind is int or kind is float) and -_SMALL < item < _SMALL)):
+                item = _ENCODERS.get(kind, encode)(item)
+            if default is not MISSING:
+                if name not in written:
+                    written[name] = encode(default)
+                usual = written[name]  # an unpickled default is another object; `repr` tells 0 from 0.0
+                if item == usual and (type(item) is str or repr(item) == repr(usual)):
+                    continue
+            data[name] = item
         return data
 
     def from_data(data: dict[str, Any]) -> Any:
-        return made(**{key: item if type(item) in _PLAIN else decode(item) for key, item in data.items() if key != "!"})
+        given = data.copy()
+        del given["!"]
+        for key, item in given.items():
+            if type(item) not in _PLAIN:
+                given[key] = decode(item)
+        return made(**given) if given else blank()
 
-    register(made, tag, to_data, from_data)
+    _register_tagged(made, tag, to_data, from_data)
     return made
 
 
@@ -95,9 +101,13 @@ def _text(self: Any) -> str:
 
 def register(kind: type, tag: str, to_data: Encoder, from_data: Callable[[dict[str, Any]], Any]) -> None:
     """Teach the codec a class that is not a plain record. `to_data` gives a dict; "!" is added here."""
+    _register_tagged(kind, tag, lambda value: {"!": tag, **to_data(value)}, from_data)
+
+
+def _register_tagged(kind: type, tag: str, to_data: Encoder, from_data: Callable[[dict[str, Any]], Any]) -> None:
     if _MODULES.setdefault(tag, kind.__module__) != kind.__module__:
         raise TypeError(f"two records are called {tag}: in {_MODULES[tag]} and in {kind.__module__}; rename one")
-    _ENCODERS[kind] = lambda value: {"!": tag, **to_data(value)}
+    _ENCODERS[kind] = to_data
     _DECODERS[tag] = from_data
 
 
@@ -160,7 +170,8 @@ def compact(data: Any) -> bytes:
 
 def namedtuple(cls: type[NamedTuple]) -> None:
     """Teach the codec a NamedTuple class, so that it comes back as one."""
-    register(cls, cls.__name__, lambda v: {"v": _items(v)}, lambda d: cls(*decode(d["v"])))
+    tag = cls.__name__
+    _register_tagged(cls, tag, lambda v: {"!": tag, "v": _items(v)}, lambda d: cls(*decode(d["v"])))
 
 
 def encode_data(value: Any) -> Any:
@@ -250,7 +261,12 @@ _DECODERS |= dict.fromkeys(KINDS, _typed_from_data)
 _DECODERS |= {"i": lambda d: int(d["v"], 16), "f": lambda d: float(d["v"])}
 _ENCODERS |= {dict: _mapping, FrozenDict: _mapping, tuple: _items, list: _items}
 _DECODERS["dict"] = lambda data: {decode(key): decode(item) for key, item in data["v"]}
-register(bytes, "b", lambda v: {"v": b64encode(v).decode()}, lambda d: b64decode(d["v"], validate=True))
+_register_tagged(
+    bytes,
+    "b",
+    lambda v: {"!": "b", "v": b2a_base64(v, newline=False).decode()},
+    lambda d: a2b_base64(d["v"], strict_mode=True),
+)
 register(Fraction, "q", lambda v: {"v": f"{v.numerator}/{v.denominator}"}, lambda d: _fraction(d["v"]))
 register(set, "set", lambda v: {"v": _sorted(v)}, lambda d: {decode(item) for item in d["v"]})
 register(frozenset, "fset", lambda v: {"v": _sorted(v)}, lambda d: frozenset(decode(item) for item in d["v"]))

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import reprlib
 from collections.abc import Callable
-from dataclasses import fields, is_dataclass, replace
+from dataclasses import MISSING, fields, is_dataclass, replace
 from enum import Enum
 from fractions import Fraction
 from functools import cache
@@ -42,11 +42,10 @@ def checked(value: T) -> T:
     """
     kind: type = type(value)
     changes = {}
-    for name, check, valid in _checks(kind):
+    for name, check, default, others, numbers in _checks(kind):
         item = getattr(value, name)
-        found = type(item)
-        if found in valid and (found not in _NUMBERS or -LARGEST < item < LARGEST):  # each report of a node passes here
-            continue
+        if item is default or type(item) in others or (type(item) in numbers and -_SMALL < item < _SMALL):
+            continue  # most fields of the reports of nodes
         if (new := _run(check, item, kind.__name__, name)) is not item:
             changes[name] = new
     if not changes:
@@ -103,16 +102,23 @@ def builtin(value: Any) -> Any:
 
 _SCALARS = (str, int, float, bool, NoneType)
 _NUMBERS = frozenset({int, float})
+_SMALL = 1e15  #: far below `LARGEST`, and faster to compare with
+_NO_DEFAULT = object()
 
 
 @cache
-def _checks(kind: Any) -> tuple[tuple[str, Converter, frozenset[type]], ...]:
-    """For each field: its name, its converter, and the types that need no conversion."""
-    names = [field.name for field in fields(kind)] if is_dataclass(kind) else kind._fields
-    hints = get_type_hints(kind)
-    optional = {field.name for field in fields(kind) if field.default == ""} if is_dataclass(kind) else ()
-    checks = {name: _optional_text if name in optional else _check_for(hints[name]) for name in names}
-    return tuple((name, check, _builtins_in(hints[name])) for name, check in checks.items())
+def _checks(kind: Any) -> tuple[tuple[str, Converter, Any, frozenset[type], frozenset[type]], ...]:
+    """For each field: its name, its converter, its default, and the types that need no conversion, numbers last."""
+    hints, found = get_type_hints(kind), []
+    if is_dataclass(kind):
+        defaults = {field.name: field.default for field in fields(kind)}
+    else:
+        defaults = {name: kind._field_defaults.get(name, MISSING) for name in kind._fields}
+    for name, default in defaults.items():
+        check = _optional_text if is_dataclass(kind) and default == "" else _check_for(hints[name])
+        valid = _builtins_in(hints[name])
+        found.append((name, check, _NO_DEFAULT if default is MISSING else default, valid - _NUMBERS, valid & _NUMBERS))
+    return tuple(found)
 
 
 def _builtins_in(hint: Any) -> frozenset[type]:

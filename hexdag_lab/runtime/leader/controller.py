@@ -460,4 +460,4 @@ def _is_journaled(item: Item) -> bool:
 
 def _is_progress(item: Item) -> bool:
     """Whether this only reports normal progress of a run."""
-    return isinstance(item.message, ms.Started | ms.Succeeded)
+    return isinstance(item.message, (ms.Started, ms.Succeeded))

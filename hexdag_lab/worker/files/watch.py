@@ -34,6 +34,7 @@ from .stamps import (
 MOST_JOINED = 2000  #: paths that are put together from the folders, names and endings that a function mentions
 _ENDING = re.compile(r"\.\w{1,10}")
 _FILE_NAME = re.compile(r"[^\s{}%*]*\w\.[A-Za-z]\w{0,9}")
+_NO_MENTIONS = Mentions()
 _log = logging.getLogger(__name__)
 
 FileRead = tuple[str, StampKind]
@@ -46,7 +47,7 @@ class Watch(Accesses):
     def __init__(self, task: Task) -> None:
         super().__init__()
         self._task, self._folder, self._began = task, working_directory(), time.time_ns()
-        self._mentions = Mentions()
+        self._mentions = _NO_MENTIONS
         self._named: dict[str, os.stat_result | None] = {}  # paths that may be read unobserved, before the call
         self._failed = False
 

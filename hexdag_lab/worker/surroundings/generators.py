@@ -14,7 +14,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from copy import deepcopy
 from dataclasses import dataclass, field
-from functools import partial
+from functools import cached_property, partial
 from types import BuiltinMethodType, FunctionType, MethodType, ModuleType
 from typing import Any
 
@@ -67,12 +67,17 @@ class References:
                 left += _parts(name, value)
         return cls(generators, frozenset(names), frozenset(modules))
 
-    @property
+    @cached_property
+    def draws_from_random(self) -> bool:
+        """Whether the code itself seems to use the global generator of `random` without seeding it."""
+        return self.uses("random") and not self.seeds
+
+    @cached_property
     def seeds(self) -> bool:
         """Whether the code sets the state of a generator."""
         return not self.names.isdisjoint(_SEEDS)
 
-    @property
+    @cached_property
     def restores(self) -> bool:
         """Whether the code sets a state in another way than by a seed."""
         return not self.names.isdisjoint(_RESTORES)
@@ -128,7 +133,7 @@ class DrawWatch:
         for name, generator in reach.generators.items():
             if not (reach.seeds and hasattr(generator, "seed")):
                 self._watch(f"`{name}`", partial(pickle.dumps, generator))
-        if reach.uses("random") and not reach.seeds:  # other changes are from Dask or a library, as to delay a retry
+        if reach.draws_from_random:  # other changes are from Dask or a library, as to delay a retry
             if self._alone:
                 random.seed()
             self._watch("random", random.getstate)

@@ -40,9 +40,9 @@ def push(heap: Heap, entries: Iterable[HeapItem]) -> Heap:
 def pop(heap: HeapNode) -> tuple[str, Heap]:
     """The item with the least key, and the remaining heap: O(log r)."""
     _, run, at, left, right = heap
-    rest = _merge(left, right)
-    if at + 1 < len(run):
-        rest = _merge(rest, HeapNode(1, run, at + 1, None, None))
+    rest = HeapNode(1, run, at + 1, None, None) if at + 1 < len(run) else None
+    if left is not None:  # a node without a left child has no right one
+        rest = _merge(_merge(left, right), rest)
     return run[at][1], rest
 
 

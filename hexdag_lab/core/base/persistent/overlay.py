@@ -41,10 +41,12 @@ class Overlay(Mapping[str, V]):
         return default
 
     def __getitem__(self, key: str) -> V:
-        found = self.get(key)
-        if found is None:
-            raise KeyError(key)
-        return found
+        for layer in self._layers:
+            if key in layer:
+                if (found := layer[key]) is not None:
+                    return found
+                break
+        raise KeyError(key)
 
     def set(self, key: str, value: V) -> Overlay[V]:
         """A map in which `key` has `value`."""
