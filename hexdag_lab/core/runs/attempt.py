@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from ..base.canon import hash_of
+from ..base.fast_replace import wide
 from ..dag.changeset import Changeset
 from .files import Site
 from .run import Bookmark, Failure
@@ -33,6 +34,7 @@ class Input(NamedTuple):
         return self.kept is None or (self.kept.where == "pool" and self.param is not None)
 
 
+@wide
 class Task(NamedTuple):
     """One attempt. `fence` rises with each submission of the node, and only the result of the latest one counts.
     `attempt` is the number for display: 1, plus one for each attempt that ended without a result."""

@@ -29,7 +29,7 @@ class Original(NamedTuple):
     @property
     def size(self) -> int:
         """Bytes in memory."""
-        return len(self.data) + sum(memoryview(buffer).nbytes for buffer in self.buffers)
+        return len(self.data) + (sum(memoryview(buffer).nbytes for buffer in self.buffers) if self.buffers else 0)
 
     def copy(self) -> Any:
         """A copy of the value."""
@@ -44,6 +44,8 @@ class Original(NamedTuple):
     def apart(self) -> Original:
         """The same with copies of the buffers that other code still refers to: the node may have kept an array and
         could modify it later. Call this when no other reference to the value is left."""
+        if not self.buffers:
+            return self
         return self._replace(buffers=tuple(b if _is_alone(b) else PickleBuffer(_copied(b)) for b in self.buffers))
 
 

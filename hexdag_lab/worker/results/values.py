@@ -38,6 +38,8 @@ def kept(codec: str, data: bytes) -> Kept:
 def written(value: Any, buffers: list[PickleBuffer] | None = None) -> tuple[str, bytes]:
     """The codec and the bytes of a value. With a list `buffers`, large buffers are added to that and left out of the
     bytes. Raises `SchemaError`."""
+    if value is None or (type(value) is int and value.bit_length() < 64):  # JSON's encoder is slow to start
+        return "json", b"null" if value is None else b"%d" % value
     data = _as_json(value) if _faithful(value) else None
     return ("pickle", _pickled(value, buffers)) if data is None else ("json", data)
 

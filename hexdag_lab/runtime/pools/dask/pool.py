@@ -61,6 +61,7 @@ POLL_INTERVAL = 0.25  #: seconds between two checks of futures and workers
 FAST_POLL_INTERVAL = 0.05  #: the same while the lab's own cluster starts, or a worker is drained
 
 Offer = tuple[int, int, tuple[frozenset[str], ...]]
+_REPORTS = (Started, Succeeded, Failed, Skipped, Suspended, Lost, Unbegun)
 _log = logging.getLogger(__name__)
 
 
@@ -267,15 +268,15 @@ class DaskPool:
 
     def _hear(self, run: str, message: object) -> None:
         """Handle a worker's message, and send it to the controller if it is for that."""
-        if isinstance(message, Rerun):
+        if isinstance(message, _REPORTS):
+            self._put(run, self._recorded(run, message))
+        elif isinstance(message, Rerun):
             self._rerun(message.key)
         elif isinstance(message, WorkerSurroundings):
             for notice in self._surroundings.differences(run, message):
                 self._put(run, notice)
         elif isinstance(message, VersionWanted):
             self._commands.begin(self._versions.show(run, message.version))
-        elif isinstance(message, Started | Succeeded | Failed | Skipped | Suspended | Lost | Unbegun):
-            self._put(run, self._recorded(run, message))
         else:
             self._connection.echo()  # the node may have printed something
             self._put(run, message)
