@@ -105,6 +105,7 @@ def execute(
 
     try:
         loaded = load(code, task.code.partition(".")[0])
+        began = time.perf_counter()  # the imports of a new worker are not the node's work
         with made_of(loaded.brought):
             arguments, restored = _arguments(task, loaded, upstream, world), _restored(task, world)
         points = SafePoints(task, world.worker, say, world.answers)
