@@ -287,7 +287,8 @@ class ProposalView:
         return self._proposal.terminal
 
     def __repr__(self) -> str:
-        return safe_line(f"<Proposal {self.id} by {self.by}: {self.state}, {self.summary}>")
+        why = f": {self.why}" if self.terminal and self.state is not ProposalState.APPLIED and self.why else ""
+        return safe_line(f"<Proposal {self.id} by {self.by}: {self.state}, {self.summary}{why}>")
 
 
 class RunView:
