@@ -23,6 +23,7 @@ _DEPTH = 3  #: levels of lists and dicts that are searched
 _SAMPLE = 50  #: a container is only searched if one of its first items is a node, because most hold data
 _PROPOSES = re.compile(r"\b(add_node|add_subgraph|replace_node)\(")
 _BUILDS = re.compile(r"\b(Dag\.of|fork|reload)\(")
+_FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
 _TOP_LEVEL = frozenset({"<module>", "<listcomp>", "<dictcomp>", "<setcomp>", "<genexpr>"})
 
 
@@ -52,11 +53,14 @@ class Defined(NamedTuple):
 
 @dataclass
 class _Cell:
-    """What the latest execution of a cell has defined. `proposed`: its words, if it edits a graph by hand."""
+    """What the latest execution of a cell has defined.
+
+    `proposed`: its words, if it edits a graph by hand. `wirings`: see `_wirings`."""
 
     functions: list[str]
     proposed: frozenset[str]
     collects: bool
+    wirings: dict[str, str]
     made: list[AnyNode] = field(default_factory=list)
 
     @property
@@ -83,7 +87,8 @@ class Definitions:
         for gone in (key, *deleted):
             self._cells.pop(gone, None)
         proposed = frozenset(re.findall(r"\w+", text) if _PROPOSES.search(text) else ())
-        self._running = _Cell(functions_in(text), proposed, collects=not proposed and not _BUILDS.search(text))
+        collects = not proposed and not _BUILDS.search(text)
+        self._running = _Cell(functions_in(text), proposed, collects, dict(_wirings(text)))
         self._cells[key] = self._running
         self._seen.update(self._running.functions)
 
@@ -120,6 +125,11 @@ class Definitions:
             found[node.name] = defined._replace(by_hand=by_hand and isinstance(node, NodeSpec))
         return found
 
+    def dropped(self) -> tuple[str, ...]:
+        """Return the statements that wire a node without keeping the new spec, and so have no effect."""
+        wirings = (pair for cell in self._cells.values() for pair in cell.wirings.items())
+        return tuple(text for text, variable in wirings if _nodes_in(self._names.get(variable), _DEPTH))
+
     def _is_users(self, name: str, value: object) -> bool:
         return not name.startswith("_") and self._hidden.get(name) is not value
 
@@ -155,20 +165,35 @@ def definitions_in(shell: InteractiveShell) -> Definitions:
 
 def functions_in(cell: str) -> list[str]:
     """Return the functions that a cell defines, each once, in order; none for text that is not Python."""
+    return list(dict.fromkeys(one.name for one in _statements(_parsed(cell)) if isinstance(one, _FUNCTIONS)))
+
+
+def _wirings(cell: str) -> Iterator[tuple[str, str]]:
+    """Yield the bare statements like `total.after(a)` and `a >> total`, each with its variable, here "total"."""
+    for statement in _statements(_parsed(cell)):
+        match statement:
+            case ast.Expr(ast.Call(ast.Attribute(wired, "after")) | ast.BinOp(_, ast.RShift(), wired)):
+                while isinstance(wired, ast.Call | ast.Attribute | ast.Subscript):
+                    wired = wired.func if isinstance(wired, ast.Call) else wired.value
+                if isinstance(wired, ast.Name):
+                    yield ast.unparse(statement), wired.id
+
+
+def _parsed(cell: str) -> list[ast.stmt]:
     code = "".join("\n" if line.startswith(("%", "!")) else line for line in cell.splitlines(keepends=True))
     try:
-        body = ast.parse(code).body
+        return ast.parse(code).body
     except SyntaxError:  # other languages
         return []
-    return list(dict.fromkeys(_functions(body)))
 
 
-def _functions(body: Iterable[ast.AST]) -> Iterator[str]:
+def _statements(body: Iterable[ast.AST]) -> Iterator[ast.AST]:
+    """Yield the statements outside of functions and classes, also those inside `if`, `for`, `with` or `try`."""
     for statement in body:
-        if isinstance(statement, ast.FunctionDef | ast.AsyncFunctionDef):
-            yield statement.name
-        elif isinstance(statement, ast.stmt | ast.ExceptHandler) and not isinstance(statement, ast.ClassDef):
-            yield from _functions(ast.iter_child_nodes(statement))  # inside `if`, `for`, `with` or `try`
+        if isinstance(statement, ast.stmt | ast.ExceptHandler):
+            yield statement
+            if not isinstance(statement, (*_FUNCTIONS, ast.ClassDef)):
+                yield from _statements(ast.iter_child_nodes(statement))
 
 
 def _function_name(spec: NodeSpec) -> str:

@@ -68,6 +68,8 @@ class GraphSync(NamedTuple):
         undefined: The nodes that the notebook has added and no longer defines.
         held: The outdated nodes that were not run again, with the reason for each.
         rewritten: The nodes that an approved change has given other code or removed.
+        seconds: The work that was not repeated because it is too much; 0 if there is none.
+        dropped: The statements that wire a node and drop the outcome, such as `total.after(a)`.
     """
 
     problem: str = ""
@@ -76,6 +78,8 @@ class GraphSync(NamedTuple):
     undefined: tuple[str, ...] = ()
     held: Mapping[str, str] = {}
     rewritten: tuple[str, ...] = ()
+    seconds: float = 0.0
+    dropped: tuple[str, ...] = ()
 
 
 class LiveGraph(FollowingRun):
@@ -278,21 +282,22 @@ class LiveGraph(FollowingRun):
         problem = "\n".join(
             f"{name} stays as it is: {one.problem}" for name, one in self.defined.items() if one.problem
         )
-        held: dict[str, str] = {}
+        held, seconds = dict[str, str](), 0.0
         if found.problem:
             problem = f"the graph stays as it is: {found.problem}"
             behind |= dict.fromkeys(found.differing, f"its cell is not in the graph: {found.problem}")
         else:
             try:
                 planned = self._planned(found)
-                why, held = self._propose(planned), planned.held
+                why, held, seconds = self._propose(planned), planned.held, planned.seconds
             except HexdagError as error:
                 why = f"the graph stays as it is: {error}"
             if why:
                 problem, held = why, {}
                 changed = (*found.change.touches, *readers(state.dag, state.inputs, found.change))
                 behind |= dict.fromkeys(changed, f"its cell is not in the graph: {why}")
-        return GraphSync(problem, behind, found.waiting, self._undefined(), held, found.rewritten)
+        dropped = self._definitions.dropped()
+        return GraphSync(problem, behind, found.waiting, self._undefined(), held, found.rewritten, seconds, dropped)
 
     def _planned(self, found: GraphUpdate) -> Refresh:
         """Add to a change what becomes of the results."""

@@ -28,11 +28,13 @@ class Refresh(NamedTuple):
         change: What to propose.
         held: The nodes that are not run again without being asked, with the reason for each.
         deferred: Whether a running node will have to run again when it has finished.
+        seconds: The work that is not repeated because it is too much; 0 if there is none.
     """
 
     change: Changeset
     held: dict[str, str]
     deferred: bool = False
+    seconds: float = 0.0
 
 
 def refresh(
@@ -80,7 +82,8 @@ def refresh(
     again = first | (dag.below(*first, without=guarded.keys()) & scope & done)
     reached = roots.union(*map(dag.dependents, again))
     held = {name: why for name, why in sorted(guarded.items()) if name in reached and name in done | running}
-    if sum(_seconds(records[name], now) for name in again) >= most_seconds:
+    seconds = sum(_seconds(records[name], now) for name in again)
+    if seconds >= most_seconds:
         held |= {name: _cost(dag, name, again, records, now) for name in sorted(first - failed)}
         again = set()
 
@@ -94,7 +97,7 @@ def refresh(
     results = {name: outcome for name, outcome in results.items() if outcome or _is_settled(records[name])}
     change = replace(change, handling=FrozenDict(handling)).with_results(results)
     late = (old | dag.below(*again)) & scope & running - replaced  # they work on an old input
-    return Refresh(change, held, deferred=bool(late))
+    return Refresh(change, held, deferred=bool(late), seconds=0.0 if again else seconds)
 
 
 def _around(dag: Dag, names: Set[str]) -> set[str]:

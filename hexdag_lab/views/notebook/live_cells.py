@@ -30,6 +30,8 @@ class LiveCells:
         if held:
             what = ", ".join(f"{name} ({why})" for name, why in held.items())
             fresh.append(f"changed, and not run again by itself: {what}; run.run_stale() runs it")
+            if seconds := self._graph.sync.seconds:
+                fresh[-1] += f", and after run.follow(repeat={60 * (int(seconds) // 30 + 1)}) a cell does so itself"
         if new or fresh:
             print(safe("\n".join([*new, *fresh])))
         if fresh and in_kernel():
@@ -46,6 +48,8 @@ class LiveCells:
                 yield f"{name} waits: nothing fills its parameter {param!r}"
         for name in sync.undefined:
             yield f"no cell defines {name}; it stays in the graph, and run.remove({name!r}) removes it"
+        for text in sync.dropped:
+            yield f"{text} changes nothing, because it returns a new node; keep that, as in wired = {text}"
         for name in sync.rewritten:
             node = defined[name].spec.code.name if name in defined else name
             if name in view.dag:

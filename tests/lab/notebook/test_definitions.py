@@ -32,6 +32,17 @@ def test_functions_that_a_loop_defines_are_nodes_of_their_own(notebook):
     assert notebook.get("run.wait(20)") == {"fit_2": 2, "fit_4": 4}
 
 
+@pytest.mark.parametrize("wiring", ["total.after(a)", "a >> total", "total.as_node('more').after(a)"])
+def test_wiring_that_is_not_kept_is_told_once_with_a_fix_that_works(notebook, wiring):
+    total = "@hx.node\ndef total(**parts):\n    return sum(parts.values())\n"
+    notebook.open().cells("@hx.node\ndef a():\n    return 7", "bits = 8\n256 >> bits")
+    said = notebook.cell(total + wiring, "total") + notebook.cells("run.wait(20)", "run.wait(20)")
+    assert said.count("changes nothing") == 1
+    assert f"keep that, as in wired = {wiring}" in said
+    assert "changes nothing" not in notebook.cell(f"{total}wired = {wiring}", "total") + notebook.cell("run.status")
+    assert notebook.get("wired.result(20)") == 7
+
+
 def test_a_node_that_cannot_follow_its_function_says_so(notebook):
     notebook.open().cells(FIT, "fits = fit.sweep(depth=[2])", "run.wait(20)")
     said = notebook.cells("@hx.node\ndef fit(size=1):\n    return size", "run.status")

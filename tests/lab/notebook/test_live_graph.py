@@ -18,6 +18,7 @@ def test_one_that_takes_long_keeps_its_result_though_its_cell_gives_it_another_i
     notebook.cell(MORE)
     said = notebook.cell("results = run.wait(20)")
     assert "changed, and not run again by itself: fit" in said
+    assert "after run.follow(repeat=60) a cell does so itself" in said
     assert (notebook.get("results")["fit"], notebook.get("run.stale")) == (6, {"fit": "it was changed in v3"})
     notebook.cell("run.run_stale()")
     assert notebook.get("run.wait(20)")["fit"] == 16

@@ -1,13 +1,23 @@
 """What is outdated in a followed notebook, what a cell refreshes, and what an undo brings back."""
 
+import time
+from importlib import import_module
+from types import SimpleNamespace
+
 import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.lab.notebook.live_graph import live_graph_of
+from tests.lab.conftest import until
+
+execute_module = import_module("hexdag_lab.worker.execute")
 
 SCALED = "@hx.node\ndef scaled():\n    return 10 * RATE"
 REPORT = "@hx.node\ndef report(scaled):\n    return scaled + 1"
 CHART = "@hx.node\ndef chart(scaled):\n    return -scaled"
+GATED = (
+    "@hx.node\ndef gated(scaled):\n    while not os.path.exists('gate'):\n        time.sleep(0.005)\n    return scaled"
+)
 
 
 @pytest.fixture
@@ -102,7 +112,8 @@ def test_effects_and_values_set_by_hand_wait_for_a_person(rated, how):
     rated.cells(*by_hand if "set" in how else [effects, "run.status", "run.run_stale()"])
     rated.cell("run.wait(20)")
     before = rated.attempts()["report"]
-    assert f"not run again by itself: report ({how})" in rated.cells("RATE = 5", SCALED, "run.status")
+    said = rated.cells("RATE = 5", SCALED, "run.status")
+    assert f"not run again by itself: report ({how}); run.run_stale() runs it\n" in said
     assert rated.get("chart.result(20)") == -50
     value, warned = rated.read("report.result(20)")
     assert (value, "its input scaled ran again" in warned, rated.attempts()["report"]) == (21, True, before)
@@ -132,6 +143,45 @@ def test_a_result_waits_for_its_node_alone_and_raises_its_own_error(notebook):
     with pytest.raises(TimeoutError):
         notebook.get("slow.result(0.01)")
     notebook.cell("open('gate', 'w').close()")
+
+
+@pytest.mark.parametrize("edit", [["RATE = 5", SCALED], [SCALED.replace("10", "25")]], ids=["constant", "body"])
+@pytest.mark.parametrize("read", ["gated.result(20)", "run.wait(20)['gated']"])
+def test_a_node_that_was_running_when_its_input_became_outdated_runs_again(rated, tmp_path, edit, read):
+    rated.cells("import os, time", GATED, "run.status")
+    until(lambda: rated.get("run").state.nodes["gated"].state == "RUNNING")
+    rated.cells(*edit, "run.status")
+    assert rated.get("chart.result(20)") == -50
+    (tmp_path / "gate").touch()
+    assert rated.get(read) == 50
+    assert rated.attempts()["gated"] == 2
+
+
+def test_a_node_that_was_running_when_its_input_was_undone_runs_again(rated, tmp_path):
+    rated.cells("import os, time", "RATE = 5", SCALED, GATED, "run.status")
+    until(lambda: rated.get("run").state.nodes["gated"].state == "RUNNING")
+    rated.cells("RATE = 2", SCALED, "run.status")
+    (tmp_path / "gate").touch()
+    assert rated.get("run.wait(20)")["gated"] == 20
+
+
+def test_the_imports_of_a_new_worker_do_not_count_as_work_to_repeat(notebook, monkeypatch):
+    clock, load = [0.0], execute_module.load
+
+    def slow_load(*arguments):
+        clock[0] += 100
+        return load(*arguments)
+
+    monkeypatch.setattr(execute_module, "load", slow_load)
+    monkeypatch.setattr(execute_module, "time", SimpleNamespace(time=time.time, perf_counter=lambda: clock[0]))
+    notebook.open().cells("RATE = 2", SCALED, "run.wait(20)", "RATE = 5")
+    assert notebook.get("scaled.result(20)") == 50
+
+
+def test_a_removal_that_is_rejected_shows_why(rated):
+    shown = rated.get("repr(run.remove('scaled'))")
+    assert "REJECTED" in shown
+    assert "nothing fills" in shown
 
 
 def test_running_the_cell_of_a_failed_node_tries_again(notebook, tmp_path):
