@@ -29,6 +29,7 @@ from hexdag_lab.runtime.journal import hash_chain, store_schema
 from hexdag_lab.runtime.journal.audit import Report
 from hexdag_lab.runtime.journal.audit import audited as audit_of
 from hexdag_lab.runtime.journal.hmac_key import Seal
+from hexdag_lab.runtime.leader import led_runs
 from hexdag_lab.runtime.stores.memory import MemoryStore
 from tests.runtime.kit import open_gate, pass_gate, until
 
@@ -575,6 +576,26 @@ def test_a_cut_tail_is_found_though_somebody_went_on_with_the_run(home: Path, ca
         assert lab.attach("r").wait(30) == {"held": 1, "more": 2}
     assert "the journal of run r was changed; to see where: hexdag-lab audit r" in caplog.text
     assert any("a part of it was removed or replaced" in text for text in found(home))
+
+
+def test_a_run_that_two_callers_load_at_once_is_not_said_to_be_changed(
+    home: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with hx.Lab(pool="inline", store=f"sqlite:///{home}/lab.db", owner="dana") as lab:
+        connection = lab._connection
+
+        async def overtaken(store: Any, run: str, seq: int) -> hash_chain.Link:
+            monkeypatch.setattr(led_runs, "last_link", hash_chain.last_link)
+            other = await asyncio.to_thread(lab.attach, run)
+            await asyncio.to_thread(lambda: other.rerun("more").wait(30))
+            return await hash_chain.last_link(store, run, seq)
+
+        monkeypatch.setattr(led_runs, "last_link", overtaken)
+        connection.run(connection.client.adopt("r", "dana"), 60)
+        assert led_runs.last_link is hash_chain.last_link
+        lab.attach("r").wait(30)
+    assert "was changed" not in caplog.text
+    assert found(home) == []
 
 
 WRITER = """

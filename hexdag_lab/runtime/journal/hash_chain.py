@@ -86,15 +86,18 @@ def unpacked_head(data: Any) -> Proof:
 
 
 async def last_link(store: Store, run: str, seq: int) -> Link:
-    """The last link of a journal with `seq` rows, to continue the chain. A mismatch is logged, and an audit will find
-    it."""
+    """The last stored link of a journal with `seq` rows. Pass it to `continued`."""
     rows = await rows_of(store, store_schema.chain(run))
     if not rows:
         return begin(run, seq)
     try:
-        link = unpack(rows[-1].data)
+        return unpack(rows[-1].data)
     except SchemaError:
-        link = begin(run, 0)
+        return begin(run, 0)
+
+
+def continued(run: str, link: Link, seq: int) -> Link:
+    """The link from which a journal with `seq` rows continues. A mismatch is logged, and an audit will find it."""
     if link.seq != seq:
         _log.warning("the journal of run %s was changed; to see where: hexdag-lab audit %s", run, run)
     return link._replace(seq=seq)

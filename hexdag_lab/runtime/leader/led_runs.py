@@ -20,7 +20,7 @@ from ..agents.agent_runner import Desk
 from ..artifacts.shipping import Shipping
 from ..journal import store_schema
 from ..journal.event_list import Past
-from ..journal.hash_chain import Link, last_link
+from ..journal.hash_chain import Link, continued, last_link
 from ..journal.journal import Damaged, Journal
 from ..publish.feed import Feed
 from ..publish.node_output import Log, kept_log
@@ -127,6 +127,7 @@ class RunLoader:
         waiting = await self._consumer.waiting(run)  # last, because later commands are the run's own
         if run in self._runs.states:
             return  # another caller has loaded it in the meantime
+        link = continued(run, link, state.seq)  # not earlier, because the other caller's commits lengthen the chain
         self._runs.states[run], self._runs.links[run] = state, link  # after this, nothing may fail
         self._runs.feed(run).show_log(log)
         self._runs.feed(run).begin(state, past)

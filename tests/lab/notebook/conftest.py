@@ -1,5 +1,6 @@
 """A notebook in an IPython shell of this process."""
 
+import atexit
 import warnings
 
 import pytest
@@ -20,6 +21,7 @@ class Notebook:
     def restart(self):
         InteractiveShell.clear_instance()
         self.shell = InteractiveShell.instance(config=Config({"HistoryManager": {"enabled": False}}))
+        atexit.unregister(self.shell.atexit_operations)  # a full garbage collection for each shell
         self.cell("import hexdag_lab as hx")
 
     def open(self, follow="", **lab):
