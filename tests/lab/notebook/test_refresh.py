@@ -7,7 +7,9 @@ from types import SimpleNamespace
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.notebook import live_graph
 from hexdag_lab.lab.notebook.live_graph import live_graph_of
+from hexdag_lab.lab.notebook.refresh import refresh
 from tests.lab.conftest import until
 
 execute_module = import_module("hexdag_lab.worker.execute")
@@ -145,24 +147,38 @@ def test_a_result_waits_for_its_node_alone_and_raises_its_own_error(notebook):
     notebook.cell("open('gate', 'w').close()")
 
 
+def gated_is(notebook, state):
+    until(lambda: notebook.get("run").state.nodes["gated"].state == state)
+
+
 @pytest.mark.parametrize("edit", [["RATE = 5", SCALED], [SCALED.replace("10", "25")]], ids=["constant", "body"])
-@pytest.mark.parametrize("read", ["gated.result(20)", "run.wait(20)['gated']"])
-def test_a_node_that_was_running_when_its_input_became_outdated_runs_again(rated, tmp_path, edit, read):
+@pytest.mark.parametrize("ends", ["before the change is applied", "afterwards"])
+def test_a_node_that_was_running_when_its_input_became_outdated_runs_again(rated, tmp_path, monkeypatch, edit, ends):
+    def planned_slowly(*arguments, **options):
+        planned = refresh(*arguments, **options)
+        if planned.change.results and not (tmp_path / "gate").exists():
+            (tmp_path / "gate").touch()
+            gated_is(rated, "SUCCEEDED")
+        return planned
+
     rated.cells("import os, time", GATED, "run.status")
-    until(lambda: rated.get("run").state.nodes["gated"].state == "RUNNING")
+    gated_is(rated, "RUNNING")
+    if ends != "afterwards":
+        monkeypatch.setattr(live_graph, "refresh", planned_slowly)
     rated.cells(*edit, "run.status")
-    assert rated.get("chart.result(20)") == -50
     (tmp_path / "gate").touch()
-    assert rated.get(read) == 50
-    assert rated.attempts()["gated"] == 2
+    rated.cell("results = run.wait(20)")
+    assert (rated.get("results['gated']"), rated.attempts()["gated"]) == (50, 2)
 
 
-def test_a_node_that_was_running_when_its_input_was_undone_runs_again(rated, tmp_path):
-    rated.cells("import os, time", "RATE = 5", SCALED, GATED, "run.status")
-    until(lambda: rated.get("run").state.nodes["gated"].state == "RUNNING")
-    rated.cells("RATE = 2", SCALED, "run.status")
+def test_a_node_that_was_running_when_its_constant_changed_runs_again_after_its_cell(notebook, tmp_path):
+    cell = GATED.replace("(scaled)", "()").replace("scaled", "RATE")
+    notebook.open().cells("import os, time", "RATE = 2", cell, "run.status")
+    gated_is(notebook, "RUNNING")
+    notebook.cells("RATE = 5", cell, "run.status")
     (tmp_path / "gate").touch()
-    assert rated.get("run.wait(20)")["gated"] == 20
+    notebook.cell("results = run.wait(20)")
+    assert notebook.get("results") == {"gated": 5}
 
 
 def test_the_imports_of_a_new_worker_do_not_count_as_work_to_repeat(notebook, monkeypatch):
