@@ -653,8 +653,8 @@ class Lab:
         """Close this lab, and end everything that it started. Unfinished runs can be attached again.
 
         Args:
-            wait: Whether to wait until large results are written. If not, or after Ctrl-C, the nodes of lost results
-                run again when the run continues.
+            wait: Whether to wait until large results and slow previews are written. If not, or after Ctrl-C, the
+                nodes of lost results run again when the run continues.
         """
         try:
             if wait and self._connection.open:

@@ -54,7 +54,7 @@ from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of
 from .plumbing import public_names
 from .proposal import ProposalHandle, ProposalOptions, submit
 from .question import QuestionHandle
-from .results import STORED_WITHIN, outcome, remake_lost, warn_of_outdated
+from .results import STORED_WITHIN, await_previews, outcome, remake_lost, warn_of_outdated
 from .run_changes import changeset_of, state_after
 from .source_change import source_of, with_source
 from .waiting import awaited, people_only, wait
@@ -249,7 +249,9 @@ class Run:
         return view.results()
 
     def result_preview(self, name: NodeRef) -> Preview:
-        """Return the preview of a node's result, without waiting or loading the result.
+        """Return the preview of a node's result, without loading the result or waiting for the node.
+
+        If the result is there and its preview is still being made, this waits for the preview.
 
         Args:
             name: The node's name or function.
@@ -257,6 +259,7 @@ class Run:
         Returns:
             The preview. While the node runs, it has the metrics that were reported so far.
         """
+        await_previews(self.feed, [node_name(name)])
         return self.view.result_preview(node_name(name))
 
     @property
@@ -783,6 +786,9 @@ class Run:
             >>> print(run.compare(1, 7), run.compare("fit_1", "fit_2"), run.compare(other_run))
         """
         a, b = self._as_version(a), self if b is None and isinstance(a, Run) else self._as_version(b)
+        for run in (self, a, b):
+            if isinstance(run, Run):
+                await_previews(run.feed)
         if isinstance(a, Run) and isinstance(b, Run):
             return comparison(a.view, b.view, (a.id, b.id))
         if type(a) is int and type(b) is int:
@@ -804,6 +810,7 @@ class Run:
         Raises:
             OSError: If the file cannot be written.
         """
+        await_previews(self.feed)
         file = Path(path)
         file.write_text(screens.show(self, "report"), "utf-8")
         return file

@@ -13,6 +13,7 @@ from ..core.runs.trial import Trial, Tried
 from ..runtime.publish.run_view import preview
 from ..worker.results.preview import Preview
 from .connection.connection import Connection
+from .results import await_preview
 from .tracebacks import caused_by
 from .waiting import wait
 
@@ -81,8 +82,8 @@ class TrialHandle(Mapping[str, Any]):
 
     def preview(self, node: str) -> Preview:
         """Return the preview of a node's result, as `Run.result_preview` does."""
-        tried = self.nodes[node]
-        return preview(self._read, node, tried)
+        await_preview(self._connection.feed(self._run), lambda _: self.nodes[node].preview)
+        return preview(self._read, node, self.nodes[node])
 
     def _read(self, node: str, fence: int, kept: Any) -> Any:
         return self._connection.shipping.read(kept, f"the result of {node} in the trial")

@@ -37,13 +37,13 @@ from .cell.capture import Cell, NoCell
 from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend, enter
 from .failures import failure_of
 from .files.watch import Watch
-from .metrics import Metrics, numbers_to_json
+from .metrics import Metrics
 from .results import values
 from .results.original import Handle, Original, original
 from .results.pickling import made_of
-from .results.preview import NONE, preview_of
 from .safepoint import Answers, Displaced, SafePoints, driven
 from .ship import Loaded, load, parameters_of
+from .showing import SMALL_PREVIEW, Showing
 from .source import SourceText
 from .stdout_capture import Output, printing
 from .timeout import RunningCall, call_with_timeout
@@ -65,7 +65,6 @@ class AttemptOutcome(NamedTuple):
 
 
 NOTHING = AttemptOutcome(False)
-SMALL_PREVIEW = 4096  #: bytes; a larger one goes to the blob store
 
 
 class Services(NamedTuple):
@@ -135,8 +134,8 @@ def execute(
                 took = seconds()
                 files = watch.files()
                 made = _original(value)
-                cell.show_result(value, loaded.preview)
-                preview = _preview(loaded, value, made, ctx, world)
+                showing = Showing(cell, world.keep)
+                showing.begin(value, made, loaded.preview, ctx.metrics)
         except Skip as skip:
             say(ms.Skipped(time.time(), task.node, task.fence, seconds(), skip.why))
             return NOTHING
@@ -148,7 +147,9 @@ def execute(
             )
             return NOTHING
         del value, arguments, ctx  # a node may return one of its inputs, and `apart` counts references to it
-        return _finished(task, made.apart(), took, preview, say, world, sampled, files, cell.kept(world.keep))
+        outcome = _finished(task, made.apart(), took, showing.preview, say, world, sampled, files, showing.output())
+        showing.follow(task.node, say)
+        return outcome
     except Displaced:  # the node runs on another worker now, so reports of this attempt do not count
         return NOTHING
     except BaseException as error:  # the user's code may raise anything
@@ -268,18 +269,6 @@ def _original(value: Any) -> Original | Handle:
     if inspect.isgenerator(value) or inspect.isasyncgen(value):
         raise SchemaError("the node returned a generator, which cannot be stored; return a list")
     return original(value)
-
-
-def _preview(loaded: Loaded, value: Any, made: Original | Handle, ctx: RunContext, world: Services) -> Kept | None:
-    """The preview of a result, unless it is small and plain, so that screens can show the value itself."""
-    numbers, option = ctx.metrics, loaded.preview
-    small = isinstance(made, Original) and made.codec == "json" and made.size <= values.INLINE
-    if small and option is None and not numbers.last:
-        return None
-    shown = NONE if option is False else preview_of(made.copy() if option else value, option or None)
-    measured = numbers_to_json(numbers.last | dict(shown.metrics), numbers.curves)
-    kept = values.encode(shown._asdict() | measured)
-    return _blob(kept, world) if kept.size > SMALL_PREVIEW and world.keep is not None else kept
 
 
 def _finished(

@@ -56,13 +56,10 @@ def strays() -> int:
         return len(_strays)
 
 
-def call_with_timeout(
-    seconds: float, call: Callable[[RunningCall], Any], stray: Callable[[], str], *, grace: float | None = None
-) -> Any:
-    """The result of a call. Raises TimeoutError after so many seconds.
+def call_with_timeout(seconds: float, call: Callable[[RunningCall], Any], stray: Callable[[], str]) -> Any:
+    """The result of a call. Raises TimeoutError after `seconds`.
 
-    `stray` is called if the thread has not stopped after `grace` seconds, by default `GRACE`. It returns a sentence for
-    the error."""
+    `stray` is called if the thread has not stopped `GRACE` seconds later. It returns a sentence for the error."""
     results: list[tuple[bool, Any]] = []
     running = RunningCall()
 
@@ -77,17 +74,17 @@ def call_with_timeout(
     thread.start()
     thread.join(min(seconds, threading.TIMEOUT_MAX))
     if thread.is_alive():
-        raise TimeoutError(f"no result after {seconds:g} s; {_stop(thread, running, stray, grace)}")
+        raise TimeoutError(f"no result after {seconds:g} s; {_stop(thread, running, stray)}")
     ok, value = results[0]
     if not ok:
         raise value
     return value
 
 
-def _stop(thread: threading.Thread, running: RunningCall, stray: Callable[[], str], grace: float | None) -> str:
+def _stop(thread: threading.Thread, running: RunningCall, stray: Callable[[], str]) -> str:
     """Stop a call after its timeout. Returns a sentence for the error."""
     running.stop(thread)
-    thread.join(GRACE if grace is None else grace)
+    thread.join(GRACE)
     if not thread.is_alive():
         return "it was stopped"
     with _strays_lock:

@@ -293,6 +293,7 @@ def messages(lab, run, proposal):
         ms.Suspended(now, *attempt, 1.0, f"{run.id}/held.1", None, Ask("?")),
         ms.Checkpointed(now, *attempt, 1, NOTHING, "inline", Bookmark()),
         ms.ResultKept(now, *attempt, NOTHING),
+        ms.PreviewMade(now, attempt[0], NOTHING.sha256, NOTHING, NOTHING),
         ms.LookedUp(now, ()),
         ms.LeaseTaken(now, *attempt),
         ms.LeaseBusy(now, *attempt, "another lab"),

@@ -6,25 +6,17 @@ import base64
 import datetime
 import io
 import json
-import threading
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 import numpy as np
 import pytest
 
-import hexdag_lab as hx
 from hexdag_lab.views.model.node_panel import shown_as_data
 from hexdag_lab.worker.results import preview, values
 from hexdag_lab.worker.results.preview import Preview, parts_of, preview_of
 
 ID = 1234567890123456789
-
-
-@pytest.fixture(autouse=True)
-def patient(monkeypatch):
-    """A busy machine must not cut off the previews whose content is tested."""
-    monkeypatch.setattr(preview, "SECONDS", 100.0)
 
 
 @pytest.fixture
@@ -225,42 +217,6 @@ def test_charts_show_themselves_in_a_cell(sales):
     assert bundle["application/vnd.plotly.v1+json"]["data"][0]["y"] == [1, 2]
     assert shown(alt.Chart(sales).mark_bar().encode(x="city")).data["specification"]["mark"] == {"type": "bar"}
     assert shown(go.Figure(go.Bar(y=list(range(50_000))))).text.endswith("too large for a preview)")
-
-
-NEVER = threading.Event()
-
-
-class Endless:
-    def __repr__(self):
-        from tests.worker import test_preview
-
-        return str(test_preview.NEVER.wait())
-
-
-class EndlessFigure:
-    def savefig(self, *_, **__):
-        while True:
-            pass
-
-
-@pytest.mark.parametrize("make", [Endless, EndlessFigure, lambda: {"model": [Endless()]}])
-def test_a_preview_that_never_ends_is_cut_off_and_the_result_arrives(make, monkeypatch):
-    monkeypatch.setattr(preview, "SECONDS", 0.05)
-    NEVER.clear()
-    try:
-        with hx.Lab(pool="inline", store="memory://") as lab:
-            run = lab.start(hx.Dag.of(hx.NodeSpec("model", lambda: make()), hx.NodeSpec("used", lambda model: 1)))
-            assert run.wait(30)["used"] == 1
-            assert run.result_preview("model").text.startswith("no preview: it took more than 0.05 s")
-            assert not run.log()
-    finally:
-        NEVER.set()
-
-
-def test_a_small_plain_result_needs_no_thread(monkeypatch):
-    monkeypatch.setattr(threading.Thread, "start", lambda _: pytest.fail("a thread was started"))
-    kinds = [preview_of(value).kind for value in (0.5, "a", {"loss": np.float64(1)}, [(1, 2)])]
-    assert kinds == ["number", "text", "text", "text"]
 
 
 def test_a_table_of_an_earlier_release_still_shows():

@@ -224,6 +224,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.Suspended: attempts.suspended,
     ms.Checkpointed: run_control.checkpointed,
     ms.ResultKept: attempts.result_kept,
+    ms.PreviewMade: attempts.preview_made,
     ms.LookedUp: reuse.looked_up,
     ms.LeaseTaken: locks.taken,
     ms.LeaseBusy: locks.busy,

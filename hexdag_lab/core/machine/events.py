@@ -36,6 +36,7 @@ from .execution.events import NodeFailed as NodeFailed
 from .execution.events import NodeKept as NodeKept
 from .execution.events import NodeMoved as NodeMoved
 from .execution.events import NodeMoving as NodeMoving
+from .execution.events import NodePreviewed as NodePreviewed
 from .execution.events import NodeRepeated as NodeRepeated
 from .execution.events import NodeResumed as NodeResumed
 from .execution.events import NodeRetrying as NodeRetrying
@@ -282,12 +283,12 @@ AnyEvent = (
     | RetryDue | WaveCompleted | BallotCast | ProposalApplied | ProposalApproved | ProposalConflicted | ProposalExpired
     | ProposalJudged | ProposalMade | ProposalOpened | ProposalRejected | ProposalRevised | ProposalSuperseded
     | ProposalWithdrawn | VersionCommitted | AnswerMissing | QuestionAnswered | QuestionAsked | NodeTried | TrialStarted
-    | FilesMarked
+    | FilesMarked | NodePreviewed
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,
-    NodeCheckpointed, ResultsLost, AnswerMissing, SeatLeft, FilesMarked,
+    NodeCheckpointed, ResultsLost, AnswerMissing, SeatLeft, FilesMarked, NodePreviewed,
 )  # fmt: skip

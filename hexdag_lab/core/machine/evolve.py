@@ -20,6 +20,7 @@ from .execution.cleanup import cleanup_ready, cleanups_in, run_ending, without_r
 from .execution.concurrency import queued, taken_out
 from .execution.evolve_control import node_checkpointed, node_moved, node_moving, on_their_way
 from .execution.evolve_locks import lease_awaited, lease_held, leases_claimed, without_ended
+from .execution.evolve_previews import with_preview
 from .execution.readiness import counted_below, lacks, recounted, with_downs
 from .proposals.evolve_agents import AGENTS, seated
 from .proposals.evolve_proposals import PROPOSALS
@@ -363,6 +364,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.NodeSucceeded: _node_succeeded,
     ev.FilesMarked: _files_marked,
     ev.NodeKept: node_kept,
+    ev.NodePreviewed: with_preview,
     ev.ResultsLost: _results_lost,
     ev.ResultsSought: results_sought,
     ev.ResultsMissed: results_missed,

@@ -344,6 +344,17 @@ class Checkpointed:
 
 
 @record
+class PreviewMade:
+    """A slow preview is ready, with the cell's complete output. `replaces`: the SHA-256 of its placeholder."""
+
+    at: float
+    node: str
+    replaces: str
+    preview: Kept | None
+    output: Kept | None = None
+
+
+@record
 class ResultKept:
     """A result that was only in workers' memory is now kept."""
 
@@ -448,7 +459,7 @@ Message = (
     StartRun | Join | Propose | CastBallot | AnswerQuestion | TryOut | Judge | Withdraw | Pause | Resume | Finish | Want
     | Attach | Leave | MarkFiles
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
-    | ResultKept | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
+    | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | Called | Tick | Dispatch
 )  # fmt: skip
 

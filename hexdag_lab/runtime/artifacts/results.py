@@ -19,6 +19,7 @@ from ...core.runs.attempt import AttemptId
 from ...core.runs.run import NodeState
 from ...core.runs.value import Kept
 from ...ports import Pool, Writing
+from ...worker.results.pending import awaited_for
 from ..thread import submitted
 from .shipping import Shipping
 
@@ -113,6 +114,19 @@ def kept_by_now(state: RunState, node: str, fence: int) -> Kept | None:
         if rec is not None and rec.fence == fence and rec.result is not None:  # later ones may have a value set by hand
             return rec.result if rec.result.where != "pool" else None
     return None
+
+
+async def previews_made(states: Callable[[], Mapping[str, RunState]]) -> None:
+    """Wait for the slow previews of the current results."""
+
+    def awaited(run: str, name: str) -> bool:
+        rec = states()[run].nodes.get(name) if run in states() else None
+        return rec is not None and awaited_for(rec.preview) > 0
+
+    slow = [(run, name) for run, state in states().items() for name, rec in state.nodes.items() if rec.preview]
+    for node in slow:
+        while awaited(*node):  # noqa: ASYNC110 (no event says that a worker is gone)
+            await asyncio.sleep(POLL_INTERVAL)
 
 
 def unkept(states: Mapping[str, RunState]) -> dict[AttemptId, int]:

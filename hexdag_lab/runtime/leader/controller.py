@@ -29,7 +29,7 @@ from ...worker.context import Note, Notes
 from ...worker.failures import substitute
 from ..agents.agent_runner import Desk, Door, Functions
 from ..artifacts.cache import Cache
-from ..artifacts.results import Results, Tell
+from ..artifacts.results import Results, Tell, previews_made
 from ..artifacts.shipping import Shipping
 from ..journal import store_schema
 from ..journal.agent_keys import Keys
@@ -167,8 +167,9 @@ class Controller:
         return await self._store.holder(store_schema.desk(desk)) is not None
 
     async def keep_results(self, tell: Tell) -> None:
-        """Wait until all current large results are saved. Call it before `close`, which loses the others."""
+        """Wait until all current large results and slow previews are saved. `close` loses the others."""
         await self._results.keep_all(lambda: self._runs.states, self.put, tell)
+        await previews_made(lambda: self._runs.states)
 
     async def close(self) -> None:
         """Stop leading, after the current effects. Unfinished runs can be attached again."""

@@ -25,7 +25,7 @@ from ...core.base.errors import NotFinished, Refused, StoreUnavailable
 from ...core.dag.changeset import Changeset
 from ...core.dag.dag import Dag
 from ...core.machine.effects import Answer
-from ...core.machine.messages import Failed, Lost, PoolChanged, Succeeded, Suspended, Unbegun
+from ...core.machine.messages import Failed, Lost, PoolChanged, PreviewMade, Succeeded, Suspended, Unbegun
 from ...core.runs.attempt import AttemptId, Task
 from ...core.runs.surroundings import Surroundings
 from ...core.runs.worker import Worker, WorkerState
@@ -204,10 +204,15 @@ class InlinePool:
         if self._held.get(attempt) is not held or not self._take(held):
             return
         last: list[Any] = []
+        unreported = threading.Lock()
+        unreported.acquire()
 
         def say(message: object) -> None:
             if isinstance(message, ENDS):
                 last.append(message)  # reported below, once the value is available
+            elif isinstance(message, PreviewMade):
+                with unreported:  # it comes from another thread, and must not overtake the result
+                    self._put(task.run, message)
             else:
                 self._put(task.run, message)
 
@@ -224,6 +229,7 @@ class InlinePool:
             held.below = []
         for message in last:
             self._put(task.run, message)
+        unreported.release()
         if not outcome.ok:  # it has no result
             self._held.pop(attempt, None)
         self._upstream_ended(below)

@@ -10,7 +10,6 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
-from contextvars import copy_context
 from typing import Any
 
 from ...core.runs.attempt import Task
@@ -18,11 +17,10 @@ from ...core.runs.value import Kept
 from ..context import Note, Say
 from ..results import values
 from ..stdout_capture import Printed, Tee
-from ..timeout import call_with_timeout
+from ..timeout import Stopped
 from . import figures
 from .recording import Recording, current
 
-REPR_SECONDS = 5.0  #: for a result to describe itself
 LIVE_INTERVAL = 0.3  #: seconds between two notes with the displays, at least
 LIVE_SIZE = 500_000  #: characters of such a note
 LIVE_RATE = 200_000  #: characters per second
@@ -41,10 +39,17 @@ class NoCell:
         """Do nothing."""
         return nullcontext()
 
-    def show_result(self, value: Any, preview: object) -> None:
+    def expect_result(self, value: Any, *, hidden: bool) -> bool:
+        """Return False."""
+        return False
+
+    def show_result(self, value: Any) -> None:
         """Do nothing."""
 
-    def kept(self, keep: Keep | None) -> Kept | None:
+    def close_figures(self) -> None:
+        """Do nothing."""
+
+    def kept(self, keep: Keep | None, *, final: bool = True) -> Kept | None:
         """Return None."""
         return None
 
@@ -59,6 +64,7 @@ class Cell:
         self._printed: Printed | None = None  # while the attempt runs
         self._timer: threading.Timer | None = None
         self._pause = LIVE_INTERVAL
+        self._returned = False
         try:
             from .shell import prepare
 
@@ -68,7 +74,7 @@ class Cell:
 
     @contextmanager
     def recording(self, printed: Printed) -> Iterator[None]:
-        """Record the displays of this context. Figures that are open at its end are shown, as in a cell."""
+        """Record the displays of this context. If the node raises, its open figures are shown, as in a cell."""
         self._printed, token = printed, current.set(self._recording)
         try:
             yield
@@ -76,40 +82,41 @@ class Cell:
             self._printed = None
             if self._timer is not None:
                 self._timer.cancel()
-            self._close_figures(show=True)
+            if not self._returned:
+                self.close_figures(show=True)
             current.reset(token)
 
-    def _close_figures(self, *, show: bool, but: Any = None) -> None:
+    def close_figures(self, *, show: bool = False, but: Any = None) -> None:
+        """Close the figures that the attempt has left open. With `show`, add them first, except for `but`."""
         for figure in figures.open_figures(self._recording):
             if show and figure is not but:
                 figures.show(figure, self._recording)
             figures.close(figure)
 
-    def show_result(self, value: Any, preview: object) -> None:
-        """Add the returned value as Jupyter shows it, unless the node has a `preview` option."""
-        recording, figure = self._recording, figures.figure_of(value)
-        self._close_figures(show=preview is None, but=figure)  # an open figure may be part of a hidden result
-        recording.note_left_out()
-        if preview is not None or value is None:
-            return
-        recording.at_result = True
-        if figure is None:
-            self._display(value)
-        elif figures.was_shown(figure, recording):
-            recording.display({})
-        else:
-            figures.show(figure, recording)
+    def expect_result(self, value: Any, *, hidden: bool) -> bool:
+        """End the node's own output. Returns whether there is a result to show."""
+        self._returned = True
+        self.close_figures(show=not hidden, but=figures.figure_of(value))  # a figure may be part of a hidden result
+        self._recording.note_left_out()
+        return not hidden and value is not None
 
-    def _display(self, value: Any) -> None:
+    def show_result(self, value: Any) -> None:
+        """Add the returned value as Jupyter shows it, however long that takes."""
         from IPython.display import display
 
-        run = copy_context().run
+        recording, figure = self._recording, figures.figure_of(value)
+        recording.at_result = True
         try:
-            call_with_timeout(REPR_SECONDS, lambda _: run(display, value), lambda: "")
-        except TimeoutError:
-            self._recording.write("stderr", f"the result is not shown: its repr takes more than {REPR_SECONDS:g} s\n")
+            if figure is None:
+                display(value)
+            elif figures.was_shown(figure, recording):
+                recording.display({})
+            else:
+                figures.show(figure, recording)
+        except Stopped:
+            raise
         except BaseException as error:  # a `__repr__` may even raise SystemExit
-            self._recording.write("stderr", f"the result is not shown: its repr raised {type(error).__name__}\n")
+            recording.write("stderr", f"the result is not shown: its repr raised {type(error).__name__}\n")
 
     def _send_soon(self) -> None:
         if self._timer is None and self._printed is not None and not self._recording.at_result:
@@ -126,9 +133,10 @@ class Cell:
                 self._pause = max(LIVE_INTERVAL, len(output) / LIVE_RATE)
                 self._say(Note(time.time(), task.node, task.fence, attempt=task.attempt, output=output))
 
-    def kept(self, keep: Keep | None) -> Kept | None:
+    def kept(self, keep: Keep | None, *, final: bool = True) -> Kept | None:
         """Store the output with `keep`, or inline. Returns None if there is none, or it cannot be stored."""
-        self._recording.close()
+        if final:
+            self._recording.close()
         data = self._recording.json(None if keep else values.INLINE).encode()
         if data == b"[]":
             return None

@@ -60,6 +60,11 @@ def close(figure: Any) -> None:
     sys.modules["matplotlib._pylab_helpers"].Gcf.destroy_fig(figure)
 
 
+def pyplot_state() -> tuple[bool, list[Any]]:
+    """Return a value that changes when code imports matplotlib, or opens or closes a figure with pyplot."""
+    return "matplotlib" in sys.modules, _managers()
+
+
 def _managers() -> list[Any]:
     figures = getattr(sys.modules.get("matplotlib._pylab_helpers"), "Gcf", None)
     return [] if figures is None else sorted(figures.get_all_fig_managers(), key=lambda manager: manager.num)

@@ -21,6 +21,7 @@ from IPython.lib.pretty import pretty
 from traitlets.config import Config
 
 from ..failures import message_of
+from ..timeout import Stopped
 from . import figures
 from .recording import Recording, current
 
@@ -111,5 +112,5 @@ def _clear(recording: Recording, wait: bool = False) -> None:
 
 def _cannot_show(recording: Recording, *_: Any, **__: Any) -> None:
     """IPython reports the error of a `__repr__` in this way, and continues."""
-    if (error := sys.exception()) is not None:
+    if (error := sys.exception()) is not None and not isinstance(error, Stopped):
         recording.write("stderr", f"a value cannot be shown: {type(error).__name__}: {message_of(error)}\n")

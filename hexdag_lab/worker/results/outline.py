@@ -10,7 +10,9 @@ from dataclasses import fields, is_dataclass
 from itertools import islice
 from typing import Any
 
-DEPTH, ITEMS, NAME = 3, 12, 60  #: at most so many levels, items of one container, and characters of a name
+DEPTH = 3  #: levels of nested containers that are described
+ITEMS = 12  #: items that are described of each container
+NAME = 60  #: characters that are kept of a name
 PIECES = 200
 _ARRAYS = ("numpy", "pandas", "polars", "pyarrow")  #: their shapes are known without computing anything
 

@@ -11,25 +11,25 @@ import reprlib
 import threading
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
-from contextvars import copy_context
 from dataclasses import fields, is_dataclass
 from itertools import islice
 from math import isfinite
 from numbers import Integral, Number
-from typing import Any, NamedTuple, cast
+from typing import Any, NamedTuple
 
 from ...core.base.safe_text import safe
 from ..metrics import metrics_of
-from ..timeout import RunningCall, Stopped, call_with_timeout
+from ..timeout import Stopped
 from .outline import outline_of
 from .preview_html import html_of
 from .preview_pictures import MOST_IMAGE, png_of_figure, png_of_image, png_of_repr, scaled
 from .preview_tables import CELL, COLUMNS, TABLES, shortened
 
-TEXT, PARTS, DEPTH = 1000, 12, 2  #: at most so many characters of a text, parts of a container, and levels of parts
+TEXT = 1000  #: characters that are shown of a text
+PARTS = 12  #: items that are shown of a container
+DEPTH = 2  #: levels of nested containers that are shown part by part
 MOST = 64 * 1024  #: bytes of a preview without pictures
-SECONDS = 3.0  #: a preview that takes longer is cut off
-EXACT = 2**53  #: a float, and so a number in a browser, holds the integers up to this one
+EXACT = 2**53  #: larger integers lose digits as floats, and so in a browser
 
 
 class Preview(NamedTuple):
@@ -64,11 +64,14 @@ _CHARTS = {"vega-lite": "application/vnd.vegalite.v5+json", "plotly": "applicati
 NONE = Preview("none")
 
 
-def preview_of(value: Any, own: Callable[[Any], Any] | None = None) -> Preview:
-    """The preview of a value. `own`: a function of the user that returns what to show instead."""
-    metrics = metrics_of(value)
-    made = _guarded(_made, value) if own is None and _is_plain(value) else _in_time(value, own)
-    return made._replace(metrics=metrics)
+def preview_of(value: Any) -> Preview:
+    """Return the preview of a value with its metrics, however long that takes."""
+    return _guarded(_made, value)._replace(metrics=metrics_of(value))
+
+
+def preview_by(get: Callable[[], Any]) -> Preview:
+    """Return the preview of what `get` returns, without metrics. If `get` raises, the preview names the error."""
+    return _guarded(lambda: _made(get()))
 
 
 def _number(value: Any) -> float | None:
@@ -88,7 +91,7 @@ def _library(value: Any) -> str:
     return str(type(value).__module__).partition(".")[0]
 
 
-def _is_plain(value: Any) -> bool:
+def is_plain(value: Any) -> bool:
     """Whether a value is small and made of built-in types, so that its preview is fast and needs no thread."""
     todo = [value]
     for item in todo:
@@ -103,19 +106,6 @@ def _is_plain(value: Any) -> bool:
 
 
 _SCALARS = (float, int, str, bool, type(None), bytes)
-
-
-def _in_time(value: Any, own: Callable[[Any], Any] | None) -> Preview:
-    """Make a preview on a thread, because `__repr__` and the like may never return."""
-    context = copy_context()
-
-    def make(running: RunningCall) -> Preview:
-        return context.run(_guarded, lambda: _made(value if own is None else running.result(own(value))))
-
-    try:
-        return cast(Preview, call_with_timeout(SECONDS, make, lambda: "", grace=0))
-    except TimeoutError:
-        return Preview("none", f"no preview: it took more than {SECONDS:g} s; choose a faster one with preview=")
 
 
 def _guarded(make: Callable[..., Preview], *arguments: Any) -> Preview:

@@ -15,7 +15,8 @@ from typing import Any, NamedTuple
 
 from ..timeout import Stopped
 
-ROWS, COLUMNS, CELL = 10, 30, 60  #: at most so many rows, columns and characters of a cell
+ROWS, COLUMNS = 10, 30  #: the part of a table that is shown
+CELL = 60  #: characters that are shown of a cell
 STATISTICS = 0.5  #: seconds of processor time; later columns of a huge table get no range and no count
 UNREAD = "…"  #: a cell that is lazy or cannot be read
 

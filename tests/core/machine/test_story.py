@@ -71,6 +71,7 @@ SENTENCES = [
         ev.ResultHeld(1, 0.0, "fit", 1, 1, 0.1, result("fit")),
         "fit has a result, which waits for its upstreams' reports",
     ),
+    (ev.NodePreviewed(1, 0.0, "fit", 1, "", None), "the preview of fit is ready"),
     (ev.NodeKept(1, 0.0, "fit", 1, result("fit", "blob")), "the result of fit is kept"),
     (ev.NodeRetrying(1, 0.0, "fit", 1, "worker w1 died"), "fit: worker w1 died"),
     (ev.RetryDue(1, 0.0, "fit", 1), "fit may be tried again"),

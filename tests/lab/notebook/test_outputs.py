@@ -9,13 +9,15 @@ from hexdag_lab.agent_tools.node_text import node_text
 from hexdag_lab.cli import main
 from hexdag_lab.lab.notebook.live_graph import live_graph_of
 from hexdag_lab.views.notebook.node_outputs import Bundle, fitted, outputs_of
-from hexdag_lab.worker.cell import capture, recording
+from hexdag_lab.worker import showing
+from hexdag_lab.worker.cell import recording
 
 PAGE = "@hx.node\ndef page():\n    from IPython.display import HTML\n    print('{0}')\n    return HTML('<b>{0}</b>')"
 
 
 def shown(notebook, name):
     run = notebook.get("run")
+    run.result_preview(name)
     graph = live_graph_of(run._connection, run.id)
     return [dict(bundle.data) for bundle in outputs_of(graph.view, name, graph.feed, graph.read, graph.owner)]
 
@@ -105,10 +107,21 @@ def test_clear_output_and_updates_replace_what_was_shown(notebook):
     ],
 )
 def test_a_bad_repr_is_said_once_and_costs_no_result(notebook, monkeypatch, method, said):
-    monkeypatch.setattr(capture, "REPR_SECONDS", 0.5)
+    monkeypatch.setattr(showing, "LIMIT_AT_CELL", 0.5)
     notebook.open().cells(f"import time\nclass Odd:\n    def {method}", "@hx.node\ndef odd():\n    return Odd()")
     assert notebook.get("type(odd.result(20)).__name__") == "Odd"
     assert text(notebook, "odd").count(said) == 1
+
+
+def test_a_slow_repr_follows_the_result_and_the_prints(notebook, monkeypatch):
+    monkeypatch.setattr(showing, "BUDGET", 0.02)
+    body = "while not os.path.exists('go'): time.sleep(0.01)\n        return '<b>odd</b>'"
+    notebook.open().cell(f"import os, time\nclass Odd:\n    def _repr_html_(self):\n        {body}")
+    notebook.cells("@hx.node\ndef odd():\n    print('made')\n    return Odd()", "assert odd.result(20)")
+    assert notebook.get("run").state.nodes["odd"].output.inline == b'[{"stream": "stdout", "text": "made\\n"}]'
+    notebook.cell("open('go', 'w').close()")
+    printed, result = shown(notebook, "odd")
+    assert (printed, result["text/html"]) == ({"text/plain": "made"}, "<b>odd</b>")
 
 
 def test_a_large_result_is_shown_by_its_preview(notebook):

@@ -32,6 +32,7 @@ from ..state import AS_IN, RunState, Version
 from ..step import Step
 from .attempt_failures import FAULTS, ended_again, lost, premature
 from .concurrency import MAIN, Queue, Taken, lane_of
+from .evolve_previews import with_preview
 from .locks import to_claim
 from .lost_results import lost as lost_results
 from .lost_results import make_again, needed
@@ -332,6 +333,17 @@ def result_kept(step: Step, m: ms.ResultKept) -> None:
         step.emit(ev.NodeKept, node=m.node, version=step.state.version, result=m.result)
         index(step, [m.node, *sorted(step.state.dag.dependents(m.node))])
     return None
+
+
+def preview_made(step: Step, m: ms.PreviewMade) -> None:
+    before = step.state
+    if with_preview(before, m) is before:  # a repeated report, or one of an attempt that does not count
+        return
+    step.emit(
+        ev.NodePreviewed, node=m.node, version=before.version, replaces=m.replaces, preview=m.preview, output=m.output
+    )
+    if step.state.nodes is not before.nodes:
+        index(step, [m.node])
 
 
 def suspended(step: Step, m: ms.Suspended) -> None:

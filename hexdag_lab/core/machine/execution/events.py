@@ -120,6 +120,22 @@ class NodeKept(Event):
 
 
 @record
+class NodePreviewed(Event):
+    """The preview of a result, which was reported without it, is ready.
+
+    Attributes:
+        replaces: The SHA-256 of the placeholder that the result was reported with.
+        output: The cell's output, now with the result.
+    """
+
+    node: str
+    version: int
+    replaces: str
+    preview: Kept | None
+    output: Kept | None = None
+
+
+@record
 class ResultsLost(Event):
     """Results were lost, because they were only in the memory of workers that are gone.
 

@@ -73,5 +73,5 @@ def _happened(events: Iterable[ev.AnyEvent]) -> Iterable[Happened]:
 
 REPORTS = (
     ev.NodeStarted, ev.NodeRepeated, ev.ResultHeld, ev.NodeSucceeded, ev.NodeKept, ev.NodeRetrying, ev.NodeFailed,
-    ev.NodeSkipped, ev.NodeCheckpointed, ev.NodeSuspended,
+    ev.NodeSkipped, ev.NodeCheckpointed, ev.NodeSuspended, ev.NodePreviewed,
 )  #: what a region says; all else the controller does  # fmt: skip

@@ -158,6 +158,8 @@ def _about_node(event: ev.AnyEvent) -> str:
             return f"{name} has a result, which waits for its upstreams' reports"
         case ev.NodeKept():
             return f"the result of {name} is kept"
+        case ev.NodePreviewed():
+            return f"the preview of {name} is ready"
         case ev.LeaseHeld():
             return f"{name} holds its lease"
         case ev.LeaseAwaited():

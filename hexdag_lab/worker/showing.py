@@ -1,0 +1,125 @@
+"""`Showing`: makes the preview of a result and its display at the cell, without holding the result back.
+
+Both call the user's code, such as `__repr__`, which may be slow or never return. The result waits for them for `BUDGET`
+seconds. After that it is reported with a placeholder that has its metrics, and the rest follows in `PreviewMade`.
+"""
+
+from __future__ import annotations
+
+import logging
+import threading
+import time
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Literal
+
+from ..core.machine.messages import PreviewMade
+from ..core.runs.value import Kept
+from .cell.capture import Cell, Keep, NoCell
+from .cell.figures import pyplot_state
+from .context import Say
+from .metrics import Metrics, metrics_of, numbers_to_json
+from .results import values
+from .results.background import Background
+from .results.original import Handle, Original
+from .results.pending import placeholder
+from .results.preview import NONE, Preview, is_plain, preview_by
+from .timeout import RunningCall
+
+BUDGET = 0.5  #: seconds that a result waits for its preview
+LIMIT, LIMIT_AT_CELL = 3.0, 8.0  #: seconds until a preview is cut off; at a cell, together with the result's display
+SMALL_PREVIEW = 4096  #: bytes; a larger one goes to the blob store
+_log = logging.getLogger(__name__)
+
+PreviewOption = Callable[[Any], Any] | Literal[False] | None
+
+
+class Showing:
+    """What is shown of the result of one attempt. `keep` writes a blob."""
+
+    def __init__(self, cell: Cell | NoCell, keep: Keep | None) -> None:
+        self._cell, self._keep = cell, keep
+        self._numbers: dict[str, Any] | None = None  # None: screens show the result itself
+        self._shown: Preview | None = None
+        self._late: Background | None = None
+        self.preview: Kept | None = None  #: to report with the result
+
+    def begin(self, value: Any, made: Original | Handle, option: PreviewOption, reported: Metrics) -> None:
+        """Make the preview and the display, or leave them running if they are slow.
+
+        Call `made.apart()` after this. A slow preview still refers to `value`, so the result then gets its own buffers.
+        """
+        at_cell = self._cell.expect_result(value, hidden=option is not None)
+        small = isinstance(made, Original) and made.codec == "json" and made.size <= values.INLINE
+        if not small or option is not None or reported.last:
+            own = {} if option is False else metrics_of(value)
+            self._numbers = numbers_to_json(reported.last | own, reported.curves)
+        elif not at_cell:
+            return
+        make = partial(self._make, value, made, option, at_cell)
+        if option is False or (option is None and is_plain(value)):
+            make(RunningCall())
+        else:
+            pyplot, call = pyplot_state(), Background(make)
+            if not call.ends_within(BUDGET):
+                # The next nodes share a handle with the preview, or pyplot's current figure, so they must wait.
+                if isinstance(made, Original) and pyplot_state() == pyplot:
+                    self._late = call
+                    self.preview = values.encode(placeholder()._asdict() | (self._numbers or {}))
+                    return
+                self._finish(call)
+        self.preview = self._stored()
+
+    def _make(
+        self, value: Any, made: Original | Handle, option: PreviewOption, at_cell: bool, running: RunningCall
+    ) -> None:
+        if option is False or self._numbers is None:
+            self._shown = NONE
+        else:
+            self._shown = preview_by(lambda: value if option is None else running.result(option(made.copy())))
+        if at_cell:
+            self._cell.show_result(value)
+        self._cell.close_figures()
+
+    def _finish(self, call: Background) -> None:
+        """Wait for a slow call, and cut it off at the limit."""
+        limit = LIMIT_AT_CELL if isinstance(self._cell, Cell) else LIMIT
+        if call.ends_within(limit):
+            return
+        if self._shown is None:
+            self._shown = Preview(
+                "none", f"no preview: it took more than {limit:g} s; choose a faster one with preview="
+            )
+        elif self._cell.copy is not None:
+            self._cell.copy("stderr", f"the result is not shown: its repr takes more than {limit:g} s\n")
+        call.stop()
+
+    def _stored(self) -> Kept | None:
+        if self._numbers is None or self._shown is None:
+            return None
+        kept = values.encode(self._shown._asdict() | self._numbers)
+        if kept.size <= SMALL_PREVIEW or self._keep is None:
+            return kept
+        self._keep(kept.inline or b"")
+        return kept._replace(inline=None, where="blob")
+
+    def output(self) -> Kept | None:
+        """Store the cell's output, to report it with the result."""
+        return self._cell.kept(self._keep, final=self._late is None)
+
+    def follow(self, node: str, say: Say) -> None:
+        """Report a slow preview when it is ready. Call this after the result is reported."""
+        if self._late is not None and self.preview is not None:
+            arguments = (self._late, self.preview.sha256, node, say)
+            threading.Thread(target=self._report, args=arguments, name="hexdag-preview", daemon=True).start()
+
+    def _report(self, call: Background, replaces: str, node: str, say: Say) -> None:
+        self._finish(call)
+        try:
+            preview = self._stored()
+        except Exception as error:  # the blob store has failed, and readers still wait for a report
+            preview = values.encode(Preview("none", f"no preview: {error}")._asdict() | (self._numbers or {}))
+        try:
+            say(PreviewMade(time.time(), node, replaces, preview, self._cell.kept(self._keep)))
+        except Exception as error:  # as on a worker that shuts down
+            _log.info("the preview of %s cannot be reported: %r", node, error)
