@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 import time
 import warnings
+from ast import literal_eval
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
@@ -18,6 +19,7 @@ from ..core.machine.state import RunState
 from ..core.runs.run import SETTLED, Failure, NodeState, RunStatus
 from ..core.runs.value import Kept
 from ..runtime.publish.feed import Feed
+from ..runtime.publish.results_shown import missing_metric
 from ..runtime.publish.run_view import RunView
 from ..worker.results.pending import awaited_for
 from .connection.connection import Connection
@@ -40,6 +42,7 @@ def outcome(view: RunView) -> dict[str, Any]:
                 _warn(f"run {view.id}: its clean-up {name} failed: {node.failure}", UserWarning)
         results = view.results()
         warn_of_outdated(view, results)
+        _warn_of_missing_metrics(view, results)
         return results
     finished = {}
     for name, node in view.nodes.items():
@@ -99,13 +102,28 @@ def awaited_result(connection: Connection, run_id: str, name: str, timeout: floa
             rec = state.nodes[node]
             if rec.state is NodeState.FAILED and rec.failure and (node == name or not rec.excused):
                 text = f"{node} failed" if node == name else f"{name} has no result, because {node} failed"
-                raise caused_by(_error(f"{text}: {rec.failure}", rec.failure), rec.failure)
-    return RunView(state, connection.client.reader(run_id)).result(name)
+                error = _error(safe(f"{text}: {rec.failure.message}") if rec.failure.message else text, rec.failure)
+                raise caused_by(_with_details(error, rec.failure), rec.failure)
+    view = RunView(state, connection.client.reader(run_id))
+    _warn_of_missing_metrics(view, [name] if name in state.nodes else [])
+    return view.result(name)
+
+
+def _warn_of_missing_metrics(view: RunView, names: Iterable[str]) -> None:
+    """Warn of each `metric=` that none of these nodes has, which is probably mistyped."""
+    naming: dict[str, list[str]] = {}
+    for name in names:
+        if metric := view.dag.nodes[name].metric:
+            naming.setdefault(metric, []).append(name)
+    for nodes in naming.values():
+        if all(missing_metric(view, name) for name in nodes):
+            _warn(safe(f"{nodes[0]}: {missing_metric(view, nodes[0])}"), UserWarning)
 
 
 def _error(text: str, failure: Failure) -> RunFailed:
     """Return a `RunFailed` that is also of the class that the node raised, if this process has that class."""
     members = {"__init__": Exception.__init__, "__str__": lambda self: text, "__module__": "builtins", "results": {}}
+    members["__reduce__"] = lambda self: (RunFailed, (text, {}))
     for original in map(_loaded_class, failure.types):
         with suppress(Exception):  # not every class can be combined with ours, or made without its own arguments
             error: RunFailed = type(failure.kind, (RunFailed, NotFinished, *original), members)(text)
@@ -113,6 +131,17 @@ def _error(text: str, failure: Failure) -> RunFailed:
                 return error
     fallback: RunFailed = type(failure.kind, (RunFailed, NotFinished), members)(text)
     return fallback
+
+
+def _with_details(error: RunFailed, failure: Failure) -> RunFailed:
+    """Give an error the notes and the plain attributes of the one that the node raised."""
+    for name, literal in failure.attributes:
+        if name != "results":
+            with suppress(Exception):  # not a literal, as `nan`, or a read-only attribute
+                setattr(error, name, literal_eval(literal))
+    for note in failure.notes:
+        error.add_note(safe(note))
+    return error
 
 
 def _loaded_class(name: str) -> tuple[type[Exception], ...]:

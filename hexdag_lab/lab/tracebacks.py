@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import linecache
+from collections.abc import Iterable
 from pathlib import Path
 from textwrap import dedent
 
@@ -28,18 +29,18 @@ def caused_by(error: RunFailed, failure: Failure) -> RunFailed:
 
     def in_ipython() -> list[str]:
         trace = user_frames(error.__traceback__) + failure.trace
-        return [as_in_jupyter(type(error).__name__, str(error), trace)]
+        return [as_in_jupyter(type(error).__name__, str(error), trace, failure.notes)]
 
-    error.__cause__ = NodeTraceback(f"{safe(with_sources(failure.trace))}{failure}")
+    error.__cause__ = NodeTraceback(safe("\n".join([f"{with_sources(failure.trace)}{failure}", *failure.notes])))
     vars(error)["_render_traceback_"] = in_ipython
     return error
 
 
-def as_in_jupyter(kind: str, message: str, trace: str) -> str:
+def as_in_jupyter(kind: str, message: str, trace: str, notes: Iterable[str] = ()) -> str:
     """Return an error as text, with the number of each cell and the lines around the one that failed."""
     head = kind + "Traceback (most recent call last)".rjust(WIDTH - len(kind))
     frames = [_frame(frame) for frame in frames_in(shortened(with_sources(trace)))]
-    return safe("\n".join([*([head] if frames else []), *frames, f"{kind}: {message}" if message else kind]))
+    return safe("\n".join([*([head] if frames else []), *frames, f"{kind}: {message}" if message else kind, *notes]))
 
 
 def _frame(text: str) -> str:

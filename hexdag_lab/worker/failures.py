@@ -10,6 +10,7 @@ import traceback
 from contextlib import suppress
 from dataclasses import replace
 from email.utils import parsedate_to_datetime
+from inspect import ismemberdescriptor
 from itertools import groupby, zip_longest
 from math import isfinite
 from pathlib import Path
@@ -21,8 +22,10 @@ from ..core.base.field_types import encodable
 from ..core.dag.options import name_of_error
 from ..core.machine import messages as ms
 from ..core.runs.run import Failure
+from .results.preview import is_plain
 
 MAX_MESSAGE, MAX_TRACE = 10_000, 20_000  #: characters
+MAX_DETAILS, MAX_DETAIL = 20, 2000  #: notes or attributes that are kept of an error, and characters of each
 MAX_CAUSES = 5  #: chained exceptions that are shown
 MAX_WAIT = 1e9  #: seconds of a `Retry-After`
 
@@ -38,7 +41,23 @@ def failure_of(error: BaseException) -> Failure:
         trace = ""
     types = tuple([name_of_error(kind) for kind in type(error).__mro__[:-1]])
     kind, wait = type(error).__name__, _retry_after(error)
-    return Failure(kind, message_of(error), encodable(trace[-MAX_TRACE:]), types, final, wait)
+    failure = Failure(kind, message_of(error), encodable(trace[-MAX_TRACE:]), types, final, wait)
+    with suppress(Exception):  # attributes may be the user's properties
+        notes = getattr(error, "__notes__", ())[:MAX_DETAILS]
+        failure = replace(failure, notes=tuple(encodable(str(note)[:MAX_DETAIL]) for note in notes))
+        failure = replace(failure, attributes=_attributes(error))
+    return failure
+
+
+def _attributes(error: BaseException) -> tuple[tuple[str, str], ...]:
+    """The public attributes of an error that are small and plain, as literals. Readers never unpickle a failure."""
+    slots = [name for kind in type(error).__mro__ for name, member in vars(kind).items() if ismemberdescriptor(member)]
+    found = []
+    for name in dict.fromkeys(("args", *slots, *vars(error))):
+        value = getattr(error, name, None)
+        if name.isidentifier() and not name.startswith("_") and is_plain(value) and len(repr(value)) <= MAX_DETAIL:
+            found.append((name, repr(value)))
+    return tuple(found[:MAX_DETAILS])
 
 
 def message_of(error: BaseException) -> str:

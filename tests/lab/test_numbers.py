@@ -12,7 +12,9 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
+from hexdag_lab.core.dag.diff import diff
 from hexdag_lab.runtime.publish.receipts import VersionScores
+from hexdag_lab.runtime.publish.results_shown import Change, Comparison, Receipt
 from hexdag_lab.views.model import run_panel
 from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.model.node_panel import node_panel
@@ -211,3 +213,35 @@ def test_a_parameter_with_too_many_digits_breaks_no_screen(lab: hx.Lab) -> None:
     assert decision(run.state, run.state.proposals[p.id], 0, "dana")["state"] == "APPLIED"
     assert "n.x: 1 -> this int" in str(run.compare(1, 2))
     assert run.table()["params.x"]["n"] == "this int"
+
+
+def test_a_mistyped_metric_is_named_with_those_that_exist(lab: hx.Lab) -> None:
+    run = lab.start(hx.Dag.of(hx.NodeSpec("fit", lambda: {"r2": 0.5, "rmse": 2.0}, metric="rmes")))
+    with pytest.warns(UserWarning, match="fit: metric='rmes' is not in its result.*its metrics are 'rmse', 'r2'"):
+        run.wait(WAIT)
+
+
+def test_integer_parameters_stay_integers_in_the_table(lab: hx.Lab) -> None:
+    table = finished(lab, hx.node(model).as_node("model", depth=2**53 + 1), evaluate).table()
+    assert str(table.loc["model", "params.depth"]) == "9007199254740993"
+    assert list(table["params.depth"].isna()) == [True, False]
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "text"),
+    [
+        (1.0000001, 1.0000002, "1.0000001 -> 1.0000002 (+1e-07)"),
+        (2**60, 2**60 + 1, f"{2**60} -> {2**60 + 1} (+1)"),
+        (1, 1.0, "1 -> 1.0"),
+        (0.123456789, 0.5, "0.123457 -> 0.5 (+0.376543)"),
+    ],
+)
+def test_numbers_that_differ_are_shown_to_differ(before: float, after: float, text: str) -> None:
+    changes = (Change("fit", "x", before, after),)
+    assert f"fit.x: {text}\n" in f"{Comparison(('a', 'b'), diff(hx.Dag.of(), hx.Dag.of()), (), changes, {})}\n"
+
+
+def test_a_receipt_shows_a_small_gain() -> None:
+    receipt = Receipt(True, 0, 0, "r2", 0.9999991, 0.9999992, "best r2")
+    assert receipt.change == "best r2 0.9999991 -> 0.9999992"
+    assert run_panel.receipt(receipt).endswith("best r2 0.9999991 → 0.9999992")

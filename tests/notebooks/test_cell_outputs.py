@@ -30,6 +30,14 @@ def widget():
 """,
     "hidden": "@hx.node(preview=False)\ndef hidden():\n    plt.plot([1])\n    return 'salaries'",
     "ratio": "@hx.node\ndef ratio():\n    print('before')\n    row = {'a': 1}\n    return row['a'] / row['rooms']",
+    "charts": """
+@hx.node
+def charts():
+    import plotly.graph_objects as go
+    for n in range(10):
+        print("chart", n)
+        go.Figure(go.Bar(y=[n])).show()
+""",
     "wait": "run.wait(100)",
     "read": "ratio.result()",
     "other": "print(type(given.result()).__name__)",
@@ -92,6 +100,15 @@ def test_each_figure_stands_once_below_its_own_cell(first):
     counts = {name: count for name, outputs in first.items() if (count := len(of_type(outputs, "image/png")))}
     assert counts == {"shown": 2, "given": 1, "left_open": 1, "figure": 1, "live": 1}
     assert "None" not in text(first["shown"])
+
+
+def test_many_charts_stand_in_order_and_without_plotlys_javascript(first):
+    outputs = [output.data for output in first["charts"][1:21]]
+    assert [data["text/plain"] for data in outputs[::2]] == [f"chart {n}" for n in range(10)]
+    assert [data["application/vnd.plotly.v1+json"]["data"][0]["y"] for data in outputs[1::2]] == [
+        [n] for n in range(10)
+    ]
+    assert len(str(first["charts"])) < 200_000
 
 
 @pytest.mark.parametrize("cell", ["bar", "widget"])

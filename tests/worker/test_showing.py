@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 import threading
 
 import numpy as np
@@ -17,9 +18,7 @@ GO = threading.Event()
 
 
 def held():
-    from tests.worker import test_showing  # a copy of this module's globals would have another event
-
-    assert test_showing.GO.wait(30)
+    assert sys.modules["tests.worker.test_showing"].GO.wait(30)  # a copy of the globals would have another event
 
 
 class Slow:
@@ -100,7 +99,8 @@ def test_a_late_preview_reaches_earlier_versions_and_the_cache(lab):
     run.wait(20)  # effects are in order, so the cache has the preview by now
     again = lab.start(dag)
     again.wait(20)
-    assert (again.nodes["model"].reused, again.view.result_preview("model").text) == (True, "slow of 1")
+    assert again.nodes["model"].reused, again.state.nodes["model"].reuse
+    assert again.view.result_preview("model").text == "slow of 1"
 
 
 def test_closing_the_lab_keeps_a_late_preview(tmp_path, monkeypatch):

@@ -91,6 +91,7 @@ def _run_started(state: RunState, e: ev.RunStarted) -> RunState:
 
 def _run_attached(state: RunState, e: ev.RunAttached) -> RunState:
     """Everything in the old pool is lost: submitted attempts, and results that were only there."""
+    state = _remaking(state, e.again)
     nodes, left = state.nodes, state.left
     for name, rec in state.nodes.items():
         if rec.reuse.asked:
@@ -241,7 +242,7 @@ def _files_marked(state: RunState, e: ev.FilesMarked) -> RunState:
 
 
 def _node_retrying(state: RunState, e: ev.NodeRetrying) -> RunState:
-    rec = state.nodes[e.node]
+    state, rec = _remaking(state, [e.node]), state.nodes[e.node]
     again = rec._replace(
         state=NodeState.READY, submitted=False, why=e.why, due=e.due, failure=e.failure or rec.failure,
         failures=rec.failures + (e.failure is not None), lost=rec.lost + (e.failure is None), result=None,
@@ -255,6 +256,15 @@ def _node_retrying(state: RunState, e: ev.NodeRetrying) -> RunState:
     if e.due is not None:
         state = state._replace(dues=FrozenDict({**state.dues, e.node: e.due}))
     return _reopened(recounted(state, with_downs(state.dag, [e.node])), [e.node])
+
+
+def _remaking(state: RunState, names: Iterable[str]) -> RunState:
+    """Remember how finished nodes ended before they run again, so that receipts stay as they are."""
+    version = state.versions[-1]
+    first = {n: state.nodes[n] for n in names if state.nodes[n].state in SETTLED and n not in version.remade}
+    if not first:
+        return state
+    return state._replace(versions=(*state.versions[:-1], version._replace(remade=version.remade.update(first))))
 
 
 def _reopened(state: RunState, names: Iterable[str]) -> RunState:

@@ -44,6 +44,7 @@ class Version(NamedTuple):
         proposal: The id of the proposal that made it, if any.
         at: When it was made, in unix seconds.
         nodes: The outcomes of its nodes when the next version replaced it; empty for the latest version.
+        remade: The first outcomes of nodes that ran again within this version, because their results were lost.
     """
 
     number: int
@@ -54,6 +55,7 @@ class Version(NamedTuple):
     at: float = 0.0
     nodes: Overlay[NodeRecord] = Overlay({})
     inputs: FrozenDict[Kept] = FrozenDict()
+    remade: Overlay[NodeRecord] = Overlay({})
 
     @property
     def digest(self) -> bytes:

@@ -85,6 +85,8 @@ class Failure:
     final        another attempt would fail as well
     retry_after  seconds that a server wants to be left alone
     output       what the attempt printed and displayed before, for its cell in a notebook
+    notes        those of `add_note`
+    attributes   the name and the `repr` of each attribute that is a small literal, including `args`
     """
 
     kind: str
@@ -94,6 +96,8 @@ class Failure:
     final: bool = False
     retry_after: float | None = None
     output: Kept | None = field(default=None, repr=False)
+    notes: tuple[str, ...] = field(default=(), repr=False)
+    attributes: tuple[tuple[str, str], ...] = field(default=(), repr=False)
 
     def __str__(self) -> str:
         return safe(f"{self.kind}: {self.message}" if self.message else self.kind)

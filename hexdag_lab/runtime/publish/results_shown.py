@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from difflib import get_close_matches
 from typing import Any, NamedTuple
 
 from ...core.base.errors import SchemaError
@@ -11,9 +12,12 @@ from ...core.base.natural_order import natural
 from ...core.base.safe_text import safe
 from ...core.dag.code_text import SOURCE, TEXT_PARAMS, is_text
 from ...core.dag.diff import Diff, diff
+from ...core.runs.run import NodeState
 from ...worker.metrics import as_json, as_number
 from ...worker.results.preview import NONE, Preview
 from .run_view import RunView, settings_of
+
+NAMED_METRICS = 5  #: metrics that are suggested for a mistyped one
 
 
 class Change(NamedTuple):
@@ -89,8 +93,20 @@ class Comparison(NamedTuple):
 def _text(change: Change) -> str:
     before, after = as_number(change.before), as_number(change.after)
     if before is not None and after is not None:
-        return f"{before:g} -> {after:g} ({after - before:+g})"
+        if type(change.before) is int and type(change.after) is int:
+            return f"{change.before} -> {change.after} ({change.after - change.before:+})"
+        if before != after:  # otherwise only their types differ
+            return f"{' -> '.join(told_apart(before, after))} ({after - before:+g})"
     return " -> ".join("-" if value is None else full_repr(value) for value in (change.before, change.after))
+
+
+def told_apart(one: float, two: float) -> tuple[str, str]:
+    """Return two numbers as text, with six digits, or with as many more as it takes to see that they differ."""
+    for digits in range(6, 18):
+        texts = f"{one:.{digits}g}", f"{two:.{digits}g}"
+        if one == two or texts[0] != texts[1]:
+            break
+    return texts
 
 
 def comparison(old: RunView, new: RunView, names: tuple[str, str]) -> Comparison:
@@ -163,11 +179,27 @@ class Receipt(NamedTuple):
     def change(self) -> str:
         """The values as text: "best rmse 20 -> 50"; empty without any."""
         before, after = ("-" if value is None else f"{value:g}" for value in (self.before, self.after))
+        if self.before is not None and self.after is not None:
+            before, after = told_apart(self.before, self.after)
         return f"{self.label} {before} -> {after}" if (self.before, self.after) != (None, None) else ""
 
     def __str__(self) -> str:
         text = "; ".join(filter(None, [f"{self.seconds:.1f} s of work, cost {self.cost:g}", self.change]))
         return text if self.done else f"{text} so far"
+
+
+def missing_metric(view: RunView, name: str) -> str:
+    """Return a sentence if a finished node lacks the metric that its `metric=` names; otherwise an empty one."""
+    metric, rec = view.dag.nodes[name].metric, view.state.nodes[name]
+    if not metric or rec.state is not NodeState.SUCCEEDED or rec.stale or rec.set_by:
+        return ""
+    shown = view.result_preview(name)
+    if metric in shown.metrics or (shown.kind == "none" and not shown.text):  # `preview=False` hides the metrics
+        return ""
+    closest = get_close_matches(metric, shown.metrics, NAMED_METRICS, cutoff=0)
+    more = ", …" if len(shown.metrics) > len(closest) else ""
+    fix = f"its metrics are {', '.join(map(repr, closest))}{more}" if closest else f"return {{{metric!r}: number}}"
+    return f"metric={metric!r} is not in its result, so it is not ranked; {fix}"
 
 
 def refused(what: Any) -> SchemaError:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from fractions import Fraction
 from functools import cached_property, partial
 from importlib import import_module
+from numbers import Integral
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
@@ -60,6 +61,10 @@ def preview(read: Read, name: str, rec: NodeRecord | Tried) -> Preview:
 def _cell(value: Any) -> Any:
     """pandas fails on an int that is too large for a float."""
     return brief(value) if isinstance(value, int) and value.bit_length() > 1000 else value
+
+
+def _is_int64(value: Any) -> bool:
+    return value is None or (isinstance(value, Integral) and abs(int(value)) < 2**63)
 
 
 class NodeView(NamedTuple):
@@ -473,7 +478,11 @@ class RunView:
             columns.update(row)
             rows.append(row | {"node": name, "state": rec.state.value, "seconds": rec.seconds, "version": rec.version})
         ordered = sorted(columns, key=lambda column: (column.startswith("metrics."), natural(column)))
-        return pd.DataFrame(rows, columns=["node", "state", "seconds", "version", *ordered]).set_index("node")
+        table = pd.DataFrame(rows, columns=["node", "state", "seconds", "version", *ordered])
+        for column in ordered:  # pandas turns integers into floats if a row has none
+            if table[column].dtype == float and all(_is_int64(row[column]) for row in rows if column in row):
+                table[column] = pd.array([row.get(column) for row in rows], dtype="Int64")
+        return table.set_index("node")
 
     def results(self) -> dict[str, Any]:
         """Return the results so far, by node."""

@@ -16,7 +16,7 @@ from ...core.runs.metrics import NodeMetrics, objective_of, rankings
 from ...core.runs.run import SETTLED, NodeState, RunStatus
 from ...runtime.publish.node_output import Line
 from ...runtime.publish.receipts import Score
-from ...runtime.publish.results_shown import Receipt
+from ...runtime.publish.results_shown import Receipt, told_apart
 from ...runtime.publish.run_view import RunView, settings_of
 from ...worker.metrics import as_json
 from . import outcomes, wording
@@ -89,6 +89,8 @@ def receipt(found: Receipt) -> str:
     if found.after is not None:
         before = "" if found.before is None else f"{wording.number(found.before)} → "
         value = "unchanged" if found.before == found.after else f"{before}{wording.number(found.after)}"
+        if found.before is not None and before == f"{wording.number(found.after)} → " and value != "unchanged":
+            value = " → ".join(told_apart(found.before, found.after))
         parts.append(f"{found.label} {value}")
     elif found.done and found.before is not None:
         parts.append(f"{found.label} {wording.number(found.before)} → no value")

@@ -1,24 +1,32 @@
 """`NodeDisplays`: keeps the outputs below the cells of nodes up to date.
 
-A node runs after its cell has ended. From then on Jupyter lets a kernel replace the cell's outputs, but not add any. So
-a cell ends with a few empty outputs, which are filled later, and are saved with the notebook like any others.
+A node runs after its cell has ended. From then on a kernel can replace the cell's outputs, but not every front end lets
+it add any. So a cell ends with a few empty outputs, which are filled later, and are saved with the notebook like any
+others. Outputs beyond them are joined as HTML. Charts cannot be joined: for them, outputs are added after all, as
+JupyterLab allows. nbclient does not, so there a cell that may draw charts gets enough outputs from the start.
 """
 
 from __future__ import annotations
 
+import sys
 import threading
 import time
 from dataclasses import dataclass, field
+from typing import Any
 
 from IPython.display import DisplayHandle
 
 from ...core.runs.run import NodeState
 from ...lab.kernel import in_kernel
 from ...lab.notebook.live_graph import LiveGraph
+from ...lab.results import await_previews
 from ...runtime.publish.run_view import RunView
+from ...worker.cell.recording import MOST_DISPLAYS
 from .node_outputs import Bundle, fitted, outputs_of, state_lines, state_of
 
 PLACES = 8  #: outputs that a cell keeps free for each of its nodes
+MOST_PLACES = 2 * MOST_DISPLAYS + 2  #: enough for a text before each display and before the result
+CHARTS = ("plotly", "altair")  #: libraries whose charts each need their own output
 MOST_NODES = 12  #: a cell with more nodes shows one line for each
 SHORT = 200  #: characters of a result in such a line
 INTERVAL = 0.1  #: seconds for which changes are collected
@@ -30,17 +38,36 @@ class _Area:
     """The outputs of one node, or the lines of many.
 
     Attributes:
-        shown: The outputs that were last sent, the line first.
+        shown: The outputs that it fills, the line first.
         outputs: The node's outputs, and what they were made from.
-        unsure: The places that were sent while perhaps no cell ran.
     """
 
     names: list[str]
     since: float
-    handles: list[DisplayHandle] = field(default_factory=list)
+    cell: _Cell
     shown: list[Bundle] = field(default_factory=list)
     outputs: tuple[object, list[Bundle]] = (None, [])
+
+
+@dataclass(eq=False)
+class _Cell:
+    """The outputs that one execution of a cell has for its nodes.
+
+    Attributes:
+        request: The message that asked for the execution.
+        sent: What each output shows.
+        unsure: The places that were sent while perhaps no cell ran.
+    """
+
+    request: dict[str, Any]
+    areas: list[_Area] = field(default_factory=list)
+    handles: list[DisplayHandle] = field(default_factory=list)
+    sent: list[Bundle] = field(default_factory=list)
     unsure: set[int] = field(default_factory=set)
+
+    @property
+    def shown(self) -> list[Bundle]:
+        return [bundle for area in self.areas for bundle in area.shown]
 
 
 class NodeDisplays:
@@ -61,15 +88,23 @@ class NodeDisplays:
 
     def cell_ended(self, made: list[str]) -> None:
         """Give outputs to the nodes that a cell has made, and bring all others up to date."""
+        if self._is_headless():  # the notebook is saved as soon as its last cell ends
+            await_previews(self._graph.feed, list(self._areas))
         with self._lock:
             nodes = {name: one.origin[0] for name in made if (one := self._graph.defined.get(name))}
             self._unsynced.update(nodes)
             # The nodes of a sweep stay at its cell when their function is edited.
             names = [name for name in nodes if name not in self._areas or self._areas[name][0] is not nodes[name]]
+            cell = _Cell(self._request())
             for group in [names] if len(names) > MOST_NODES else [[name] for name in names]:
-                area = _Area(group, self._cell_began)
+                area = _Area(group, self._cell_began, cell)
                 self._areas.update({name: (nodes[name], area) for name in group})
-                self._open(area)
+                area.shown = _filled(self._bundles(self._graph.view, area), 1 + self._places(area))
+                cell.areas.append(area)
+            for bundle in cell.shown:
+                cell.handles.append(handle := DisplayHandle())
+                handle.display(dict(bundle.data), metadata=dict(bundle.metadata), raw=True)
+            cell.sent = cell.shown
             self._redraw(in_cell=True)
 
     def synced(self) -> None:
@@ -87,13 +122,20 @@ class NodeDisplays:
             self._redraw(in_cell=True)
             self._stopped = True
 
-    def _open(self, area: _Area) -> None:
-        line, *outputs = self._bundles(self._graph.view, area)
-        places = max(PLACES, len(outputs)) if len(area.names) == 1 and in_kernel() else 0
-        area.shown = _filled([line, *outputs], 1 + places)
-        area.handles = [DisplayHandle() for _ in area.shown]
-        for handle, bundle in zip(area.handles, area.shown, strict=True):
-            handle.display(dict(bundle.data), metadata=dict(bundle.metadata), raw=True)
+    def _request(self) -> dict[str, Any]:
+        return getattr(self._graph.shell, "parent_header", None) or {}
+
+    def _is_headless(self) -> bool:
+        """Whether nbclient runs the notebook. Unlike a browser, it does not offer `input()`."""
+        return not self._request().get("content", {}).get("allow_stdin", True)
+
+    def _places(self, area: _Area) -> int:
+        """Return how many outputs an area gets after its line."""
+        if len(area.names) > 1 or not in_kernel():
+            return 0
+        code = area.cell.request.get("content", {}).get("code", "")
+        charts = self._is_headless() and any(name in sys.modules or name in code for name in CHARTS)
+        return max(MOST_PLACES if charts else PLACES, len(area.outputs[1]))
 
     def _redraw_soon(self) -> None:
         if not self._due:
@@ -111,16 +153,27 @@ class NodeDisplays:
         if self._stopped:
             return
         view = self._graph.view
-        # nbclient drops the updates that arrive between two cells. Unlike a browser, it does not offer `input()`.
-        request = getattr(self._graph.shell, "parent_header", None) or {}
-        repeat = in_cell and not request.get("content", {}).get("allow_stdin", True)
-        for area in dict.fromkeys(area for _, area in self._areas.values()):
-            before, area.shown = area.shown, _filled(self._bundles(view, area), len(area.handles))
-            changed = {place for place, bundle in enumerate(area.shown) if bundle != before[place]}
-            for place in sorted(changed | area.unsure if repeat else changed):
-                data, metadata = area.shown[place]
-                area.handles[place].update(dict(data), metadata=dict(metadata), raw=True)
-            area.unsure = set() if in_cell else area.unsure | changed
+        repeat = in_cell and self._is_headless()  # nbclient drops the updates that arrive between two cells
+        areas = dict.fromkeys(area for _, area in self._areas.values())
+        for area in areas:
+            area.shown = _filled(self._bundles(view, area), len(area.shown))
+        for cell in dict.fromkeys(area.cell for area in areas):
+            before, cell.sent = cell.sent, cell.shown
+            changed = {place for place, bundle in enumerate(before) if bundle != cell.sent[place]}
+            for place in sorted(changed | cell.unsure if repeat else changed):
+                data, metadata = cell.sent[place]
+                cell.handles[place].update(dict(data), metadata=dict(metadata), raw=True)
+            for bundle in cell.sent[len(before) :]:
+                self._add(cell, bundle)
+            cell.unsure = set() if in_cell else cell.unsure | changed
+
+    def _add(self, cell: _Cell, bundle: Bundle) -> None:
+        """Add an output to a cell that has ended. `display` would add it to the cell that runs now."""
+        cell.handles.append(handle := DisplayHandle())
+        content = {"data": dict(bundle.data), "metadata": dict(bundle.metadata)}
+        content["transient"] = {"display_id": handle.display_id}
+        publisher: Any = self._graph.shell.display_pub
+        publisher.session.send(publisher.pub_socket, "display_data", content, cell.request, ident=publisher.topic)
 
     def _bundles(self, view: RunView, area: _Area) -> list[Bundle]:
         """Return the line of an area, and the outputs after it."""
@@ -154,6 +207,6 @@ class NodeDisplays:
 
 
 def _filled(bundles: list[Bundle], places: int) -> list[Bundle]:
-    """Return exactly one output for each place."""
+    """Return one output for each place, and more if they do not fit."""
     shown = [bundles[0], *fitted(bundles[1:], places - 1)]
     return shown + [EMPTY] * (places - len(shown))

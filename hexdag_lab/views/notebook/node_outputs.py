@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Mapping
 from html import escape
+from itertools import groupby
+from operator import attrgetter
 from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError
@@ -14,6 +16,7 @@ from ...core.runs.value import Kept
 from ...lab.notebook.approved import own_code
 from ...lab.tracebacks import as_in_jupyter
 from ...runtime.publish.feed import Feed
+from ...runtime.publish.results_shown import missing_metric
 from ...runtime.publish.run_view import Read, RunView
 from ...worker.cell.recording import OutputItem
 
@@ -78,7 +81,7 @@ def outputs_of(view: RunView, name: str, feed: Feed, read: Read, owner: str) -> 
     if rec.state in (NodeState.RUNNING, NodeState.SUSPENDED):
         items = _so_far(feed, name, rec)
     elif rec.state is NodeState.FAILED and rec.failure is not None:
-        error = as_in_jupyter(rec.failure.kind, rec.failure.message, rec.failure.trace)
+        error = as_in_jupyter(rec.failure.kind, rec.failure.message, rec.failure.trace, rec.failure.notes)
         items = [*_stored(read, name, rec, rec.failure.output), {"stream": "stderr", "text": error}]
     elif rec.state is NodeState.SUCCEEDED:
         items = _stored(read, name, rec, rec.output)
@@ -91,6 +94,8 @@ def outputs_of(view: RunView, name: str, feed: Feed, read: Read, owner: str) -> 
     if returned and not any(item.get("result") for item in items):
         preview = view.result_preview(name)
         bundles += [Bundle(preview._repr_mimebundle_())] if preview.text else []
+    if missing := missing_metric(view, name):
+        bundles.append(_bundle({"stream": "stderr", "text": missing}))
     return [bundle for bundle in bundles if bundle.data]
 
 
@@ -105,12 +110,11 @@ def _so_far(feed: Feed, name: str, rec: NodeRecord) -> list[OutputItem]:
     """Return the displays that a running node has sent, and the lines that it has printed since."""
     note = feed.displayed.get(name)
     items, after = (json.loads(note.output), note.at) if note and note.fence == rec.fence else ([], 0.0)
-    streams = dict[str, list[str]]()
-    for line in feed.log.lines(name):
-        if line.attempt == rec.started and line.at > after and not line.metric:
-            gap = [f"… {line.left_out:,} lines …"] if line.left_out else []
-            streams.setdefault(line.stream, []).extend([*gap, line.text])
-    return [*items, *({"stream": stream, "text": "\n".join(lines)} for stream, lines in streams.items())]
+    lines = [line for line in feed.log.lines(name) if line.attempt == rec.started and line.at > after]
+    for stream, group in groupby((line for line in lines if not line.metric), attrgetter("stream")):
+        texts = (f"… {line.left_out:,} lines …\n{line.text}" if line.left_out else line.text for line in group)
+        items.append({"stream": stream, "text": "\n".join(texts)})
+    return items
 
 
 def _plain(item: OutputItem) -> OutputItem | None:
@@ -140,15 +144,12 @@ def _pre(text: str, style: str = "") -> str:
 
 
 def fitted(bundles: list[Bundle], places: int) -> list[Bundle]:
-    """Return at most `places` outputs. Neighbours are joined as HTML; the last output stays as it is."""
+    """Join neighbours as HTML until there are `places` outputs. Charts and the last output stay as they are, so more
+    may be left."""
     groups = [[bundle] for bundle in bundles]
     for place in reversed(range(len(groups) - 2)):
         if len(groups) > places and _html(groups[place][0]) and _html(groups[place + 1][0]):
             groups[place : place + 2] = [groups[place] + groups[place + 1]]
-    if len(groups) > places:  # charts that need an output of their own
-        count = sum(map(len, groups[places - 2 : -1]))
-        note = f"{count} more outputs need more room; run this cell again to see them"
-        groups[places - 2 : -1] = [[Bundle({"text/plain": note})]]
     return [group[0] if len(group) == 1 else _joined(group) for group in groups]
 
 

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cache
-from importlib.machinery import ModuleSpec, PathFinder
 from io import BytesIO
 from types import ModuleType
 from typing import Any
 from weakref import WeakKeyDictionary
 
+from .imports import on_import
 from .recording import Recording, current
 
 _BASES = "matplotlib.backend_bases"
@@ -91,10 +91,7 @@ def figures_closed(pickle: bytes) -> Iterator[None]:
 @cache
 def install() -> None:
     """Let `plt.show()` in a node add its figures to the recording, now or when matplotlib is imported."""
-    if _BASES in sys.modules:
-        _patch(__import__(_BASES, fromlist=["FigureManagerBase"]))  # waits if another thread is importing it
-    else:
-        sys.meta_path.insert(0, _PatchOnImport())
+    on_import(_BASES, _patch)
 
 
 def _patch(module: ModuleType) -> None:
@@ -115,17 +112,3 @@ def _patch(module: ModuleType) -> None:
             close(manager.canvas.figure)
 
     base.__init__, base.show = init, show_in_cell
-
-
-class _PatchOnImport:
-    def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
-        spec = PathFinder.find_spec(name, path) if name == _BASES else None
-        if spec is not None and spec.loader is not None:
-            execute = spec.loader.exec_module
-
-            def execute_and_patch(module: ModuleType) -> None:
-                execute(module)
-                _patch(module)
-
-            spec.loader.exec_module = execute_and_patch  # type: ignore[method-assign]
-        return spec

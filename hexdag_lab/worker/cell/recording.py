@@ -16,6 +16,7 @@ from contextvars import ContextVar
 from typing import Any, NamedTuple
 
 EDGE = 10_000  #: characters that are kept at the start and at the end of a long text
+MOST_TURNS, MOST_ORDERED = 500, 100_000  #: items and characters up to which stdout and stderr are kept in order
 MOST_DISPLAYS = 50
 MOST_SIZE = 10_000_000  #: characters of all displays
 MOST_RESULT = 5_000_000  #: characters of the result; a larger one is shown by its preview
@@ -31,11 +32,13 @@ class _StreamText:
 
     def __init__(self, stream: str) -> None:
         self.stream = stream
+        self.in_line = False  #: whether the last line is incomplete
         self._head, self._left_out = "", 0
         self._parts: list[str] = []
         self._size = 0
 
     def add(self, text: str) -> None:
+        self.in_line = not text.endswith("\n")
         self._parts.append(text)
         self._size += len(text)
         if self._size > 8 * EDGE:
@@ -93,8 +96,8 @@ class Recording:
     def __init__(self, on_display: Callable[[], None]) -> None:
         self._on_display = on_display
         self._items: list[_StreamText | _Display] = []
-        self._texts: dict[str, _StreamText] = {}  # since the last display, so that prints do not split a progress bar
-        self._count = self._size = self._left_out = 0
+        self._texts: dict[str, _StreamText] = {}  # the last of each stream since the last display
+        self._count = self._size = self._left_out = self._written = 0
         self._clear_next = self._closed = False
         self._lock = threading.RLock()
         self.at_result = False  #: whether further displays show the returned value
@@ -106,10 +109,19 @@ class Recording:
                 return
             if self._clear_next:
                 self.clear()
-            if stream not in self._texts:
+            if not self._continues(stream):
                 self._texts[stream] = _StreamText(stream)
                 self._items.append(self._texts[stream])
             self._texts[stream].add(text)
+            self._written += len(text)
+
+    def _continues(self, stream: str) -> bool:
+        """Whether text joins the last text of its stream. After output of the other stream, it does so only to end a
+        line, such as that of a progress bar, or if there is too much text to keep in order."""
+        last = self._texts.get(stream)
+        if last is None:
+            return False
+        return last is self._items[-1] or last.in_line or len(self._items) >= MOST_TURNS or self._written > MOST_ORDERED
 
     def has_room(self) -> bool:
         """Whether another display is kept. If not, it is counted as left out."""
@@ -161,7 +173,7 @@ class Recording:
             self._clear_next = wait
             if not wait:
                 self._items, self._texts = [], {}
-                self._count = self._size = self._left_out = 0
+                self._count = self._size = self._left_out = self._written = 0
         self._on_display()
 
     def note_left_out(self) -> None:

@@ -12,6 +12,7 @@ import warnings
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from tempfile import TemporaryDirectory
+from types import ModuleType
 from typing import Any
 from weakref import WeakSet
 
@@ -23,6 +24,7 @@ from traitlets.config import Config
 from ..failures import message_of
 from ..timeout import Stopped
 from . import figures
+from .imports import on_import
 from .recording import Recording, current
 
 WIDGET = "application/vnd.jupyter.widget-view+json"
@@ -64,10 +66,14 @@ def prepare() -> None:
 def _new_shell() -> Any:
     shell: Any = _WorkerShell.instance(config=Config({"HistoryManager": {"enabled": False}}))
     shell.display_formatter.formatters["image/png"].for_type("matplotlib.figure.Figure", figures.png_of)
-    renderers = getattr(sys.modules.get("plotly.io._renderers"), "renderers", None)
-    if renderers is not None and renderers.default == "browser":  # it was imported when there was no shell
-        renderers.default = "plotly_mimetype"
+    on_import("plotly.io._renderers", _render_as_in_kernel)
     return shell
+
+
+def _render_as_in_kernel(module: ModuleType) -> None:
+    """Outside a kernel, plotly opens a browser, or displays its whole JavaScript library with a chart."""
+    if module.renderers.default in ("", "browser", "plotly_mimetype+notebook"):
+        module.renderers.default = "plotly_mimetype"
 
 
 def _for_nodes(in_node: Callable[..., None], elsewhere: Callable[..., Any]) -> Callable[..., Any]:

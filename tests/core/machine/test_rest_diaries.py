@@ -7,6 +7,7 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.explain.work import ended_in
 from hexdag_lab.core.machine.proposals.other_results import (
     rerun,
     rerun_stale,
@@ -542,3 +543,14 @@ def test_an_agent_whose_proposals_nobody_takes_up_does_not_wake_a_run_for_ever()
     lab.runs("other")
     lab.propose("p7", lab.change().add_node(spec("more")), by="bob", cause=REST)
     assert lab.state.proposals["p7"].state == "OPEN", "a person has gone on since"
+
+
+def test_a_result_that_is_made_again_does_not_change_the_work_of_its_version():
+    lab = large()
+    before = ended_in(lab.state, 1, ["load"])
+    lab.send(ms.Lost(lab.now, "load", 1, "its worker died"))
+    lab.send(ms.Want(lab.now, lab.state.owner, ("load",)))
+    assert lab.state.nodes["load"].result is None
+    assert ended_in(lab.state, 1, ["load"]) == before
+    lab.runs("load")
+    assert (before.done, ended_in(lab.state, 1, ["load"])) == (True, before)

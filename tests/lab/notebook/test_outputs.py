@@ -1,6 +1,8 @@
 """What a node's cell gets to show: after an undo, from the cache, of others' code, and of too much output."""
 
+import json
 import os
+import traceback
 
 import pytest
 
@@ -155,3 +157,39 @@ def test_the_cause_of_run_failed_and_an_agent_get_the_users_line(notebook):
     assert "return pandas.read_csv('missing.csv')" in str(raised.value.__cause__)
     assert str(raised.value.__cause__).endswith("No such file or directory: 'missing.csv'")
     assert "return pandas.read_csv" in node_text(notebook.get("run"), "bad", ["error"], tokens=450)
+
+
+def test_prints_and_errors_stay_in_order_and_do_not_split_a_progress_bar():
+    made = recording.Recording(lambda: None)
+    writes = ["out one\n", "err careful\n", "out two\n", "err \r10%", "out three\n", "err \r100%", "err \n"]
+    for stream, _, written in (write.partition(" ") for write in writes):
+        made.write(f"std{stream}", written)
+    assert [item["text"] for item in json.loads(made.json())] == ["one\n", "careful\n", "two\n", "100%\n", "three\n"]
+
+
+def test_streams_that_alternate_without_end_are_bounded():
+    made = recording.Recording(lambda: None)
+    for number in range(20_000):
+        made.write(("stdout", "stderr")[number % 2], f"line {number}\n")
+    assert (len(json.loads(made.json())), "line 19999" in made.json()) == (recording.MOST_TURNS, True)
+
+
+def test_an_error_keeps_its_notes_and_attributes_and_names_its_type_once(notebook):
+    body = "error = OSError(2, 'gone', 'a.csv'); error.rows = (1, 2); error.add_note('see the log'); raise error"
+    notebook.open().cell(f"@hx.node\ndef bad():\n    {body}")
+    with pytest.raises(FileNotFoundError) as raised:
+        notebook.get("bad.result(20)")
+    error = raised.value
+    assert (error.errno, error.filename, error.rows, error.args) == (2, "a.csv", (1, 2), (2, "gone"))
+    assert traceback.format_exception_only(error) == [
+        "FileNotFoundError: bad failed: [Errno 2] gone: 'a.csv'\n",
+        "see the log\n",
+    ]
+    assert text(notebook, "bad").endswith("gone: 'a.csv'\nsee the log")
+
+
+def test_a_mistyped_metric_is_said_at_the_cell(notebook):
+    notebook.open().cell("@hx.node(metric='los')\ndef fit():\n    return {'loss': 1}")
+    with pytest.warns(UserWarning, match="metric='los'"):
+        notebook.shell.ev("fit.result(20)")
+    assert text(notebook, "fit").endswith("its metrics are 'loss'")

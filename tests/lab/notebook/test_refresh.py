@@ -136,7 +136,7 @@ def test_a_result_waits_for_its_node_alone_and_raises_its_own_error(notebook):
     notebook.cells("RATE = 2", slow, SCALED, "@hx.node\ndef bad(scaled):\n    return {}[scaled]")
     notebook.cell("@hx.node\ndef below(bad):\n    return bad")
     assert notebook.get("scaled.result(20), run.result('scaled')") == (20, 20)
-    with pytest.raises(KeyError, match="bad failed: KeyError: 20") as raised:
+    with pytest.raises(KeyError, match=r"^bad failed: 20$") as raised:
         notebook.get("bad.result(20)")
     assert isinstance(raised.value, hx.RunFailed)
     assert "return {}[scaled]" in str(raised.value.__cause__)

@@ -45,13 +45,14 @@ def affected_in(state: RunState, number: int) -> set[str]:
 
 
 def ended_in(state: RunState, number: int, names: Iterable[str]) -> Ended:
-    """Return how some nodes of a version ended, also if that was after later versions that did not affect them."""
+    """Return how some nodes of a version first ended, even after later versions that did not affect them."""
     waiting, records = set(names), dict[str, NodeRecord]()
     for later in range(number, state.version + 1):
         now = records_in(state, later)
         if later > number:
             waiting = {name for name in waiting - affected_in(state, later) if name in now}
-        records |= {name: now[name] for name in waiting if now[name].state in SETTLED}
+        first = {name: state.versions[later - 1].remade.get(name) or now[name] for name in waiting}
+        records |= {name: rec for name, rec in first.items() if rec.state in SETTLED}
         waiting -= records.keys()
         if not waiting:
             break
