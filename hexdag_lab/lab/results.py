@@ -6,9 +6,8 @@ import sys
 import time
 import warnings
 from ast import literal_eval
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from contextlib import suppress
-from functools import partial
 from typing import Any
 
 from ..core.base.errors import HexdagError, NotFinished, RunFailed, StaleWarning, UnknownNode
@@ -17,11 +16,8 @@ from ..core.machine import messages as ms
 from ..core.machine.execution.lost_results import lost
 from ..core.machine.state import RunState
 from ..core.runs.run import SETTLED, Failure, NodeState, RunStatus
-from ..core.runs.value import Kept
-from ..runtime.publish.feed import Feed
 from ..runtime.publish.results_shown import missing_metric
 from ..runtime.publish.run_view import RunView
-from ..worker.results.pending import awaited_for
 from .connection.connection import Connection
 from .tracebacks import caused_by
 from .waiting import people_only, wait
@@ -55,25 +51,6 @@ def outcome(view: RunView) -> dict[str, Any]:
     failed = [rec for _, rec in sorted(view.state.nodes.items()) if rec.state is NodeState.FAILED and rec.failure]
     first = min(failed, key=lambda rec: rec.excused, default=None)
     raise error if first is None or first.failure is None else caused_by(error, first.failure)
-
-
-def await_previews(feed: Feed, names: Iterable[str] | None = None) -> None:
-    """Wait for the slow previews of some nodes, or of all, which follow their results."""
-    nodes = feed.state.nodes
-    for name in nodes if names is None else names:
-        if (rec := nodes.get(name)) is not None and awaited_for(rec.preview):
-            await_preview(feed, partial(_preview_of, name))
-
-
-def await_preview(feed: Feed, find: Callable[[RunState], Kept | None]) -> None:
-    """Wait until the preview that `find` returns is no placeholder."""
-    if seconds := awaited_for(find(feed.state)):
-        with suppress(TimeoutError, HexdagError):  # its worker is gone, or the lab is closed
-            feed.wait(lambda state: not awaited_for(find(state)), seconds)
-
-
-def _preview_of(name: str, state: RunState) -> Kept | None:
-    return state.nodes[name].preview if name in state.nodes else None
 
 
 def remake_lost(connection: Connection, state: RunState) -> bool:

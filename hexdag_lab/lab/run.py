@@ -54,10 +54,10 @@ from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of
 from .plumbing import public_names
 from .proposal import ProposalHandle, ProposalOptions, submit
 from .question import QuestionHandle
-from .results import STORED_WITHIN, await_previews, outcome, remake_lost, warn_of_outdated
+from .results import STORED_WITHIN, outcome, remake_lost, warn_of_outdated
 from .run_changes import changeset_of, state_after
 from .source_change import source_of, with_source
-from .waiting import awaited, people_only, wait
+from .waiting import await_previews, awaited, people_only, wait
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider

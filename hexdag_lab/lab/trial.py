@@ -13,9 +13,8 @@ from ..core.runs.trial import Trial, Tried
 from ..runtime.publish.run_view import preview
 from ..worker.results.preview import Preview
 from .connection.connection import Connection
-from .results import await_preview
 from .tracebacks import caused_by
-from .waiting import wait
+from .waiting import await_preview, wait
 
 
 class TrialHandle(Mapping[str, Any]):

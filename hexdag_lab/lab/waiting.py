@@ -9,21 +9,25 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from concurrent.futures import Future
+from contextlib import suppress
+from functools import partial
 from typing import Any
 
-from ..core.base.errors import Refused, WouldBlock
+from ..core.base.errors import HexdagError, Refused, WouldBlock
 from ..core.machine.decide import unasked
 from ..core.machine.questions.questions import may_answer, unanswered
 from ..core.machine.state import RunState
 from ..core.runs.run import NodeState
+from ..core.runs.value import Kept
 from ..core.votes.policy import Verdict
 from ..core.votes.proposal import Proposal, ProposalState
 from ..core.votes.question import Question
 from ..runtime.artifacts.results import Tell
 from ..runtime.publish.feed import Feed
 from ..runtime.thread import result
+from ..worker.results.pending import awaited_for
 from .kernel import deaf_in_cells, in_main_thread
 
 POLL_INTERVAL = 0.2  #: seconds between looks whether only people are missing
@@ -60,6 +64,25 @@ def wait(
                 raise _would_block(people)
     finally:
         future.cancel()
+
+
+def await_previews(feed: Feed, names: Iterable[str] | None = None) -> None:
+    """Wait for the slow previews of some nodes, or of all, which follow their results."""
+    nodes = feed.state.nodes
+    for name in nodes if names is None else names:
+        if (rec := nodes.get(name)) is not None and awaited_for(rec.preview):
+            await_preview(feed, partial(_preview_of, name))
+
+
+def await_preview(feed: Feed, find: Callable[[RunState], Kept | None]) -> None:
+    """Wait until the preview that `find` returns is no placeholder."""
+    if seconds := awaited_for(find(feed.state)):
+        with suppress(TimeoutError, HexdagError):  # its worker is gone, or the lab is closed
+            feed.wait(lambda state: not awaited_for(find(state)), seconds)
+
+
+def _preview_of(name: str, state: RunState) -> Kept | None:
+    return state.nodes[name].preview if name in state.nodes else None
 
 
 async def awaited(feed: Feed, met: Callable[[RunState], bool], stuck: Callable[[RunState], str]) -> RunState:

@@ -30,6 +30,7 @@ def widget():
 """,
     "hidden": "@hx.node(preview=False)\ndef hidden():\n    plt.plot([1])\n    return 'salaries'",
     "ratio": "@hx.node\ndef ratio():\n    print('before')\n    row = {'a': 1}\n    return row['a'] / row['rooms']",
+    "wide": "@hx.node\ndef wide():\n    print(pd.DataFrame({f'long column {n}': [n] for n in range(15)}))",
     "charts": """
 @hx.node
 def charts():
@@ -100,6 +101,10 @@ def test_each_figure_stands_once_below_its_own_cell(first):
     counts = {name: count for name, outputs in first.items() if (count := len(of_type(outputs, "image/png")))}
     assert counts == {"shown": 2, "given": 1, "left_open": 1, "figure": 1, "live": 1}
     assert "None" not in text(first["shown"])
+
+
+def test_a_printed_frame_has_the_columns_that_it_has_in_a_kernel(first):
+    assert text(first["wide"]).count("long column") == 15
 
 
 def test_many_charts_stand_in_order_and_without_plotlys_javascript(first):

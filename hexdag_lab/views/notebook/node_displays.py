@@ -19,7 +19,7 @@ from IPython.display import DisplayHandle
 from ...core.runs.run import NodeState
 from ...lab.kernel import in_kernel
 from ...lab.notebook.live_graph import LiveGraph
-from ...lab.results import await_previews
+from ...lab.waiting import await_previews
 from ...runtime.publish.run_view import RunView
 from ...worker.cell.recording import MOST_DISPLAYS
 from .node_outputs import Bundle, fitted, outputs_of, state_lines, state_of

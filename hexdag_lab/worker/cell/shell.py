@@ -28,6 +28,7 @@ from .imports import on_import
 from .recording import Recording, current
 
 WIDGET = "application/vnd.jupyter.widget-view+json"
+KERNEL_COLUMNS = 20  #: pandas' default of `display.max_columns` in a kernel
 _lock = threading.Lock()
 _diverted: WeakSet[InteractiveShell] = WeakSet()
 
@@ -67,7 +68,18 @@ def _new_shell() -> Any:
     shell: Any = _WorkerShell.instance(config=Config({"HistoryManager": {"enabled": False}}))
     shell.display_formatter.formatters["image/png"].for_type("matplotlib.figure.Figure", figures.png_of)
     on_import("plotly.io._renderers", _render_as_in_kernel)
+    on_import("pandas.core.config_init", _columns_as_in_kernel)
     return shell
+
+
+def _columns_as_in_kernel(_: ModuleType) -> None:
+    """Outside a kernel, pandas drops the columns that do not fit a terminal. Its default is changed too, because a
+    worker goes back to the defaults between runs."""
+    with suppress(AttributeError, KeyError):  # a release that keeps its options elsewhere
+        config, key = sys.modules["pandas._config.config"], "display.max_columns"
+        config._registered_options[key] = config._registered_options[key]._replace(defval=KERNEL_COLUMNS)
+        if config.get_option(key) == 0:
+            config.set_option(key, KERNEL_COLUMNS)
 
 
 def _render_as_in_kernel(module: ModuleType) -> None:
