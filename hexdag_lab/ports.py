@@ -389,3 +389,11 @@ class Regional(Protocol):
 
     def regions(self) -> list[Region]:
         """The regions with their current state, by name."""
+
+
+@runtime_checkable
+class Searching(Protocol):
+    """A pool whose workers may have other packages than the leader."""
+
+    async def lacking(self, packages: Sequence[str]) -> list[str] | None:
+        """Return the packages that no worker can import; None if no worker answers."""

@@ -10,8 +10,10 @@ from hashlib import sha256
 
 from pydantic import BaseModel, ConfigDict, Field, model_validator
 
+from ..core.base.errors import SchemaError
 from ..core.base.limits import MOST_SOURCE
 from ..core.dag.catalog import HIGH, Operation
+from ..core.dag.source.proposed import parsed
 from ..worker import source as worker
 
 
@@ -28,9 +30,9 @@ class Source(BaseModel):
     @model_validator(mode="after")
     def _checked(self) -> Source:
         try:
-            tree = ast.parse(self.source)
-        except (SyntaxError, ValueError) as error:
-            raise ValueError(f"invalid Python: {error}") from error
+            tree = parsed(self.source)
+        except SchemaError as error:
+            raise ValueError(str(error)) from error
         if not any(isinstance(node, ast.FunctionDef) and node.name == worker.ENTRY for node in tree.body):
             raise ValueError(f"the source does not define a function {worker.ENTRY}(…)")
         found = sha256(self.source.encode()).hexdigest()

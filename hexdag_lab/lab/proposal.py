@@ -12,6 +12,7 @@ from ..core.dag.changeset import Changeset
 from ..core.dag.node import NodeRef
 from ..core.dag.node import name_of as node_name
 from ..core.machine import messages as ms
+from ..core.machine.explain.diffs import proposal_diff
 from ..core.machine.proposals.other_results import set_in_name_of
 from ..core.machine.state import RunState
 from ..core.votes.ballot import ChoiceLike, ceiling, choice_of, which_counts
@@ -24,6 +25,7 @@ from ..runtime.publish.run_view import ProposalView, RunView
 from .connection.connection import Connection, Waits
 from .plumbing import public_names
 from .run_index import unknown_id
+from .source_change import stored_functions
 from .trial import TrialHandle
 from .waiting import awaited, needed, wait
 
@@ -103,6 +105,12 @@ class ProposalHandle(ProposalView):
         """Why the proposal is in its state. While it is open and this region is cut off, the text says so."""
         view = self.view
         return view.why if view.terminal else self._connection.cut_off or view.why
+
+    @property
+    def diff(self) -> str:
+        """The unified diff of code, parameters and values against the version that it was made on. It never changes."""
+        state = self._state
+        return proposal_diff(state, state.proposals[self._id], earlier=stored_functions(self._connection.shipping)).text
 
     @property
     def priority(self) -> int:

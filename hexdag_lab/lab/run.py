@@ -15,21 +15,25 @@ from typing import TYPE_CHECKING, Any, Self, Unpack
 from ..agents import Agent, name_of
 from ..core.base import screens
 from ..core.base.encoding import composed
-from ..core.base.errors import DagError, SchemaError, UnknownNode
+from ..core.base.errors import DagError, UnknownNode
 from ..core.base.frozen import FrozenDict
 from ..core.dag.changeset import Changeset, Handling
+from ..core.dag.code.secrets import masked
 from ..core.dag.code_change import nodes_of, reloaded
-from ..core.dag.code_text import TEXT_PARAMS, is_text
+from ..core.dag.code_text import own_params
 from ..core.dag.dag import Dag
 from ..core.dag.diff import Diff
-from ..core.dag.node import NodeLike, NodeRef
+from ..core.dag.node import NodeLike, NodeRef, names_of
 from ..core.dag.node import name_of as node_name
 from ..core.dag.options import Amount, exact
+from ..core.dag.source.literals import literal, whole_value
+from ..core.dag.source.names import new_packages
 from ..core.machine import messages as ms
 from ..core.machine.events import AnyEvent
 from ..core.machine.evolve import replayed
 from ..core.machine.execution.lost_results import lost
 from ..core.machine.explain.causal_order import OrderedEvent, chronicle
+from ..core.machine.explain.code import version_code
 from ..core.machine.explain.story import story
 from ..core.machine.proposals import other_results
 from ..core.machine.state import RunState, Version
@@ -41,12 +45,13 @@ from ..core.votes.steer import GRACE, End, Move
 from ..runtime.publish.feed import Feed
 from ..runtime.publish.node_output import Line
 from ..runtime.publish.results_shown import Comparison, comparison, nodes_compared, refused
-from ..runtime.publish.run_view import NodeView, RunView
+from ..runtime.publish.run_view import NodeView, RunView, diff_in
 from ..runtime.publish.tracing import TracedSpans
 from ..worker.calls import as_model
 from ..worker.results.preview import Preview
 from . import runs
 from .connection.connection import Connection
+from .connection.owner_names import namespaces_of
 from .file_check import checked_state
 from .inputs import checked_place, inputs_of
 from .kernel import in_cell
@@ -56,7 +61,7 @@ from .proposal import ProposalHandle, ProposalOptions, submit
 from .question import QuestionHandle
 from .results import STORED_WITHIN, outcome, remake_lost, warn_of_outdated
 from .run_changes import changeset_of, state_after
-from .source_change import source_of, with_source
+from .source_change import TextEditor, source_of, stored_functions, with_params
 from .waiting import await_previews, awaited, people_only, wait
 
 if TYPE_CHECKING:
@@ -375,6 +380,10 @@ class Run:
         if changeset.empty:
             raise DagError("this change changes nothing")
         shipped, why = self._connection.shipping.changeset(changeset), reason or changeset.reason
+        if name_of(by or self._connection.owner) == self.state.owner:
+            self._connection.names.share(
+                self.id, namespaces_of(filter(None, (one.new for one in changeset.nodes.values())))
+            )
         old = (in_reply_to.id if isinstance(in_reply_to, ProposalHandle) else in_reply_to) or changeset.in_reply_to
         return self.proposed(by, shipped, why, priority=priority, apply_from=apply_from, in_reply_to=old)
 
@@ -424,7 +433,8 @@ class Run:
 
         Args:
             node: The node's name or function.
-            source: Python text that defines the node's function. It can use all names that the old function used.
+            source: Python text that defines the node's function, and any helpers of its own. It can use the functions,
+                imports and plain constants of the owner's notebook or module, and all that the old function used.
             by: The proposer. Defaults to the lab's owner.
             reason: Why the change is wanted.
             after: For a new node, upstream nodes besides those that its parameters name.
@@ -432,11 +442,51 @@ class Run:
             rerun: Whether a finished node runs again, with all nodes that depend on it.
 
         Raises:
-            SchemaError: If the text cannot be this node's function.
+            SchemaError: If the text cannot be this node's function, uses a name that is not defined, or redefines one
+                of the owner's.
+            Refused: If it imports a package that no worker has.
         """
         name, ups = composed(node_name(node)), [node_name(up) for up in after]
-        change = with_source(self.dag, name, source, self._connection.shipping, ups, params or {}, rerun)
+        change = self._editor(by).rewrite(name, source, params=params or {}, after=ups, rerun=rerun)
+        self._connection.check_packages(self.id, new_packages(self.dag, change))
         return self.propose(change, by=by, reason=reason or f"new code for {name}")
+
+    def edit(
+        self,
+        *,
+        code: Mapping[str, str] | None = None,
+        params: Mapping[str, Mapping[str, Any]] | None = None,
+        remove: Iterable[NodeRef] = (),
+        by: Agent | str | None = None,
+        reason: str = "",
+        in_reply_to: ProposalHandle | str = "",
+    ) -> ProposalHandle:
+        """Propose to change, add and remove several nodes at once. Finished nodes run again.
+
+        Args:
+            code: Python text by node, as for `rewrite`. A parameter that is named like a node gets its result.
+            params: New parameter values by node.
+            remove: The nodes to remove.
+            by: The proposer. Defaults to the lab's owner.
+            reason: Why the change is wanted.
+            in_reply_to: An earlier proposal of the same proposer that this one replaces.
+
+        Raises:
+            SchemaError: If a text cannot be its node's function.
+            UnknownNode: If a node that is removed or gets parameters does not exist.
+            Refused: If a text imports a package that no worker has.
+
+        Example:
+            >>> run.edit(code={"scaled": scaling, "fit": fitting}, params={"fit": {"depth": 6}}, remove=["baseline"])
+        """
+        change = self._editor(by).edited(code or {}, params=params or {}, remove=names_of(remove))
+        self._connection.check_packages(self.id, new_packages(self.dag, change))
+        return self.propose(change, by=by, reason=reason, in_reply_to=in_reply_to)
+
+    def _editor(self, by: Agent | str | None) -> TextEditor:
+        connection, state = self._connection, self.state
+        by_owner = name_of(by or connection.owner) == state.owner
+        return TextEditor(state, connection.shipping, connection.names.of(self.id), by_owner=by_owner)
 
     def set_params(
         self, node: NodeRef, params: Mapping[str, Any], by: Agent | str | None = None, reason: str = ""
@@ -456,10 +506,7 @@ class Run:
             >>> run.set_params("fit", {"depth": 6}).wait()
         """
         name, dag = self._known(node), self.dag
-        spec = dag.nodes[name]
-        if is_text(spec) and (text := sorted(TEXT_PARAMS & params.keys())):
-            raise SchemaError(f"{name}: {text[0]} belongs to its code; run.rewrite({name!r}, …) changes that")
-        change = Changeset.on(dag).replace_node(name, spec.but(params={**spec.params, **params}), finished="rerun")
+        change = Changeset.on(dag).replace_node(name, with_params(dag.nodes[name], params), finished="rerun")
         return self.propose(change, by=by, reason=reason or f"{name} with other parameters")
 
     def remove(self, node: NodeRef, *, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
@@ -539,7 +586,9 @@ class Run:
         spec = self.dag.nodes[name]
         if spec.out_model is not None:
             value = as_model(shipping.node_code(spec).out_model, value, f"{name}: the value to be set")
-        return self.proposed(by, other_results.set_by_hand(self.state, name, shipping.keep(value), who, reason), reason)
+        kept = shipping.keep(value)
+        text = "" if kept.codec == "json" and kept.inline is not None else whole_value(value)
+        return self.proposed(by, other_results.set_by_hand(self.state, name, kept, who, reason, text), reason)
 
     def revert(self, to: int, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
         """Propose to go back to a version: to its graph, and to the results that it had.
@@ -772,8 +821,33 @@ class Run:
         Args:
             old: The number of one version.
             new: The number of the other.
+
+        Returns:
+            The names of the nodes and edges that differ. Its `text` is the unified diff.
+
+        Example:
+            >>> print(run.diff(2, 5).text)
         """
-        return self.view.diff(old, new)
+        return diff_in(self.view, old, new, stored_functions(self._connection.shipping))
+
+    def code(self, version: int | None = None) -> str:
+        """Return a version as a Python module that runs without the store.
+
+        The module defines `dag`, with all helpers, classes, constants and imports. Its head lists what it lacks, such
+        as secrets, data in constants, and results that were set by hand.
+
+        Args:
+            version: The number of the version. Defaults to the latest.
+
+        Raises:
+            UnknownNode: If there is no such version.
+
+        Example:
+            >>> Path("approved.py").write_text(run.code())
+        """
+        view = self.view
+        number = view.state.version if version is None else view.version(version).number
+        return version_code(view.state, number, earlier=stored_functions(self._connection.shipping))
 
     def compare(self, a: Run | NodeRef | int, b: Run | NodeRef | int | None = None) -> Comparison:
         """Compare graph, parameters, metrics and previews of two versions, two nodes or two runs.
@@ -824,10 +898,15 @@ class Run:
             node: The node's name or function.
 
         Returns:
-            The text; empty if it is not known.
+            The text; empty if it is not known. A comment at its end names the values of its parameters. `code` also has
+            the helpers and constants.
         """
         spec = self.dag.nodes.get(node_name(node))
-        return source_of(spec, self._connection.shipping) if spec is not None else ""
+        text = source_of(spec, self._connection.shipping) if spec is not None else ""
+        if spec is None or spec.source is None or not text or not own_params(spec):
+            return text
+        values = literal(masked("", own_params(spec))).replace("\n", "\n# ")
+        return f"{text.rstrip()}\n# The node has params={values}\n"
 
     def inputs(self, node: NodeRef) -> dict[str, Any]:
         """Return the values that a node gets: its params, the run's inputs, and the results of its upstreams.

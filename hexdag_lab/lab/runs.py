@@ -23,6 +23,7 @@ from ..runtime.journal import store_schema
 from .agents.invitation import seat_guests
 from .agents.seats import seats_of
 from .connection.connection import Connection
+from .connection.owner_names import namespaces_of
 from .file_check import check_files
 from .run_index import GOING_ON, checked_id, free_id, lessons_of, summary_of
 
@@ -77,6 +78,7 @@ def start(
                 raise
     connection.feed(id_).wait(lambda state: state.started, 30)
     connection.held.add(id_)
+    connection.names.share(id_, namespaces_of(entry.spec for entry in dag.entries.values()))
     return id_
 
 

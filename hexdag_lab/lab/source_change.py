@@ -1,27 +1,35 @@
-"""The change that gives a node code as text. The text is read, and never run, before a person has approved it."""
+"""The change that gives nodes code as text. The text is read, and never run, before a person has approved it."""
 
 from __future__ import annotations
 
 import ast
-from collections.abc import Callable, Iterable, Mapping
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from hashlib import sha256
 from inspect import Parameter
 from typing import Any
 
-from ..core.base.errors import SchemaError, UnboundParameter
-from ..core.base.limits import MOST_SOURCE
-from ..core.dag.changeset import Changeset
+from ..core.base.errors import DagError, HexdagError, SchemaError, UnboundParameter, UnknownNode
+from ..core.base.frozen import FrozenDict
+from ..core.dag.changeset import Changeset, Handling
+from ..core.dag.code.secrets import masked_code
 from ..core.dag.code.source_text import is_node
 from ..core.dag.code_change import reloaded
 from ..core.dag.code_text import DIGEST, REPLACED, SOURCE, TEXT_PARAMS, is_text, own_params, undecorated
 from ..core.dag.dag import Dag
 from ..core.dag.node import CALLBACKS, MODELS, NodeSpec
+from ..core.dag.source.capture import definitions_of
+from ..core.dag.source.definitions import Definition, NodeSource, Place, needed
+from ..core.dag.source.names import check_bindings, resolved
+from ..core.dag.source.proposed import Function, names_in, parsed, without
+from ..core.dag.source.text_diff import FunctionText
+from ..core.dag.structure.entry import Entry
+from ..core.dag.wiring import Wire, wire
+from ..core.machine.state import RunState
 from ..runtime.artifacts.shipping import Shipping
 from ..worker.ship import source_in
 from ..worker.source import ENTRY, SourceText, TextParam
-
-_Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 
 def source_of(spec: NodeSpec, shipping: Shipping) -> str:
@@ -31,59 +39,209 @@ def source_of(spec: NodeSpec, shipping: Shipping) -> str:
     return source_in(shipping.code(spec.blob)) if spec.blob else ""
 
 
-def with_source(
-    dag: Dag, name: str, source: str, shipping: Shipping, after: Iterable[str], params: Mapping[str, Any], rerun: bool
-) -> Changeset:
-    """The change that gives a node this text as its code, or adds a node.
+def stored_functions(shipping: Shipping) -> FunctionText:
+    """Return a function that finds the text of a node's function in its stored code. It needs no key."""
 
-    Raises `SchemaError` for a text that cannot be its function, and the errors of `reloaded` and
-    `Changeset.add_node`."""
-    old = dag.nodes.get(name)
-    if old is None:
-        function = _function_in(source, [name, ENTRY])
-        parameters = _parameters(function)
-        _check_values(name, function.name, parameters, params)
-        spec = NodeSpec(name, SourceText(function.name, parameters), params={**params, **_text_params(source, "")})
-        return Changeset.on(dag).add_node(spec.after(tuple(after)))
-    if list(after):
-        ups = ", ".join(dag.dependencies(name)) or "nothing"
-        text = f"{name} is in the graph already, after {ups}"
-        raise SchemaError(f"{text}; leave out after, and change its edges apart from its code")
-    return reloaded(dag, rewritten(old, source, shipping, {**own_params(old), **params}), rerun)
+    def text(spec: NodeSpec) -> str:
+        try:
+            return source_in(shipping.blobs.get(spec.blob.partition(".")[0])) if spec.blob else ""
+        except (HexdagError, OSError):
+            return ""
+
+    return text
 
 
-def rewritten(
-    old: NodeSpec, source: str, shipping: Shipping, params: Mapping[str, Any], scope: Callable[[], Any] | None = None
+class TextEditor:
+    """Makes changes of a run's graph from text.
+
+    Args:
+        state: The run.
+        shipping: Loads the code that is replaced.
+        offered: The owner's functions, imports and constants, also those that no node uses.
+        by_owner: Whether the owner has written the text. Only she may give her names another meaning in it.
+        dag: The graph that is changed. Defaults to the run's.
+    """
+
+    def __init__(
+        self,
+        state: RunState,
+        shipping: Shipping,
+        offered: Mapping[Place, Definition],
+        *,
+        by_owner: bool,
+        dag: Dag | None = None,
+    ) -> None:
+        self._state, self._shipping, self._by_owner = state, shipping, by_owner
+        self._dag = state.dag if dag is None else dag
+        sources = {id(spec.source): spec.source for spec in self._dag.nodes.values() if spec.source}.values()
+        self._known = {part.place: part for source in sources for part in source.definitions} | dict(offered)
+        modules = Counter(source.module for source in sources) or Counter(module for module, _ in offered)
+        self._home = next((module for module, _ in modules.most_common(1)), "__main__")
+
+    def edited(
+        self,
+        code: Mapping[str, str],
+        *,
+        params: Mapping[str, Mapping[str, Any]],
+        remove: Iterable[str] = (),
+        after: Mapping[str, Sequence[str]] = FrozenDict(),
+        rerun: bool = True,
+    ) -> Changeset:
+        """Return the change that adds, rewrites and removes nodes, and gives them parameter values.
+
+        Raises `SchemaError` for a text that cannot be its node's function, and other `DagError`s for the graph."""
+        dag, gone, texts = self._dag, set(remove), self._by_node(code)
+        for name in sorted({*gone, *params.keys() - texts.keys()} - set(dag)):
+            raise UnknownNode(f"there is no node {name!r}; there is {', '.join(sorted(dag)[:8])}")
+        for name in sorted(gone & {*texts, *params}):
+            raise DagError(f"{name} is both changed and removed; leave out one of the two")
+        specs = {name: self._node(name, text, params.get(name, {})) for name, text in texts.items()}
+        specs |= {name: with_params(dag.nodes[name], params[name]) for name in params.keys() - texts.keys()}
+        for name in after.keys() & set(dag):
+            if after[name]:
+                text = f"{name} is in the graph already, after {', '.join(dag.dependencies(name)) or 'nothing'}"
+                raise SchemaError(f"{text}; leave out after, and change its edges apart from its code")
+        names = {*dag, *specs} - gone
+        entries = [
+            Entry(spec, _wires(spec, dag.wires(name) if name in dag else (), after.get(name, ()), names))
+            if (spec := specs.get(name)) is not None
+            else Entry(dag.nodes[name], tuple(one for one in dag.wires(name) if one.up not in gone))
+            for name in sorted(names)
+        ]
+        change = Changeset.between(dag, Dag.from_entries(entries, dag.version))
+        finished = "rerun" if rerun else "keep"
+        handling = {name: Handling("finish_old", finished) for name in change.touches if name in dag}
+        return replace(change, handling=FrozenDict(handling | dict.fromkeys(gone, Handling("restart", "keep"))))
+
+    def rewrite(
+        self, name: str, source: str, *, params: Mapping[str, Any], after: Sequence[str], rerun: bool
+    ) -> Changeset:
+        """Return the change that gives a node this text, or adds it. A single node keeps its edges."""
+        if name in self._dag and not after and len(self._by_node({name: source})) == 1:
+            return reloaded(self._dag, self._node(name, source, params), rerun)
+        return self.edited({name: source}, params={name: params}, after={name: after}, rerun=rerun)
+
+    def _by_node(self, code: Mapping[str, str]) -> dict[str, str]:
+        """The text for each node. A text that also defines the function of another node changes that node, too."""
+        found = dict(code)
+        for name, source in code.items():
+            if not isinstance(source, str):
+                raise SchemaError(f"the code of {name} must be text, not {type(source).__name__}")
+            functions = {part.name for part in parsed(source).body if isinstance(part, Function)}
+            nodes = {other for other in functions if other in self._dag and other not in code}
+            if name in functions and nodes and not self._by_owner:
+                spare = {*nodes, name} - names_in(source).loaded
+                found |= {other: without(source, spare - {other}) for other in (name, *nodes)}
+        return found
+
+    def _node(self, name: str, source: str, params: Mapping[str, Any]) -> NodeSpec:
+        old = self._dag.nodes.get(name)
+        function = _function_in(source, [name, ENTRY] if old is None else _names_of(old))
+        values = {**(own_params(old) if old is not None else {}), **params}
+        module = self._home if old is None or old.source is None else old.source.module
+        code = _code(name, function, values, old, self._shipping)
+        own = {part.place: part for spec in self._history(name) for part in (spec.source or _NONE).definitions}
+        loaded = code.names().keys()
+        known = self._known | {place: part for place, part in own.items() if place[0] != module or place[1] in loaded}
+        if not self._by_owner:
+            nodes = {function.name, *(other for other in self._dag if other in names_in(source).bound)}
+            check_bindings(name, source, {key: part for (where, key), part in known.items() if where == module}, nodes)
+        used, prelude = resolved(name, source, module, known, loaded, self._dag)
+        code.prelude, code.module = prelude, module
+        if old is None:
+            spec = NodeSpec(name, code, params={**values, **_text_params(source, "")})
+            return spec.but(source=NodeSource(module, function.name, used))
+        before = "" if old.source or is_text(old) else masked_code(undecorated(source_of(old, self._shipping)))
+        return _in_place_of(old, code, {**values, **_text_params(source, before)}, module, used, self._shipping)
+
+    def _history(self, name: str) -> list[NodeSpec]:
+        """A node since it last had a function that is no text, the earliest first."""
+        found = []
+        for dag in (self._dag, *(version.dag for version in reversed(self._state.versions))):
+            if name not in dag:
+                break
+            found.append(dag.nodes[name])
+            if not is_text(found[-1]):
+                break
+        return found[::-1]
+
+
+_NONE = NodeSource("", "")
+
+
+def with_params(spec: NodeSpec, params: Mapping[str, Any]) -> NodeSpec:
+    """Return a node with other values for some parameters. Raises `SchemaError`, `UnboundParameter`."""
+    if is_text(spec) and (text := sorted(TEXT_PARAMS & params.keys())):
+        raise SchemaError(f"{spec.name}: {text[0]} belongs to its code; run.rewrite({spec.name!r}, …) changes that")
+    return spec.but(params={**spec.params, **params})
+
+
+def rescoped(
+    old: NodeSpec, source: str, shipping: Shipping, params: Mapping[str, Any], scope: Callable[[], Any]
 ) -> NodeSpec:
-    """A stored node with this text as its code, and these parameter values. `scope`: see `SourceText`."""
-    function = _function_in(source, [old.code.name.rpartition(".")[2], old.name, ENTRY])
+    """Return a stored node with this text and these values, and with the current values of the names in `scope`."""
+    function = _function_in(source, _names_of(old))
+    code = _code(old.name, function, params, old, shipping)
+    code.scope = scope
+    module = old.source.module if old.source else "__main__"
+    live = definitions_of(module, {name: scope.__globals__[name] for name in scope.__code__.co_names})
+    known = {part.place: part for part in (*(old.source or _NONE).definitions, *live)}
+    names = names_in(source)
+    used = needed(
+        [*(old.source or _NONE).uses, *((module, name) for name in sorted(names.used | names.mentioned))], known
+    )
+    text = _text_params(source, str(old.params.get(REPLACED, "")) if is_text(old) else "")
+    return _in_place_of(old, code, {**params, **text}, module, used, shipping)
+
+
+def _names_of(old: NodeSpec) -> list[str]:
+    return [old.code.name.rpartition(".")[2], old.name, ENTRY]
+
+
+def _code(
+    node: str, function: Function, values: Mapping[str, Any], old: NodeSpec | None, shipping: Shipping
+) -> SourceText:
+    """The code for a function that is text, with the names of the code that it replaces."""
     parameters = _parameters(function)
-    _check_values(old.name, function.name, parameters, params)
-    loaded, before = shipping.node_code(old), undecorated(source_of(old, shipping))
-    if isinstance(loaded.fn, SourceText):
-        code = SourceText(function.name, parameters, loaded.fn.replaced, scope or loaded.fn.scope)
-    else:
-        code = SourceText(function.name, parameters, b"" if is_text(old) else shipping.code(old.blob or ""), scope)
+    _check_values(node, function.name, parameters, values)
+    fn = None if old is None else shipping.node_code(old).fn
+    if isinstance(fn, SourceText):
+        return SourceText(function.name, parameters, fn.replaced, fn.scope, fn.prelude, fn.module)
+    return SourceText(function.name, parameters, b"" if old is None or is_text(old) else shipping.code(old.blob or ""))
+
+
+def _in_place_of(
+    old: NodeSpec,
+    code: SourceText,
+    params: Mapping[str, Any],
+    module: str,
+    used: Iterable[Definition],
+    shipping: Shipping,
+) -> NodeSpec:
+    """A stored node with other code. It keeps its options, also those that are code."""
+    loaded, before = shipping.node_code(old), old.source or _NONE
     live = {key: replace(part, fn=getattr(loaded, key)) for key in CALLBACKS if (part := getattr(old, key))}
     live |= {key: replace(part, cls=getattr(loaded, key)) for key in MODELS if (part := getattr(old, key))}
-    text = _text_params(source, str(old.params.get(REPLACED, "")) if scope and is_text(old) else before)
-    return old.but(fn=code, params={**params, **text}, preview=loaded.preview, **live)
+    of_options = needed(before.uses, {part.place: part for part in before.definitions})
+    definitions = tuple({part.place: part for part in (*of_options, *used)}.values())
+    source = before._replace(module=module, call=code.entry, definitions=definitions)
+    return old.but(fn=code, params=params, preview=loaded.preview, sample=loaded.sample, source=source, **live)
+
+
+def _wires(spec: NodeSpec, old: Iterable[Wire], after: Iterable[str], nodes: set[str]) -> tuple[Wire, ...]:
+    """The wires of a node with new code. An upstream goes with the parameter that it filled."""
+    names, _, collector = spec.code.shape
+    free = {None, *(name for name in names if name not in spec.params), *("*" if collector else "")}
+    return wire(spec, after, nodes.__contains__, [one for one in old if one.up in nodes and one.param in free])
 
 
 def _text_params(source: str, replaced: str) -> dict[str, str]:
     return {SOURCE: source, DIGEST: sha256(source.encode()).hexdigest(), REPLACED: replaced}
 
 
-def _function_in(source: str, names: list[str]) -> _Function:
+def _function_in(source: str, names: list[str]) -> Function:
     """The function of one of these names that a text defines."""
-    if len(source) > MOST_SOURCE:
-        raise SchemaError(f"the text has {len(source)} characters; the limit is {MOST_SOURCE}")
-    try:
-        tree = ast.parse(source)
-        compile(source, "<text>", "exec")  # finds errors that the parser accepts, such as a return outside a function
-    except (SyntaxError, ValueError, RecursionError, MemoryError) as error:
-        raise SchemaError(f"invalid Python: {str(error) or type(error).__name__}") from error
-    found = {part.name: part for part in tree.body if isinstance(part, _Function)}
+    found = {part.name: part for part in parsed(source).body if isinstance(part, Function)}
     function = next((found[name] for name in names if name in found), None)
     if function is None:
         there = f"only {', '.join(found)}" if found else "no function"
@@ -95,7 +253,7 @@ def _function_in(source: str, names: list[str]) -> _Function:
     return function
 
 
-def _parameters(function: _Function) -> list[TextParam]:
+def _parameters(function: Function) -> list[TextParam]:
     args = function.args
     plain = [(arg, int(Parameter.POSITIONAL_ONLY)) for arg in args.posonlyargs]
     plain += [(arg, int(Parameter.POSITIONAL_OR_KEYWORD)) for arg in args.args]

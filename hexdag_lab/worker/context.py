@@ -20,8 +20,10 @@ from ..core.base.errors import DagError, HexdagError, SchemaError
 from ..core.base.field_types import brief, builtin, checked_as, encodable
 from ..core.base.limits import long_reason
 from ..core.dag.changeset import Changeset, NodeChange
+from ..core.dag.code_text import is_text
 from ..core.dag.dag import Dag
 from ..core.dag.node import current
+from ..core.dag.source.capture import source_of_node
 from ..core.machine.messages import Called, Propose
 from ..core.runs.attempt import Task, content_of
 from ..core.runs.run import Bookmark
@@ -250,7 +252,8 @@ class RunContext:
                 data = pack(change.new)
                 digest = sha256(data).hexdigest()
                 self._say(CodeBlob(digest, data))
-                change = NodeChange(change.old, change.new.but(blob=digest))
+                source = None if is_text(change.new) else source_of_node(change.new)
+                change = NodeChange(change.old, change.new.shipped(digest, source))
             nodes[name] = change
         return Changeset(changeset.base, nodes, changeset.edges, changeset.handling, results=changeset.results)
 

@@ -11,13 +11,17 @@ from __future__ import annotations
 
 import inspect
 import linecache
+import sys
 from collections.abc import Callable, Iterable
 from hashlib import sha256
 from inspect import Parameter, Signature
+from types import ModuleType
 from typing import Any, NamedTuple
 
 from ..core.base.errors import SchemaError
+from ..core.base.safe_text import python_lines
 from ..core.dag.code_text import TEXT_PARAMS
+from ..core.dag.source.definitions import Definition
 from .ship import load
 
 ENTRY = "run"  #: the function that the text defines
@@ -28,15 +32,8 @@ def python_source(source: str, digest: str, **inputs: Any) -> Any:
     found = sha256(source.encode()).hexdigest()
     if found != digest:
         raise SchemaError(f"this source has the SHA-256 {found[:12]}…, but the vote was on {digest[:12]}…")
-    name = f"<python_source {digest[:12]}>"
-    linecache.cache[name] = (
-        len(source),
-        None,
-        source.splitlines(keepends=True),
-        name,
-    )  # so that tracebacks show its lines
-    space: dict[str, Any] = {"__name__": f"python_source_{digest[:12]}"}
-    exec(compile(source, name, "exec"), space)  # it runs only after a person has approved it
+    space: dict[str, Any] = {"__name__": _TEXT.__name__}
+    _run(source, f"<python_source {digest[:12]}>", space)
     return space[ENTRY](**inputs)
 
 
@@ -55,6 +52,7 @@ class SourceText:
     entry       the name of the function in the text;  parameters  its parameters
     replaced    the packed code of the function in whose place it came, whose names it can use; empty if there is none
     scope       a function whose global names come before those: helpers that the owner has edited since
+    prelude     the definitions of the owner's other names that the text uses;  module  the one that it belongs to
     """
 
     def __init__(
@@ -63,8 +61,11 @@ class SourceText:
         parameters: Iterable[tuple[Any, ...]],
         replaced: bytes = b"",
         scope: Callable[[], Any] | None = None,
+        prelude: Iterable[tuple[Any, ...]] = (),
+        module: str = "",
     ) -> None:
         self.entry, self.replaced, self.scope = entry, replaced, scope
+        self.prelude, self.module = tuple(Definition(*part) for part in prelude), module
         self.parameters = [TextParam(*param) for param in parameters]
         self.__name__ = self.__qualname__ = entry
         own = [Parameter(name, Parameter.KEYWORD_ONLY) for name in sorted(TEXT_PARAMS)]
@@ -74,23 +75,27 @@ class SourceText:
         self.__signature__ = Signature(sorted((*found, *own), key=lambda p: p.kind))
 
     def __reduce__(self) -> Any:
-        scope = () if self.scope is None else (self.scope,)  # without one, the digest stays as it was released
-        return SourceText, (self.entry, [tuple(p) for p in self.parameters], self.replaced, *scope)
+        more: tuple[Any, ...] = () if self.scope is None else (self.scope,)  # so released digests stay the same
+        if self.prelude:
+            more = (self.scope, [tuple(part) for part in self.prelude], self.module)
+        return SourceText, (self.entry, [tuple(p) for p in self.parameters], self.replaced, *more)
 
     def function(self, source: str, digest: str, replaced: str = "") -> Callable[..., Any]:
         """The function that a text defines. Raises `SchemaError` if it is not the text that was voted on."""
         found = sha256(source.encode()).hexdigest()
         if found != digest:
             raise SchemaError(f"this source has the SHA-256 {found[:12]}…, but the vote was on {digest[:12]}…")
-        name = f"<{self.entry} {digest[:12]}>"
-        linecache.cache[name] = (len(source), None, source.splitlines(keepends=True), name)
-        space = {**self._names(), **getattr(self.scope, "__globals__", {}), "__name__": f"source_{digest[:12]}"}
-        exec(compile(source, name, "exec"), space)  # it runs only after a person has approved it
+        space = {**self.names(), "__name__": _TEXT.__name__}
+        _define(self.prelude, self.module, space)
+        _run(source, f"<{self.entry} {digest[:12]}>", space)
         made: Callable[..., Any] = space[self.entry]
         return made
 
-    def _names(self) -> dict[str, Any]:
-        """The names that the replaced function could use."""
+    def names(self) -> dict[str, Any]:
+        """The names that come with the stored code."""
+        return {**self._replaced_names(), **getattr(self.scope, "__globals__", {})}
+
+    def _replaced_names(self) -> dict[str, Any]:
         if not self.replaced:
             return {}
         try:
@@ -107,6 +112,26 @@ class SourceText:
         return self.function(source, digest)(*args, **inputs)
 
 
+def _run(source: str, file: str, space: dict[str, Any]) -> None:
+    lines = [f"{line}\n" for line in python_lines(source)]
+    linecache.cache[file] = (len(source), None, lines, file)  # so that tracebacks show its lines
+    exec(compile(source, file, "exec"), space)  # it runs only after a person has approved it
+
+
+def _define(prelude: Iterable[Definition], home: str, space: dict[str, Any]) -> None:
+    """Run the definitions of names that a text lacks. The owner's other modules are made from their text, too."""
+    modules = {module: ModuleType(_TEXT.__name__) for part in prelude for module in (part.module, *(part.origin or ()))}
+    spaces = {name: vars(module) for name, module in modules.items()} | {home: space}
+    for part in prelude:
+        names = spaces[part.module]
+        if part.origin is None and part.name not in names:
+            _run(part.text, f"<{part.name} {sha256(part.text.encode()).hexdigest()[:12]}>", names)
+        elif part.origin is not None and "." not in part.name:
+            module, member = part.origin
+            names.setdefault(part.name, spaces[module][member] if member else modules[module])
+
+
+_TEXT = sys.modules.setdefault("proposed_text", ModuleType("proposed_text"))  # a dataclass looks its module up
 _EMPTY = Parameter.empty
 _KINDS = {int(kind): kind for kind in (
     Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD, Parameter.KEYWORD_ONLY, Parameter.VAR_KEYWORD,

@@ -44,9 +44,11 @@ def add(commands: Commands) -> None:
     serve.add_argument("--allow-origin", action="append", metavar="HOST:PORT", help=text)
     inbox = commands.add("inbox", _inbox, "list open proposals and questions, the most urgent first")
     inbox.add_argument("--full", action="store_true", help="show long texts in full")
-    diff = commands.add("diff", _diff, "show how two versions of a run's graph differ", "run")
+    diff = commands.add("diff", _diff, "show the diff between two versions of a run", "run")
     diff.add_argument("old", type=version, help="the number of a version")
     diff.add_argument("new", type=version, help="the number of another version")
+    code = commands.add("code", _code, "print a version of a run as a Python module", "run")
+    code.add_argument("version", type=version, nargs="?", help="the number of a version; default: the latest")
     replay = commands.add("replay", _replay, "list the events of a run, or show its state after one of them", "run")
     replay.add_argument(
         "--at", type=int, default=None, metavar="SEQ", help="show the state of the run after that event"
@@ -141,7 +143,14 @@ def _inbox(options: argparse.Namespace) -> int:
 
 def _diff(options: argparse.Namespace) -> int:
     with watched(options.store) as lab:
-        print(lab.open_run(options.run).view.diff(options.old, options.new))
+        found = lab.open_run(options.run).diff(options.old, options.new)
+        print(f"{found}\n\n{found.text}".rstrip())
+    return 0
+
+
+def _code(options: argparse.Namespace) -> int:
+    with watched(options.store) as lab:
+        print(lab.open_run(options.run).code(options.version), end="")
     return 0
 
 

@@ -14,7 +14,7 @@ Two edits of the same graph both apply, with the same result in either order, ex
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Literal
@@ -27,6 +27,7 @@ from .code_text import source_diff
 from .conflict import Conflict
 from .dag import Dag
 from .node import NodeSpec, current, name_of
+from .source.definitions import NodeSource, SourceTable, sources_in
 from .structure.entry import Edge, Entry
 from .text.spec_data import spec_from_data, spec_to_data
 from .wiring import Wire
@@ -64,11 +65,24 @@ class EdgeChange:
     new: Wire | None
 
 
+def _change_to_data(change: NodeChange, sources: SourceTable) -> dict[str, Any]:
+    new = None if change.new is None else spec_to_data(change.new, sources=sources)
+    return {"!": "NodeChange", "old": encode(change.old), "new": new}
+
+
+def _change_from_data(data: Mapping[str, Any], sources: Sequence[NodeSource]) -> NodeChange:
+    if data["!"] != "NodeChange":
+        raise SchemaError(f"expected the change of a node, not a {data['!']}")
+    return NodeChange(
+        decode(data["old"]), None if data["new"] is None else spec_from_data(data["new"], sources=sources)
+    )
+
+
 register(
     NodeChange,
     "NodeChange",
-    lambda c: {"old": encode(c.old), "new": None if c.new is None else spec_to_data(c.new)},
-    lambda d: NodeChange(decode(d["old"]), None if d["new"] is None else spec_from_data(d["new"])),
+    lambda change: _change_to_data(change, sources := SourceTable()) | sources.to_data(),
+    lambda data: _change_from_data(data, sources_in(data)),
 )
 
 
@@ -459,19 +473,21 @@ def _names(changeset: Changeset) -> tuple[str, ...]:
 
 
 def _to_data(changeset: Changeset) -> dict[str, Any]:
+    sources = SourceTable()
     data = {
         "base": changeset.base.hex(),
-        "nodes": {name: encode(change) for name, change in changeset.nodes.items()},
+        "nodes": {name: _change_to_data(change, sources) for name, change in changeset.nodes.items()},
         "edges": [[*edge, encode(change.old), encode(change.new)] for edge, change in changeset.edges.items()],
         "handling": encode(FrozenDict(changeset.handling)),
     }
     optional = {"results": changeset.results, "inputs": changeset.inputs}
-    return data | {name: encode(FrozenDict(values)) for name, values in optional.items() if values}
+    return data | sources.to_data() | {name: encode(FrozenDict(values)) for name, values in optional.items() if values}
 
 
 def _from_data(data: Mapping[str, Any]) -> Changeset:
     edges = {(str(up), str(down)): EdgeChange(decode(old), decode(new)) for up, down, old, new in data["edges"]}
-    nodes = FrozenDict({name: decode(change) for name, change in data["nodes"].items()})
+    sources = sources_in(data)
+    nodes = FrozenDict({name: _change_from_data(change, sources) for name, change in data["nodes"].items()})
     handling = decode(data["handling"])
     _check_read(nodes, edges, handling)
     results, inputs = (decode(data[name]) if name in data else FrozenDict() for name in ("results", "inputs"))

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Iterator
 from difflib import unified_diff
 from hashlib import sha256
 from typing import Any
 
+from ..base.safe_text import python_lines
 from .code.source_text import is_node
 from .node import NodeSpec
+from .source.definitions import Definition, NodeSource
 
 SOURCE, DIGEST, REPLACED = "source", "digest", "replaced"  #: the text, its SHA-256, and the text in whose place it came
 TEXT_PARAMS = frozenset({SOURCE, DIGEST, REPLACED})
@@ -26,17 +29,47 @@ def own_params(spec: NodeSpec) -> dict[str, Any]:
     return {name: value for name, value in spec.params.items() if not (is_text(spec) and name in TEXT_PARAMS)}
 
 
+def own_data(spec: NodeSpec) -> dict[str, Any]:
+    """The same as plain data, which is equal in every process."""
+    return {name: spec.data[name] for name in own_params(spec)}
+
+
+def full_source(spec: NodeSpec) -> NodeSource | None:
+    """The source of a node, with its proposed text as the last definition; None if it was stored without one."""
+    if not is_text(spec):
+        return spec.source
+    entry = spec.code.name if REPLACED in spec.code.names() else "run"  # `python_source` has no other
+    source = (spec.source or NodeSource("__main__", ""))._replace(call=entry)
+    used = tuple(part.place for part in source.definitions)
+    proposed = Definition(source.module, entry, "proposed", str(spec.params.get(SOURCE, "")).rstrip(), used)
+    return source._replace(definitions=(*source.definitions, proposed))
+
+
+def changed_definitions(old: NodeSpec, new: NodeSpec) -> tuple[str, ...]:
+    """The helpers and constants that differ between two nodes with the same text, sorted."""
+    if old.source is None or new.source is None or old.params.get(SOURCE) != new.params.get(SOURCE):
+        return ()
+    before = {part.place: part.text for part in old.source.definitions}
+    return tuple(sorted(part.name for part in new.source.definitions if before.get(part.place, part.text) != part.text))
+
+
 def source_diff(new: NodeSpec, old: NodeSpec | None) -> Iterator[str]:
     """The diffs of all parameters that have several lines of text, or code, each after the SHA-256 of the new text."""
     for key, value in new.params.items():
         code = is_text(new) and key == SOURCE
         if not isinstance(value, str) or ("\n" not in value and not code) or (is_text(new) and key == REPLACED):
             continue
-        before = (old.params.get(key) if old is not None else None) or (new.params.get(REPLACED, "") if code else "")
+        before = (old.params.get(key) if old is not None else None) or (_replaced_text(new, old) if code else "")
         if value != before:
             yield f"{new.name}.{key}, SHA-256 {sha256(value.encode()).hexdigest()}:"
-            was = before.splitlines() if isinstance(before, str) else []
-            yield from list(unified_diff(was, value.splitlines(), lineterm="", n=3))[2:]
+            was = python_lines(before.rstrip()) if isinstance(before, str) and before else []
+            yield from list(unified_diff(was, python_lines(value.rstrip()), lineterm="", n=3))[2:]
+
+
+def _replaced_text(new: NodeSpec, old: NodeSpec | None) -> str:
+    source = None if old is None else old.source
+    parts = [part.text for part in source.definitions if part.place == (source.module, source.call)] if source else []
+    return parts[0] if parts else str(new.params.get(REPLACED, ""))
 
 
 def undecorated(source: str) -> str:
@@ -49,4 +82,4 @@ def undecorated(source: str) -> str:
         line for function in found for decorator in function.decorator_list if is_node(decorator)
         for line in range(decorator.lineno, (decorator.end_lineno or decorator.lineno) + 1)
     }  # fmt: skip
-    return "".join(line for number, line in enumerate(source.splitlines(keepends=True), 1) if number not in out)
+    return "".join(line for number, line in enumerate(re.split(r"(?<=\n)", source), 1) if number not in out)

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ..base.screens import bundle
 from .changeset import Changeset
 from .dag import Dag
+from .source.text_diff import Differ
 from .structure.entry import Edge
 
 
@@ -22,6 +24,7 @@ class Diff:
         edges_added: The new edges, as (upstream, downstream).
         edges_removed: The edges that are gone.
         graphs: The old and the new graph, for drawing.
+        text: The unified diff of code, parameters, options and values that were set by hand.
     """
 
     added: tuple[str, ...] = ()
@@ -30,6 +33,17 @@ class Diff:
     edges_added: tuple[Edge, ...] = ()
     edges_removed: tuple[Edge, ...] = ()
     graphs: tuple[Dag, Dag] | None = field(default=None, compare=False)
+    _text: Callable[[], str] | None = field(default=None, compare=False)
+
+    @property
+    def text(self) -> str:
+        if self._text is not None:
+            return self._text()
+        if self.graphs is None:
+            return ""
+        differ = Differ(("a", "b"), lambda name, value: True)
+        differ.graph(self.graphs[0], Changeset.between(*self.graphs))
+        return differ.result().text
 
     def __bool__(self) -> bool:
         return any((self.added, self.removed, self.changed, self.edges_added, self.edges_removed))

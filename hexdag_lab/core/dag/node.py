@@ -41,6 +41,7 @@ from .options import (
     shared_identity,
 )
 from .parts import part
+from .source.definitions import NodeSource
 from .sweep import grid
 
 CALLBACKS = ("when", "on_error")  #: fields that are functions beside the node's own
@@ -101,6 +102,7 @@ class NodeSpec:
     files: Any = ()  # as sorted text
     outputs: Iterable[str] = field(default=(), repr=False, kw_only=True)  # not stored: a graph has them as nodes
     order: bytes | None = field(default=None, repr=False, kw_only=True)  # of the dicts in `params`: see `order_of`
+    source: NodeSource | None = field(default=None, repr=False, kw_only=True)  # the text of the code in `blob`
     _data: FrozenDict[Any] | None = field(default=None, repr=False)  # `params` as data
     _digest: bytes | None = field(default=None, repr=False)
     _placed: NodeSpec | None = field(default=None, repr=False)  # the same without `deps`
@@ -238,7 +240,7 @@ class NodeSpec:
     def but(self, **changes: Any) -> NodeSpec:
         """This spec with some fields changed."""
         if ("fn" in changes or "version" in changes) and "code" not in changes:
-            changes = {"code": NOT_READ, "blob": None, **changes}
+            changes = {"code": NOT_READ, "blob": None, "source": None, **changes}
         elif not changes.keys().isdisjoint({*CALLBACKS, "preview", "sample"}):  # the blob contains them
             changes = {"blob": None, **changes}
         if "params" in changes:
@@ -255,9 +257,9 @@ class NodeSpec:
             return self._placed
         return self._copied(deps=())
 
-    def shipped(self, blob: str) -> NodeSpec:
-        """This spec with a reference to its stored code."""
-        return self._copied(blob=blob, _placed=None)
+    def shipped(self, blob: str, source: NodeSource | None = None) -> NodeSpec:
+        """This spec with a reference to its stored code, and with the text of that code if it is given."""
+        return self._copied(blob=blob, source=source or self.source, _placed=None)
 
     def _copied(self, **changes: Any) -> NodeSpec:
         """A copy with some fields changed, without checks."""
@@ -656,7 +658,7 @@ def names_of(values: Any) -> tuple[str, ...]:
 _LIVE_PARTS = attrgetter("fn", *CALLBACKS, *MODELS)
 _GET_ALL = attrgetter(*NodeSpec.__slots__)
 _PUT_ALL = [getattr(NodeSpec, name).__set__ for name in NodeSpec.__slots__]
-_OPTIONS = frozenset(f.name for f in fields(NodeSpec)) - {"fn", "code", "blob", "order", "_data", "_digest", "_placed"}
+_OPTIONS = frozenset(f.name for f in fields(NodeSpec) if f.name[0] != "_") - {"fn", "code", "blob", "order", "source"}
 DEFAULTS: Mapping[str, Any] = {
     f.name: f.default if f.default_factory is MISSING else f.default_factory() for f in fields(NodeSpec)
 }

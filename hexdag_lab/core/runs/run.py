@@ -216,7 +216,7 @@ def is_set_by_hand(rec: NodeRecord | None) -> bool:
 @record
 class Outcome:
     """What a change gives to a node in place of an attempt: what it had come to in an earlier `version`, or, where that
-    is 0, a value that `by` has made."""
+    is 0, a value that `by` has made. `text` shows such a value as Python, unless it is JSON in the journal."""
 
     state: NodeState
     result: Kept | None = None
@@ -231,6 +231,7 @@ class Outcome:
     files: Files | None = None
     changed_file: str = ""
     output: Kept | None = None
+    text: str = ""
 
 
 def backoff(seconds: float, failures: int) -> float:

@@ -258,6 +258,7 @@ class Proposal:
     proof        the text that its proposer signed, if the seat has a key
     sent         the signed changeset, if parts of it were already in the graph and are not voted on
     idle_at      the version at which the run had nothing left to do when it was made; 0 if the run had work
+    first        the changeset as it was first put to the vote, if it has been revised since
     """
 
     id: str
@@ -290,6 +291,7 @@ class Proposal:
     judged: Judgement | None = None
     steers: Steer | None = None
     idle_at: int = 0
+    first: Changeset | None = None
 
     @property
     def changes_graph(self) -> bool:

@@ -12,6 +12,7 @@ from ...core.runs.value import Kept
 from ...core.runs.worker import Worker
 from ...runtime.agents.agent_runner import Desk, Functions
 from ...runtime.artifacts.results import Tell
+from ...runtime.journal.store_schema import LeaderRequest
 from ...runtime.publish.feed import Feed
 
 
@@ -23,7 +24,7 @@ class LabClient(Protocol):
     desk: Desk
     desk_id: str
 
-    def command(self, run: str, message: Message) -> Future[Any]:
+    def command(self, run: str, message: Message | LeaderRequest) -> Future[Any]:
         """Ask the leader for something. The future gets the answer: a value or a `Refused`."""
 
     def feed(self, run: str) -> Feed:

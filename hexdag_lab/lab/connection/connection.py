@@ -8,7 +8,7 @@ Runs, proposals and drafts hold their lab's connection, not the `Lab`.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, NamedTuple, TypeVar
 
 from ...agents import Agent
@@ -23,6 +23,7 @@ from ...ports import Store, StoreAway
 from ...runtime.agents.agent_runner import Functions
 from ...runtime.artifacts.results import Tell
 from ...runtime.follower import Remote, Unanswered, sent
+from ...runtime.journal import store_schema
 from ...runtime.journal.journal import Journal
 from ...runtime.leader.regions import Outlook
 from ...runtime.leader.store_retry import Asked, StoreRetry
@@ -35,6 +36,7 @@ from .client import LabClient
 from .connect import Entrance, refuse_unled
 from .discovery import Announcement
 from .held_runs import HeldRuns
+from .owner_names import OwnerNames
 from .paths import remove
 from .proposal_ids import ProposalIds
 from .succession import Succession
@@ -68,6 +70,7 @@ class Connection:
         site: Where the lab is, for watching the files of its nodes.
         held: The runs that this process has started or attached.
         surroundings: Shares this process's directory, variables and settings with the workers of those runs.
+        names: The owner's functions, imports and constants, for code that is proposed as text.
         given: By run, the graph that `lab.start` got, if its code had changed by then.
     """
 
@@ -112,6 +115,7 @@ class Connection:
         self.outlook = Outlook(entrance.store, entrance.region) if entrance.region else None
         self._later: StoreRetry | Outlook = self.outlook or StoreRetry(entrance.store)
         self.surroundings = SharedSurroundings(self.in_store, lambda: self.client, entrance.shipping.key)
+        self.names = OwnerNames(self.in_store, self.in_store_apart if address else None)
         self.thread.submit(self.surroundings.keep_warning(self.held, entrance.store))
         if entrance.launch is not None and not self.leads:  # start the leader again if it ends while runs are active
             self.thread.submit(entrance.look_after(lambda: bool(self.held.active()), self.client.fail))
@@ -291,6 +295,11 @@ class Connection:
                 "no process leads this lab now, so it has no workers", rule="no-leader", fix="open it to lead it"
             )
         answer(self.client.drain(worker), timeout)
+
+    def check_packages(self, run: str, names: Iterable[str]) -> None:
+        """Raise `Refused` if no worker can import one of some packages."""
+        if (asked := tuple(sorted(names))) and self.goes_on(run):
+            answer(self.client.command(run, store_schema.NeedPackages(asked)))
 
     def _signed(self, run: str, message: Message) -> Message:
         """The message as another process has to send it. The leader itself signs messages of its own process."""

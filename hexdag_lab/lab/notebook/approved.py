@@ -11,15 +11,16 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 
 from ...core.dag.code.function_code import code_of
-from ...core.dag.code.source_text import codes_in
 from ...core.dag.code_change import changed_names, same_code, same_node
 from ...core.dag.code_text import is_text, own_params, undecorated
 from ...core.dag.node import NodeSpec
+from ...core.dag.source.capture import definitions_of
+from ...core.dag.source.proposed import bindings, names_in
 from ...core.dag.text.spec_data import PLAIN_FIELDS
 from ...core.machine.state import AS_IN, RunState, Version
 from ...runtime.artifacts.shipping import Shipping
 from ...worker.ship import function_text
-from ..source_change import rewritten, source_of
+from ..source_change import rescoped, source_of
 
 _OPTIONS = (*(name for name in PLAIN_FIELDS if name not in ("blob", "version")), "requires", "cost")
 
@@ -99,7 +100,7 @@ def merged(past: History, cell: NodeSpec, shipping: Shipping) -> NodeSpec | None
         return None
     namespace = getattr(inspect.unwrap(cell.fn), "__globals__", {})
     # A text that was approved after an earlier merge has the helpers of that merge, not those of `given`.
-    outdated = edited_since(approved.code.reached, namespace) if is_text(approved) else ()
+    outdated = edited_for(approved, namespace) if is_text(approved) else ()
     if same_node(given, cell) and not outdated:
         return approved
     params = _merge(dict(given.params), own_params(approved), dict(cell.params))
@@ -111,7 +112,7 @@ def merged(past: History, cell: NodeSpec, shipping: Shipping) -> NodeSpec | None
     source = undecorated(source_of(approved, shipping))
     names = [] if same_code(given.code, cell.code) and not outdated else _affected(source, namespace, edited)
     if names:
-        return rewritten(approved, source, shipping, params, scope=_scope(names, namespace)).but(**options)
+        return rescoped(approved, source, shipping, params, _scope(names, namespace)).but(**options)
     return approved.but(params={**approved.params, **params}, **options)
 
 
@@ -130,9 +131,26 @@ def _merge(base: dict[str, Any], theirs: dict[str, Any], mine: dict[str, Any]) -
 
 def _affected(source: str, namespace: dict[str, Any], edited: set[str]) -> list[str]:
     """Return the notebook's names that a text uses and that reach something edited. If that is unknown, all do."""
-    used = {name for code in codes_in(compile(source, "<approved>", "exec")) for name in code.co_names}
-    names = sorted(name for name in used & namespace.keys() if not hasattr(namespace[name], "__hexdag_fn__"))
+    found = names_in(source)
+    used = (found.used | found.mentioned) & namespace.keys()
+    names = sorted(name for name in used if not hasattr(namespace[name], "__hexdag_fn__"))
     return [name for name in names if not edited or edited & dict(code_of(_scope([name], namespace)).reached).keys()]
+
+
+def edited_for(spec: NodeSpec, namespace: dict[str, Any]) -> tuple[str, ...]:
+    """Return the notebook's names that a node's text reaches, and that differ in the notebook now."""
+    parts = spec.source.definitions if spec.source and spec.source.module == "__main__" else ()
+    then = {part.place: part.text for part in parts if not part.lacks}
+    names = [name for module, name in then if module == "__main__" and name in namespace]
+    now = definitions_of("__main__", {name: namespace[name] for name in names})
+    differing = [part.name for part in now if bindings(then.get(part.place, part.text)) != bindings(part.text)]
+    return tuple(sorted({*differing, *edited_since(spec.code.reached, namespace)}))
+
+
+def with_current_names(spec: NodeSpec, namespace: dict[str, Any], shipping: Shipping) -> NodeSpec:
+    """Return a node whose code is text, with the helpers and constants that the notebook has now."""
+    source = source_of(spec, shipping)
+    return rescoped(spec, source, shipping, own_params(spec), _scope(_affected(source, namespace, set()), namespace))
 
 
 def edited_since(reached: tuple[tuple[str, str], ...], namespace: dict[str, Any]) -> tuple[str, ...]:

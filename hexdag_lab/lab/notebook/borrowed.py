@@ -13,9 +13,11 @@ from typing import Any, NamedTuple
 
 from ...core.dag.code.function_code import Code, code_of
 from ...core.dag.code_change import changed_names
+from ...core.dag.code_text import is_text
 from ...core.dag.node import CALLBACKS, MODELS, NodeSpec
 from ...core.machine.state import RunState
-from .approved import edited_since
+from ...runtime.artifacts.shipping import Shipping
+from .approved import edited_for, edited_since, with_current_names
 
 
 class BorrowedCode(NamedTuple):
@@ -30,7 +32,9 @@ class BorrowedCode(NamedTuple):
     behind: dict[str, str]
 
 
-def borrowed(state: RunState, cells: Container[str], namespace: dict[str, Any], owner: str) -> BorrowedCode:
+def borrowed(
+    state: RunState, cells: Container[str], namespace: dict[str, Any], owner: str, shipping: Shipping
+) -> BorrowedCode:
     """Compare the nodes that others have added with the notebook's names."""
 
     @cache
@@ -42,6 +46,8 @@ def borrowed(state: RunState, cells: Container[str], namespace: dict[str, Any], 
     found = BorrowedCode({}, {})
     for name, spec in state.dag.nodes.items():
         code = spec.code
+        if name not in cells and is_text(spec) and spec.source and edited_for(spec, namespace):
+            found.renewed[name] = with_current_names(spec, namespace, shipping)
         if name in cells or code.module != "__main__" or not code.own or spec.version is not None:
             continue
         fn, now = function(code.name) or (None, code)

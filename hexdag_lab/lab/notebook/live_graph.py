@@ -265,11 +265,12 @@ class LiveGraph(FollowingRun):
     def _synced(self) -> GraphSync:
         self._scan()
         check_files(self._connection, self.run_id)
+        self._connection.names.share(self.run_id, {"__main__": self.shell.user_ns})
         state = self.feed.state
         if self._asked is not None and state.proposals[self._asked[0]].terminal:
             self._wanted -= self._asked[1]
             self._asked = None
-        others = borrowed(state, self.defined, self.shell.user_ns, self._connection.owner.id)
+        others = borrowed(state, self.defined, self.shell.user_ns, self.owner, self._connection.shipping)
         found = graph_update(
             state,
             [one.spec for one in self.defined.values()],

@@ -17,8 +17,11 @@ from ...core.base.limits import check_params
 from ...core.dag.changeset import Changeset, Handling, NodeChange
 from ...core.dag.code.params import objects_in
 from ...core.dag.code_change import renewed, same_node
+from ...core.dag.code_text import is_text
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec, all_current, current
+from ...core.dag.source.capture import source_of_node
+from ...core.dag.source.definitions import NodeSource
 from ...core.runs.attempt import Task
 from ...core.runs.value import Kept
 from ...core.votes.policies.custom import named, own_parts
@@ -43,7 +46,7 @@ class Shipping:
         self.blobs, self._seal = blobs, seal
         self.key = seal
         self.previews = True  #: False: only nodes with a `preview` function of their own have previews
-        self._known: OrderedDict[Content, tuple[KeptFunctions, str, float]] = OrderedDict()
+        self._known: OrderedDict[Content, tuple[KeptFunctions, str, float, NodeSource | None]] = OrderedDict()
         self._bytes: OrderedDict[str, bytes] = OrderedDict()
         self._size = 0
         self._last: tuple[Dag, Dag, float] | None = None  # a graph, the same graph with shipped code, and the time
@@ -62,15 +65,16 @@ class Shipping:
         key = _content(spec)
         known = self._known.get(key) if key else None
         if known is not None and time.monotonic() - known[2] < FRESH:
-            return spec.shipped(known[1])
+            return spec.shipped(known[1], known[3])
         spec, data = _packed(spec)
         reference, key = self._put(data), _content(spec)
+        source = None if is_text(spec) else source_of_node(spec)  # text comes with its source
         if key:
             with self._lock:  # keeps the functions alive, so that their ids are not reused
-                self._known[key] = (_functions(spec), reference, time.monotonic())
+                self._known[key] = (_functions(spec), reference, time.monotonic(), source)
                 while len(self._known) > FUNCTIONS:
                     self._known.popitem(last=False)
-        return spec.shipped(reference)
+        return spec.shipped(reference, source)
 
     def restoring(self, dag: Dag, fn: Any, change: Changeset) -> Changeset:
         """Extend a change so that it restores the lost or damaged code of a function's nodes.
@@ -87,7 +91,7 @@ class Shipping:
                 self._known.clear()
                 new = self.spec(spec)
                 if new.digest != old.digest and same_node(old, new):  # it keeps the digests that it was stored with
-                    new = old.shipped(str(new.blob))
+                    new = old.shipped(str(new.blob), new.source)
                 nodes[name] = NodeChange(old.digest, new)
         handling = FrozenDict(dict.fromkeys(nodes, Handling("finish_old", "keep")))
         return replace(change, nodes=FrozenDict(nodes), handling=handling, target=None) if nodes else change

@@ -19,6 +19,7 @@ from typing import Any
 from ... import core
 from ...core.base.errors import SchemaError
 from ...core.dag.node import NodeSpec
+from ...core.dag.source.definitions import NodeSource
 from ...core.dag.text.spec_data import spec_from_data, spec_to_data
 from ...core.machine.state import RunState
 
@@ -26,8 +27,12 @@ from ...core.machine.state import RunState
 class _SnapshotPickler(pickle.Pickler):
     def reducer_override(self, value: Any) -> Any:
         if isinstance(value, NodeSpec):
-            return spec_from_data, (spec_to_data(value),)
+            return _spec, (spec_to_data(value), value.source)  # the pickle has a source that nodes share only once
         return NotImplemented
+
+
+def _spec(data: dict[str, Any], source: NodeSource | None) -> NodeSpec:
+    return spec_from_data(data) if source is None else spec_from_data(data | {"source": 0}, sources=[source])
 
 
 def packed(state: RunState) -> bytes:

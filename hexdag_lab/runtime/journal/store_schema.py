@@ -120,6 +120,11 @@ def surroundings(run: str) -> str:
     return f"surroundings/{run}"
 
 
+def names(run: str) -> str:
+    """The key of the text of the owner's functions, imports and plain constants, for code that others propose."""
+    return f"names/{run}"
+
+
 def notices(run: str) -> str:
     """The key of the warnings for the process that holds a run."""
     return f"notices/{run}"
@@ -153,8 +158,15 @@ class ContinueRun:
     by: str
 
 
-LeaderRequest = Fetch | Drain | ContinueRun
-REQUESTS = (Fetch, Drain, ContinueRun)  #: commands that the leader executes itself, without a run or a journal
+@record
+class NeedPackages:
+    """Asks the leader whether its workers can import some packages. It refuses if no worker has one of them."""
+
+    names: tuple[str, ...]
+
+
+LeaderRequest = Fetch | Drain | ContinueRun | NeedPackages
+REQUESTS = (Fetch, Drain, ContinueRun, NeedPackages)  #: commands that the leader executes itself, without a journal
 
 
 class Command(NamedTuple):

@@ -213,7 +213,7 @@ class Controller:
         """Send the controller a message about a run ("": all runs). Call it from any thread; it returns immediately."""
         self._inbox.put(Item(run, message))
 
-    def command(self, run: str, message: ms.Message) -> Future[Any]:
+    def command(self, run: str, message: ms.Message | store_schema.LeaderRequest) -> Future[Any]:
         """Send a command. The future gets the answer: a value or a `Refused`."""
         reply: Future[Any] = Future()
         self._unanswered.add(reply)
@@ -400,7 +400,7 @@ class Controller:
             case RunNotice():
                 self._surroundings.add(item.run, message)
                 return
-            case store_schema.Fetch() | store_schema.Drain():
+            case store_schema.Fetch() | store_schema.Drain() | store_schema.NeedPackages():
                 self._task(serve(item, self._pool, self._results, self._inbox.put, self._tell_health))
                 return
             case store_schema.ContinueRun():

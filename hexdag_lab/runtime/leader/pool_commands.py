@@ -1,4 +1,4 @@
-"""Commands of other processes to the leader's pool that do not concern a run's state: save a result, drain a worker."""
+"""Commands of other processes to the leader's pool that do not concern a run's state, such as draining a worker."""
 
 from __future__ import annotations
 
@@ -6,7 +6,8 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from ...core.base.errors import Refused
-from ...ports import Pool
+from ...core.dag.code.packages import not_installed
+from ...ports import Pool, Searching
 from ..artifacts.results import Results
 from ..journal import store_schema
 from .inbox import Item
@@ -32,6 +33,11 @@ async def serve(
                 await tell()  # whoever gets the answer must no longer see the worker
             except Refused as refused:
                 answer = refused
+        case store_schema.NeedPackages(names):
+            found = await pool.lacking(names) if isinstance(pool, Searching) else None
+            if lacking := not_installed(names) if found is None else found:
+                text = f"no worker has the package {', '.join(lacking)}"
+                answer = Refused(text, rule="package", fix="use what is installed, or ask the owner to install it")
     put(item._replace(message=answer))
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from fractions import Fraction
 from functools import cached_property, partial
 from importlib import import_module
@@ -19,6 +20,8 @@ from ...core.dag.code_text import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff, diff
+from ...core.dag.source.text_diff import FunctionText
+from ...core.machine.explain.diffs import proposal_diff, versions_diff
 from ...core.machine.explain.outdated import outdated, why_outdated
 from ...core.machine.explain.why import why
 from ...core.machine.proposals.apply_proposal import waiting
@@ -164,6 +167,11 @@ class ProposalView:
     def changeset(self) -> Changeset:
         """The change: a `Changeset`, empty if it asks for a budget, a move or the end of the run."""
         return self._proposal.changeset
+
+    @property
+    def diff(self) -> str:
+        """The unified diff of code, parameters and values against the version that it was made on. It never changes."""
+        return proposal_diff(self._state, self._proposal).text
 
     @property
     def kind(self) -> str:
@@ -411,7 +419,7 @@ class RunView:
 
     def diff(self, old: int, new: int) -> Diff:
         """Return the differences between the versions with the numbers `old` and `new`."""
-        return diff(self.version(old).dag, self.version(new).dag)
+        return diff_in(self, old, new)
 
     def version(self, number: int) -> Version:
         """Return a version by its number, from 1.
@@ -514,6 +522,12 @@ class RunView:
         if rec is None:
             raise UnknownNode(f"there is no node {name!r} in v{self.state.version} of run {self.id}")
         return rec
+
+
+def diff_in(view: RunView, old: int, new: int, earlier: FunctionText | None = None) -> Diff:
+    """Return the differences between two versions. `earlier` finds the functions that earlier releases have stored."""
+    found, state = diff(view.version(old).dag, view.version(new).dag), view.state
+    return replace(found, _text=lambda: versions_diff(state, old, new, earlier=earlier).text)
 
 
 def preview_in(view: RunView, name: str, rec: NodeRecord) -> Preview:

@@ -155,12 +155,12 @@ class ContentDigest:
             return self.members(cls)
         more = dict(self.beyond(cls, source))
         parts: list[bytes] = [b"class", source.tree]
-        parts += self.refer_reached(self.reached(source, _scope(cls)), cls.__module__)
+        parts += self.refer_reached(self.reached(source, scope_of_class(cls)), cls.__module__)
         return [*parts, b"beyond", *self.refer_all(more)] if more else parts
 
     def beyond(self, cls: type, source: DefinitionSource) -> Iterator[tuple[str, Any]]:
         """The attributes of a class that do not follow from its source, as far as they show their content."""
-        for name, member in beyond(cls, source.written, _scope(cls)):
+        for name, member in beyond(cls, source.written, scope_of_class(cls)):
             own = isinstance(member, FunctionType | type) and self.is_own(member)
             said = name.partition(".")[0] in source.written
             if own or is_plain(member) or (said and self.reading.reduced(member) is not None):
@@ -318,7 +318,7 @@ def cells_of(fn: FunctionType) -> dict[str, Any]:
     return found
 
 
-def _scope(cls: type) -> dict[str, Any]:
+def scope_of_class(cls: type) -> dict[str, Any]:
     """The names that the code of a class can use: those of its module, and the closure variables of its methods."""
     methods = list(functions_in(cls))
     scope = dict(methods[0].__globals__ if methods else vars(sys.modules.get(cls.__module__, ModuleType("none"))))

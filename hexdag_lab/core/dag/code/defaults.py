@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import inspect
 import json
-import re
 from collections.abc import Callable, Mapping, Sized
 from contextlib import suppress
 from dataclasses import fields, is_dataclass
@@ -16,13 +15,9 @@ from typing import Any
 from ...base.canon import plain
 from ...base.codec import decode_data, encode_data
 from ...base.typed import Typed, kind_of
+from .secrets import masked
 
 LONGEST = 500  #: characters of one default; a longer one is data, not a setting
-_SECRET = re.compile(
-    r"(?:^|[_.-])(?:(?:access|api|private|secret)_?key|auth|credentials?|passw(?:or)?d|pwd|secret|token)$",
-    re.IGNORECASE,
-)
-_URL_WITH_PASSWORD = re.compile(r"://[^/\s]*:[^/\s]*@")
 
 
 def defaults_text(fn: Callable[..., Any], signature_of: Callable[[Any], inspect.Signature]) -> str:
@@ -53,16 +48,6 @@ def _as_plain(value: Any, copy: Callable[[Any], Any]) -> Any:
     if is_dataclass(value):
         return copy({field.name: getattr(value, field.name) for field in fields(value)})
     return plain(value)
-
-
-def masked(name: str, value: Any) -> Any:
-    """Return a value with "<hidden>" for each text that is named like a secret, or is a URL with a password."""
-    if isinstance(value, dict):
-        return {key: masked(name if _SECRET.search(name) else str(key), item) for key, item in value.items()}
-    if type(value) in (list, tuple):
-        return type(value)(masked(name, item) for item in value)
-    secret = isinstance(value, str | bytes) and (_SECRET.search(name) or _URL_WITH_PASSWORD.search(str(value)))
-    return "<hidden>" if secret else value
 
 
 @lru_cache(maxsize=1000)

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Iterable
 from functools import lru_cache
+from importlib import invalidate_caches
 from importlib.machinery import ModuleSpec
 from importlib.util import find_spec
 from pkgutil import get_importer
@@ -25,6 +27,12 @@ def spec_of_module(name: str) -> ModuleSpec | None:
     above = spec_of_module(parent)  # `find_spec` would import it
     finders = map(get_importer, (above and above.submodule_search_locations) or ())
     return next((spec for finder in finders if finder and (spec := finder.find_spec(name))), None)
+
+
+def not_installed(packages: Iterable[str]) -> list[str]:
+    """The packages that this process cannot import."""
+    invalidate_caches()  # one may have been installed a moment ago
+    return [name for name in packages if name not in sys.modules and spec_of_module(name) is None]
 
 
 def is_installed(path: str) -> bool:

@@ -24,7 +24,7 @@ _MOST_WRAPPERS = 20
 
 def own_digest(whole: FullDigest) -> bytes:
     """The digest of the syntax tree, the defaults and the text of the decorators of a walk's function."""
-    root, written = whole.root, _as_written(whole.root)
+    root, written = whole.root, as_written(whole.root)
     source = source_of(written) if isinstance(written, FunctionType) else None
     given: list[Any] = [root.args, root.keywords] if isinstance(root, partial) else []
     if source is None:
@@ -37,7 +37,7 @@ def own_digest(whole: FullDigest) -> bytes:
 
 def decorators_of(fn: Any) -> bytes:
     """The syntax trees of the decorators that made a callable, without `@node`."""
-    return _decorators(_as_written(fn))
+    return _decorators(as_written(fn))
 
 
 def reached_digests(whole: FullDigest) -> tuple[tuple[str, str], ...]:
@@ -45,7 +45,7 @@ def reached_digests(whole: FullDigest) -> tuple[tuple[str, str], ...]:
     if len(whole.met) == 1 and not whole.extended:  # it uses plain data at most, like the many nodes of a loop
         used = sorted(whole.latest.items())[:MOST_NAMES]
         return tuple((name, _short({whole.reading.digest([whole.refer(value)])})) for name, value in used)
-    root, written = whole.root, _as_written(whole.root)
+    root, written = whole.root, as_written(whole.root)
     module = module_of(written)
     todo = [("", written)]
     if root is not written:  # the code of its decorators
@@ -111,7 +111,7 @@ class _Alone(FullDigest):
         return super().describe(value)
 
 
-def _as_written(fn: Any) -> Any:
+def as_written(fn: Any) -> Any:
     """The function that the user wrote, under its decorators."""
     if type(fn) is FunctionType and not fn.__closure__ and not fn.__dict__:
         return fn

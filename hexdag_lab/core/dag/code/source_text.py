@@ -13,11 +13,12 @@ import ast
 import dis
 import linecache
 import sys
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from types import CodeType, FunctionType, MappingProxyType
 from typing import Any, NamedTuple
 
 from ...base.canon import canonical
+from ...base.safe_text import python_lines
 from .class_values import WrittenAttribute, written_in
 from .lookups import Lookups, lookups_in
 
@@ -32,6 +33,7 @@ class DefinitionSource(NamedTuple):
     written  for a class: how its body defines each attribute
     decorators  for a function: the syntax trees of its decorators as bytes, without `@node`
     lookups  what it reaches in other ways than by loading a name
+    node     its syntax tree;  lines  those of its file, without line ends
     """
 
     tree: bytes
@@ -41,12 +43,15 @@ class DefinitionSource(NamedTuple):
     written: Mapping[str, WrittenAttribute] = MappingProxyType({})
     decorators: bytes = b""
     lookups: Lookups = Lookups()
+    node: ast.AST | None = None
+    lines: Sequence[str] = ()
 
 
 class _File(NamedTuple):
     """A parsed file or cell: definitions by name and first line, lambdas by line, classes by qualified name.
 
-    `compiled` caches the code of the lambdas of a line, for lines where several start.
+    `compiled` caches the code of the lambdas of a line, for lines where several start. `numbered` has the lines as the
+    trees count them.
     """
 
     lines: list[str]
@@ -55,6 +60,7 @@ class _File(NamedTuple):
     lambdas: dict[int, list[ast.Lambda]]
     classes: dict[str, list[ast.ClassDef]]
     compiled: dict[int, list[CodeType | None]]
+    numbered: list[str]
 
 
 # Reading source is slow, and code objects never change, so sources are cached by code object. A parsed file is valid as
@@ -114,7 +120,7 @@ def _function_source(fn: FunctionType) -> DefinitionSource | None:
     if tree is None or not _takes_the_same(tree, code):
         return None
     decorators = [tree_bytes(part) for part in getattr(tree, "decorator_list", ()) if not is_node(part)]
-    return _read(tree, _loaded(code))._replace(decorators=b"".join(decorators))
+    return _read(tree, _loaded(code))._replace(decorators=b"".join(decorators), node=tree, lines=file.numbered)
 
 
 def is_node(decorator: ast.expr) -> bool:
@@ -135,13 +141,26 @@ def _class_source(cls: type, methods: tuple[FunctionType, ...]) -> DefinitionSou
     found = [
         tree
         for tree in file.classes.get(cls.__qualname__, [])
-        if (first is None or _first_line(tree) == first)
-        and all(_first_line(tree) <= line <= (tree.end_lineno or 0) for line in lines)
+        if (first is None or first_line(tree) == first)
+        and all(first_line(tree) <= line <= (tree.end_lineno or 0) for line in lines)
     ]
     if len(found) != 1:
         return None
     (tree,) = found
-    return _read(tree, _class_names(tree))._replace(written=written_in(tree.body, tree.name))
+    return _read_class(tree, file.numbered)
+
+
+def class_in(text: str, name: str) -> DefinitionSource | None:
+    """The source of the last class of a name at the top level of a text; None if there is none."""
+    try:
+        found = [part for part in ast.parse(text).body if isinstance(part, ast.ClassDef) and part.name == name]
+    except (SyntaxError, ValueError, RecursionError, MemoryError):
+        return None
+    return _read_class(found[-1], python_lines(text)) if found else None
+
+
+def _read_class(tree: ast.ClassDef, lines: Sequence[str]) -> DefinitionSource:
+    return _read(tree, _class_names(tree))._replace(written=written_in(tree.body, tree.name), node=tree, lines=lines)
 
 
 def _file(name: str, scope: dict[str, Any]) -> _File | None:
@@ -163,12 +182,12 @@ def _file(name: str, scope: dict[str, Any]) -> _File | None:
 
 
 def _indexed(lines: list[str], module: ast.Module) -> _File:
-    file = _File(lines, module, {}, {}, {}, {})
+    file = _File(lines, module, {}, {}, {}, {}, python_lines("".join(lines)))
     stack: list[tuple[ast.AST, str]] = [(module, "")]
     while stack:
         node, prefix = stack.pop()
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
-            file.functions[node.name, _first_line(node)] = node
+            file.functions[node.name, first_line(node)] = node
             prefix += f"{node.name}.<locals>."
         elif isinstance(node, ast.ClassDef):
             file.classes.setdefault(prefix + node.name, []).append(node)
@@ -180,7 +199,7 @@ def _indexed(lines: list[str], module: ast.Module) -> _File:
     return file
 
 
-def _first_line(node: ast.stmt) -> int:
+def first_line(node: ast.stmt) -> int:
     decorators: list[ast.expr] = getattr(node, "decorator_list", [])
     return min([node.lineno, *(decorator.lineno for decorator in decorators)])
 
@@ -210,7 +229,7 @@ def _compiled_lambdas(file: _File, line: int) -> Iterator[CodeType | None]:
 
     To tell them apart, each one in turn is given a line number beyond the end of the file before compiling."""
     copy = _indexed(file.lines, ast.parse("".join(file.lines)))  # a copy, because the cached trees are shared
-    around: list[ast.stmt] = [n for n in copy.module.body if _first_line(n) <= line <= (n.end_lineno or 0)]
+    around: list[ast.stmt] = [n for n in copy.module.body if first_line(n) <= line <= (n.end_lineno or 0)]
     below = len(file.lines) + 1
     for tree in copy.lambdas[line]:
         ast.increment_lineno(tree, below)

@@ -21,6 +21,7 @@ from ...base.limits import MOST_DEPTH, check_file
 from ..code.callback import Callback
 from ..code.function_code import Code
 from ..node import CALLBACKS, NOT_READ, NodeSpec, spec_of
+from ..source.definitions import SourceTable, sources_in
 from ..wiring import Wire
 from .spec_data import Fit, code_to_data, spec_from_data, spec_to_data
 from .untyped import Written, fitted, tagged
@@ -50,9 +51,10 @@ Parts = tuple[list[tuple[NodeSpec, tuple[Wire, ...]]], int]
 def dag_to_data(dag: Graph, code: Callable[[Code], Any] | None = None) -> dict[str, Any]:
     """A graph as JSON-able data, nodes and edges sorted; `code` as for `spec_to_data`."""
     entries = sorted(dag.entries.items(), key=itemgetter(0))
-    nodes = [spec_to_data(entry.spec, code) for _, entry in entries]
+    sources = SourceTable()
+    nodes = [spec_to_data(entry.spec, code, None if code else sources) for _, entry in entries]
     edges = [[up, name, param] for name, entry in entries for up, param in entry.wires]
-    return {"schema": SCHEMA, "version": dag.version, "nodes": nodes, "edges": edges}
+    return {"schema": SCHEMA, "version": dag.version, "nodes": nodes, "edges": edges} | sources.to_data()
 
 
 def dag_from_data(
@@ -66,13 +68,14 @@ def dag_from_data(
     if schema != SCHEMA or type(schema) is not int:
         fix = f"write {SCHEMA}, a whole number" if str(schema) in (f"{SCHEMA}", f"{SCHEMA}.0") else "upgrade it"
         raise SchemaError(f"this graph has schema {schema!r}, but this hexdag_lab reads schema {SCHEMA}; {fix}")
-    if unknown := sorted(map(str, data.keys() - _FIELDS)):
+    if unknown := sorted(map(str, data.keys() - _FIELDS - (set() if from_file else {"sources"}))):
         raise SchemaError(f"a graph has no field {unknown[0]!r}; it has schema, version, nodes and edges")
     version = data.get("version", 1)
     if type(version) is not int or version < 1:
         raise SchemaError(f"the version of a graph must be a whole number from 1, not {version!r}")
     if catalog is None:
-        specs = [spec_from_data(node, fit, from_file=from_file) for node in data["nodes"]]
+        sources = sources_in(data)
+        specs = [spec_from_data(node, fit, from_file=from_file, sources=sources) for node in data["nodes"]]
     else:
         operations = _Operations(catalog)
         specs = [operations.complete(spec_from_data(node, operations.fit)) for node in data["nodes"]]

@@ -6,7 +6,7 @@ The data has no code, only its name and hash. Fields with their default value ar
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from fractions import Fraction
 from functools import lru_cache
 from operator import attrgetter
@@ -18,6 +18,7 @@ from ..code.callback import Callback
 from ..code.function_code import Code, Param
 from ..code.models import Model, model_from_data, model_to_data
 from ..node import CALLBACKS, DEFAULTS, NodeSpec
+from ..source.definitions import NodeSource, SourceTable, sources_in
 
 PLAIN_FIELDS = (
     "retries", "backoff", "timeout", "version", "agent", "cache", "effects", "durable", "exclusive", "blob",
@@ -29,6 +30,7 @@ _PLAIN_DEFAULTS = tuple(DEFAULTS[name] for name in PLAIN_FIELDS)
 _FIELDS = frozenset(
     {"!", "name", "code", "params", "requires", "after", "cost", "in_model", "out_model", *CALLBACKS, *PLAIN_FIELDS}
 )
+_OF_RECORDS = frozenset({"ordered", "source", "sources"})  #: fields that only the journal has
 
 
 def code_to_data(code: Code) -> dict[str, Any]:
@@ -52,12 +54,18 @@ def code_to_record(code: Code) -> dict[str, Any]:
     return data
 
 
-def spec_to_data(spec: NodeSpec, code: Callable[[Code], Any] | None = None) -> dict[str, Any]:
-    """A spec as JSON-able data: for the journal, or for a graph file if `code` is given to write its code."""
+def spec_to_data(
+    spec: NodeSpec, code: Callable[[Code], Any] | None = None, sources: SourceTable | None = None
+) -> dict[str, Any]:
+    """A spec as JSON-able data: for the journal, or for a graph file if `code` is given to write its code.
+
+    Its source is left out, unless there is a table for it."""
     marked, code = code is None and spec.order, code or code_to_record
     data: dict[str, Any] = {"name": spec.name, "code": code(spec.code)}
     if spec.params:
         data["params"] = encode_data(dict(spec.data))
+    if sources is not None and spec.source is not None:
+        data["source"] = sources.index(spec.source)
     if marked:
         data["ordered"] = True
     if spec.requires:
@@ -83,11 +91,13 @@ Fit = Callable[[dict[str, Any], Code, str], dict[str, Any]]
 """Converts parameters from text to the types that the code of a node takes; the last argument is the node's name."""
 
 
-def spec_from_data(data: Any, fit: Fit | None = None, *, from_file: bool = False) -> NodeSpec:
+def spec_from_data(
+    data: Any, fit: Fit | None = None, *, from_file: bool = False, sources: Sequence[NodeSource] = ()
+) -> NodeSpec:
     """The spec that `spec_to_data` was given, without its function. Raises `SchemaError` or another `DagError`.
 
     The order in the dicts of its parameters counts, except in records of the first scheme, which keep their digests."""
-    if isinstance(data, Mapping) and (unknown := sorted(map(str, data.keys() - _FIELDS - {"ordered"}))):
+    if isinstance(data, Mapping) and (unknown := sorted(map(str, data.keys() - _FIELDS - _OF_RECORDS))):
         known = ", ".join(sorted(_FIELDS - {"!"}))
         raise SchemaError(f"node {data.get('name')!r}: unknown field {unknown[0]!r}; a node has {known}")
     try:
@@ -104,6 +114,7 @@ def spec_from_data(data: Any, fit: Fit | None = None, *, from_file: bool = False
             in_model=_model(data, "in_model"),
             out_model=_model(data, "out_model"),
             order=None if from_file or data.get("ordered") else b"",
+            source=sources[data["source"]] if "source" in data else None,
             **more,
         )
     except DagError:
@@ -160,5 +171,16 @@ def _code(
     )
 
 
-register(NodeSpec, "NodeSpec", spec_to_data, spec_from_data)
+def spec_to_record(spec: NodeSpec) -> dict[str, Any]:
+    """A spec with its source, as a record of its own."""
+    sources = SourceTable()
+    return spec_to_data(spec, sources=sources) | sources.to_data()
+
+
+def spec_from_record(data: Mapping[str, Any]) -> NodeSpec:
+    """The spec that `spec_to_record` was given."""
+    return spec_from_data(data, sources=sources_in(data))
+
+
+register(NodeSpec, "NodeSpec", spec_to_record, spec_from_record)
 register(Code, "Code", code_to_record, _code_from_data)

@@ -56,7 +56,7 @@ def revised(state: RunState, e: ev.ProposalRevised) -> RunState:
     kept = tuple(ballot for ballot in old.ballots if e.asks and ballot.voter not in e.asks)
     return _with_proposal(
         state, e.proposal, changeset=e.changeset, effect=e.effect, why=e.why, ballots=kept, state=ProposalState.OPEN,
-        electorate=electorate, checked=state.version, approved=0, waits=(),
+        electorate=electorate, checked=state.version, approved=0, waits=(), first=old.first or old.changeset,
     )  # fmt: skip
 
 

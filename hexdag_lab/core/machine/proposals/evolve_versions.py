@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from ...base.frozen import FrozenDict
 from ...dag.code_change import changed_names
-from ...dag.code_text import is_text
+from ...dag.code_text import changed_definitions, is_text
 from ...dag.dag import Dag
 from ...dag.node import NodeSpec
 from ...runs.inputs import inputs_after, readers
@@ -134,6 +134,7 @@ def _cause(state: RunState, new: NodeSpec, version: int) -> str:
     old, names = specs[first], tuple[str, ...]()
     if is_text(new):  # its helpers are named by the function that it replaced
         names = next(filter(None, (changed_names(spec.code, new.code) for spec in specs[first:])), ())
+        names = names or changed_definitions(old, new)
     elif (old.code.own, old.data) == (new.code.own, new.data):
         names = changed_names(old.code, new.code)
     more = f" and {len(names) - 3} more" if len(names) > 3 else ""

@@ -46,10 +46,10 @@ def run_again(state: RunState, names: Iterable[str], finished: bool) -> Changese
     return rerun(state, again | _resting_on(state, again))
 
 
-def set_by_hand(state: RunState, node: str, result: Kept, by: str, reason: str) -> Changeset:
-    """The change that sets the result of a node by hand."""
+def set_by_hand(state: RunState, node: str, result: Kept, by: str, reason: str, text: str = "") -> Changeset:
+    """The change that sets the result of a node by hand. `text` shows the value."""
     why = f"set by {by}" + (f": {reason}" if reason else "")
-    return Changeset.on(state.dag).with_results({node: Outcome(NodeState.SUCCEEDED, result, why=why, by=by)})
+    return Changeset.on(state.dag).with_results({node: Outcome(NodeState.SUCCEEDED, result, why=why, by=by, text=text)})
 
 
 def set_in_name_of(change: Changeset, by: str) -> Changeset:

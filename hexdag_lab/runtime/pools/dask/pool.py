@@ -252,6 +252,9 @@ class DaskPool:
     def workers(self) -> list[Worker]:
         return self._table.with_nodes(self._attempts.nodes())
 
+    async def lacking(self, packages: Sequence[str]) -> list[str] | None:
+        return await self._commands.lacking(packages) if self._connection.alive else None
+
     async def drain(self, worker: str) -> None:
         if self._connection.alive and not self._table.address(worker):  # it may have joined since the last check
             await self._look_at_workers()

@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
 
 from ....core.base.errors import Refused
+from ....core.dag.code.packages import not_installed
 from ....core.machine.effects import Answer
 from ....core.runs.attempt import AttemptId
 from ....worker.dask import lab_worker
@@ -65,6 +66,11 @@ class WorkerCommands:
     async def unwritten(self) -> int:
         """The number of large results that workers have not written to the blob store yet."""
         return sum((await self._tell(partial(unwritten, self._topic))).values())
+
+    async def lacking(self, packages: Sequence[str]) -> list[str] | None:
+        """The packages that no worker can import; None if no worker answers."""
+        said = (await self._tell(partial(not_installed, packages))).values()
+        return [name for name in packages if all(name in lacks for lacks in said)] if said else None
 
     async def drain(self, worker: str, look: Callable[[], Awaitable[None]]) -> None:
         """Stop a worker after its running tasks. `look` updates the worker table. Raises `Refused`."""

@@ -43,7 +43,7 @@ from ....core.runs.region import LABEL, Region
 from ....core.runs.surroundings import Surroundings
 from ....core.runs.value import Kept
 from ....core.runs.worker import Worker
-from ....ports import Blobs, Pool, Put, ReadCode, Surrounding, Writing
+from ....ports import Blobs, Pool, Put, ReadCode, Searching, Surrounding, Writing
 from ....worker.results import values
 from ...thread import cancelled
 from .load import Load
@@ -218,6 +218,12 @@ class Federation:
     def regions(self) -> list[Region]:
         """The current state of all regions, sorted by name."""
         return [member.seen(member.name == self.home) for member in self._members.values()]
+
+    async def lacking(self, packages: Sequence[str]) -> list[str] | None:
+        pools = [member.pool for member in self._members.values()]
+        answers = await asyncio.gather(*(pool.lacking(packages) for pool in pools if isinstance(pool, Searching)))
+        said = [lacks for lacks in answers if lacks is not None]
+        return [name for name in packages if all(name in lacks for lacks in said)] if said else None
 
     async def drain(self, worker: str) -> None:
         region, _, name = worker.partition("/")

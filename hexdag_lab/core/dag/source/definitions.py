@@ -1,0 +1,142 @@
+"""`NodeSource`: the text of a node's function and of all that it reaches, as the journal keeps it."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, Literal, NamedTuple
+
+DefinitionKind = Literal["import", "constant", "function", "class", "module", "proposed", "data", "unknown"]
+Place = tuple[str, str]
+"""A module and a name in it."""
+
+_SHORT = ("import", "constant", "data", "unknown")
+
+
+class Definition(NamedTuple):
+    """Python statements that bind one name of a module.
+
+    Attributes:
+        module: The module. Names of a closure that clash with others get a module of their own, such as "main_2".
+        name: The name. It is dotted for `import a.b`, and empty for a whole module.
+        kind: A "constant" is written by value; a "function" or "class" as the user wrote it, without `@node`. A
+            "module" is a file that a function imports in its body. "proposed" is the whole text of `Run.rewrite`. The
+            text of "data" and of "unknown" code binds the name to `...`, and describes the value in a comment.
+        text: The statements, without a line end after the last.
+        uses: The definitions that it needs.
+        lacks: What the text leaves out, such as "a secret"; empty if it is complete.
+        origin: For an import from one of the user's own modules: that module, and the name in it or "".
+    """
+
+    module: str
+    name: str
+    kind: DefinitionKind
+    text: str
+    uses: tuple[Place, ...] = ()
+    lacks: str = ""
+    origin: Place | None = None
+
+    @property
+    def place(self) -> Place:
+        return self.module, self.name
+
+
+class NodeSource(NamedTuple):
+    """The code of a node.
+
+    Attributes:
+        module: The module of its function; "__main__" for a notebook or a script.
+        call: The expression for its function in that module, usually a name.
+        definitions: All that its functions reach, each after what it needs. Proposed text is a parameter of the node,
+            and `code_text.full_source` adds it.
+        options: The expressions for options that are code, such as `when`, by name.
+        uses: The definitions that `options` and the classes of its parameters need.
+    """
+
+    module: str
+    call: str
+    definitions: tuple[Definition, ...] = ()
+    options: tuple[tuple[str, str], ...] = ()
+    uses: tuple[Place, ...] = ()
+
+
+def import_of(module: str, name: str, origin: Place) -> Definition:
+    """Return the import of one of the user's own modules, or of a name in it."""
+    source, member = origin
+    text = f"from {source} import {member}" if member else f"import {source}"
+    alias = "" if name == (member or source) else f" as {name}"
+    return Definition(module, name, "import", text + alias, (origin,) if member else (), origin=origin)
+
+
+def needed(places: Iterable[Place], known: Mapping[Place, Definition]) -> list[Definition]:
+    """Return the known definitions at some places and all that they need, each after what it needs."""
+    found: list[Definition] = []
+    seen: set[Place] = set()
+    stack: list[tuple[Definition | None, Iterator[Place]]] = [(None, iter(places))]
+    while stack:
+        place = next(stack[-1][1], None)
+        if place is None:
+            done, _ = stack.pop()
+            found += [] if done is None else [done]
+        elif place not in seen and place in known:
+            seen.add(place)
+            stack.append((known[place], iter(known[place].uses)))
+    return found
+
+
+def file_text(definitions: Iterable[Definition]) -> str:
+    """Return definitions of one module as its text: the imports of packages first, then the rest in order."""
+    listed = list(definitions)
+    imports = {one.text for one in listed if one.kind == "import" and one.origin is None}
+    blocks = ["\n".join(sorted(imports, key=lambda line: (line.startswith("from"), line)))]
+    follows_short = False
+    for one in listed:
+        if one.text in imports:
+            continue
+        if follows_short and one.kind in _SHORT:
+            blocks[-1] += f"\n{one.text}"
+        else:
+            blocks.append(one.text)
+        follows_short = one.kind in _SHORT
+    return "\n\n\n".join(filter(None, blocks))
+
+
+class SourceTable:
+    """The sources of the nodes in one record of the journal, each definition once."""
+
+    def __init__(self) -> None:
+        self._definitions: dict[Definition, int] = {}
+        self._sources: dict[NodeSource, int] = {}
+
+    def index(self, source: NodeSource) -> int:
+        """Add a source, and return its number."""
+        return self._sources.setdefault(source, len(self._sources))
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the field that the record gets; nothing if no node has a source."""
+        numbers = self._definitions
+        sources = [
+            [one.module, one.call, [numbers.setdefault(part, len(numbers)) for part in one.definitions], *one[3:]]
+            for one in self._sources
+        ]
+        return {"sources": {"definitions": [list(part) for part in numbers], "nodes": sources}} if sources else {}
+
+
+def sources_in(data: Mapping[str, Any]) -> Sequence[NodeSource]:
+    """Return the sources that a `SourceTable` has added to a record."""
+    if "sources" not in data:
+        return ()
+    known = [_definition(*row) for row in data["sources"]["definitions"]]
+    return [
+        NodeSource(str(module), str(call), tuple([known[number] for number in numbers]), _pairs(options), _pairs(uses))
+        for module, call, numbers, options, uses in data["sources"]["nodes"]
+    ]
+
+
+def _definition(module: str, name: str, kind: Any, text: str, uses: Any, lacks: str, origin: Any) -> Definition:
+    shared = sys.intern(text)  # most versions of a run repeat most texts
+    return Definition(str(module), str(name), kind, shared, _pairs(uses), str(lacks), origin and _pairs([origin])[0])
+
+
+def _pairs(data: Iterable[Sequence[str]]) -> tuple[tuple[str, str], ...]:
+    return tuple([(str(one), str(two)) for one, two in data])

@@ -1,0 +1,123 @@
+"""The diffs of proposals and between versions, as text."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from functools import partial
+from typing import Any
+
+from ...dag.changeset import Changeset
+from ...dag.code.secrets import masked
+from ...dag.source.literals import literal, quoted
+from ...dag.source.text_diff import Differ, FunctionText, TextDiff
+from ...runs.run import Outcome
+from ...runs.value import Kept
+from ...votes.proposal import Proposal
+from ..state import RunState
+
+
+def proposal_diff(
+    state: RunState, proposal: Proposal, *, values: bool = True, earlier: FunctionText | None = None
+) -> TextDiff:
+    """Return the diff of a proposal as it was made, against the version that it was made on.
+
+    Args:
+        state: The state of its run.
+        proposal: The proposal.
+        values: Whether values that are set by hand, and inputs, are shown. Otherwise only their sizes are.
+        earlier: Finds the functions of nodes that earlier releases have stored.
+    """
+    base, change = state.versions[proposal.base - 1], proposal.first or proposal.changeset
+    differ = Differ((f"v{base.number}", proposal.id.rpartition("/")[2]), partial(_is_owners, state), earlier)
+    differ.graph(base.dag, change)
+    _add_inputs(differ, base.inputs, change.inputs, values)
+    for name, outcome in sorted(change.results.items()):
+        if outcome is not None and outcome.by and outcome.result is not None:
+            _add_result(differ, name, _as_set(state, name, outcome), values)
+    return differ.result()
+
+
+def versions_diff(
+    state: RunState, old: int, new: int, *, values: bool = True, earlier: FunctionText | None = None
+) -> TextDiff:
+    """Return the diff between the versions with two numbers. The options are those of `proposal_diff`."""
+    one, two = state.versions[old - 1], state.versions[new - 1]
+    differ = Differ((f"v{old}", f"v{new}"), partial(_is_owners, state), earlier)
+    differ.graph(one.dag, Changeset.between(one.dag, two.dag))
+    _add_inputs(differ, one.inputs, {name: two.inputs.get(name) for name in {*one.inputs, *two.inputs}}, values)
+    before, after = set_by_hand(state, old), set_by_hand(state, new)
+    for name in sorted({*before, *after}):
+        differ.section(name, *(_result_text(name, side.get(name), values) for side in (before, after)))
+    return differ.result()
+
+
+def _add_inputs(differ: Differ, old: Mapping[str, Kept], new: Mapping[str, Kept | None], values: bool) -> None:
+    for name, kept in sorted(new.items()):
+        was = old.get(name)
+        if was is not None and kept is not None and was.sha256 == kept.sha256:
+            continue
+        texts = [f"inputs[{quoted(name)}] = {value_text(name, one, values)}" if one else "" for one in (was, kept)]
+        differ.section(f"inputs/{name}", texts[0], texts[1] + "  # changed" * (texts[0] == texts[1]))
+        if kept is not None and not is_json(kept):
+            differ.unseen.append(f"the new value of the input {name} cannot be shown")
+
+
+def _add_result(differ: Differ, name: str, outcome: Outcome, values: bool) -> None:
+    differ.section(name, "", _result_text(name, outcome, values))
+    if outcome.result is not None and not (is_json(outcome.result) or outcome.text):
+        differ.unseen.append(f"the value that {outcome.by} sets for {name} cannot be shown")
+
+
+def _result_text(name: str, outcome: Outcome | None, values: bool) -> str:
+    if outcome is None or outcome.result is None:
+        return ""
+    text = outcome.text if values and outcome.text else value_text("", outcome.result, values)
+    return f"# The result of {name} is set by hand.\n{name} = {text}"
+
+
+def _as_set(state: RunState, name: str, outcome: Outcome) -> Outcome:
+    """A value that comes back from an earlier version, with the text that it was set with."""
+    return set_by_hand(state, outcome.version).get(name, outcome) if outcome.version else outcome
+
+
+def set_by_hand(state: RunState, number: int) -> dict[str, Outcome]:
+    """Return the results that people have set, and that a version has."""
+    nodes = state.versions[number - 1].nodes if number < state.version else state.nodes
+    changes = [state.proposals[v.proposal].changeset for v in state.versions[:number] if v.proposal]
+    given = {
+        (name, outcome.result): outcome
+        for change in changes
+        for name, outcome in change.results.items()
+        if outcome is not None and not outcome.version
+    }
+    return {
+        name: given.get((name, rec.result)) or Outcome(rec.state, rec.result, by=rec.set_by)
+        for name, rec in nodes.items()
+        if rec.set_by and rec.result is not None
+    }
+
+
+def value_text(name: str, kept: Kept, values: bool = True) -> str:
+    """Return a stored value as Python if it is plain data in the journal, and else its size."""
+    if values and kept.inline is not None and is_json(kept):
+        return literal(masked(name, json.loads(kept.inline)))
+    return f"...  # {kept.size:,} bytes"
+
+
+def is_json(kept: Kept) -> bool:
+    """Whether a stored value is plain data in the journal."""
+    return kept.codec == "json" and kept.inline is not None
+
+
+def _is_owners(state: RunState, name: str, value: Any) -> bool:
+    """Whether the owner was the first to give a parameter of this name this value."""
+    if any(entry.spec.data.get(name) == value for entry in state.versions[0].dag.entries.values()):
+        return True
+    giving = (
+        proposal
+        for proposal in state.proposals.values()
+        if any(node.new and node.new.data.get(name) == value for node in proposal.changeset.nodes.values())
+    )
+    first = min(giving, key=lambda proposal: proposal.at, default=None)
+    return first is None or first.by == state.owner

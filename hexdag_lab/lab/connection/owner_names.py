@@ -1,0 +1,116 @@
+"""The functions, imports and plain constants of the owner's notebook or module, which proposed code can use.
+
+The process that has them reads them as they are now. It also keeps their text in the store, for other processes.
+"""
+
+from __future__ import annotations
+
+import inspect
+import json
+import sys
+import zlib
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
+from contextlib import suppress
+from functools import partial
+from itertools import islice
+from types import ModuleType
+from typing import Any
+
+from ...core.base.errors import StoreUnavailable
+from ...core.dag.code.reached_names import as_written
+from ...core.dag.node import Node, NodeSpec
+from ...core.dag.source.capture import definitions_of
+from ...core.dag.source.definitions import Definition, NodeSource, Place, SourceTable, sources_in
+from ...core.dag.source.literals import Literals
+from ...ports import Store
+from ...runtime.journal import store_schema
+from ...runtime.leader.store_retry import Asked
+from ...worker.ship import is_own
+from .surroundings import InStore
+
+MOST_NAMES = 2000  #: of a module
+MOST_ITEMS = 500  #: of a constant; a larger one is data
+_OF_THE_SHELL = frozenset({"In", "Out", "exit", "quit", "get_ipython", "open"})
+
+Namespaces = dict[str, dict[str, Any]]
+"""The globals of modules, by the names of the modules."""
+
+
+class OwnerNames:
+    """The names of the runs of one lab. `apart` starts a request to the store; None if no other process can read it."""
+
+    def __init__(
+        self, in_store: InStore, apart: Callable[[Callable[[Asked], Coroutine[Any, Any, None]]], None] | None
+    ) -> None:
+        self._in_store, self._apart = in_store, apart
+        self._live: dict[str, Namespaces] = {}
+        self._stored: dict[str, bytes] = {}  # by run, the text that was stored last
+
+    def share(self, run: str, namespaces: Namespaces) -> None:
+        """Offer the names of some modules to code that is proposed for a run."""
+        live = self._live[run] = self._live.get(run, {}) | namespaces
+        if self._apart is None or not live:
+            return
+        table = SourceTable()
+        table.index(NodeSource("", "", tuple(_definitions(live))))
+        data = zlib.compress(json.dumps(table.to_data()).encode(), 1)
+        if self._stored.get(run) != data:
+            self._stored[run] = data
+            self._apart(partial(self._store, run))
+
+    async def _store(self, run: str, asked: Asked) -> None:
+        async def write(store: Store) -> None:
+            if len(data := self._stored.get(run, b"")) <= store.limits.value:
+                await store.commit({}, {store_schema.names(run): data})
+
+        try:
+            await asked(write)
+        except StoreUnavailable:
+            self._stored.pop(run, None)  # the next change tries again
+
+    def of(self, run: str) -> dict[Place, Definition]:
+        """Return the definitions that are offered for a run."""
+        if self._live.get(run):
+            return {part.place: part for part in _definitions(self._live[run])}
+        value = self._in_store(lambda store: store.get(store_schema.names(run)))
+        with suppress(ValueError, LookupError, TypeError, zlib.error):  # without them, the nodes' own names remain
+            (source,) = sources_in(json.loads(zlib.decompress(value.data if value else b"")))
+            return {part.place: part for part in source.definitions}
+        return {}
+
+
+def namespaces_of(specs: Iterable[NodeSpec]) -> Namespaces:
+    """Return the globals of the user's own modules that define the functions of some nodes."""
+    functions = {id(spec.fn): spec.fn for spec in specs}.values()
+    found = {id(names): names for fn in functions if (names := getattr(as_written(fn), "__globals__", None))}
+    named = ((str(names.get("__name__")), names) for names in found.values())
+    return {name: names for name, names in named if name == "__main__" or is_own(name, sys.modules.get(name))}
+
+
+def _definitions(namespaces: Namespaces) -> Iterator[Definition]:
+    todo = list(namespaces.items())
+    for module, names in todo:  # grows during the loop
+        offered = dict(
+            islice(((name, value) for name, value in list(names.items()) if _is_offered(name, value)), MOST_NAMES)
+        )
+        yield from definitions_of(module, offered, most=MOST_ITEMS)
+        for value in offered.values():
+            own = isinstance(value, ModuleType) and is_own(value.__name__, value)
+            if own and all(value.__name__ != seen for seen, _ in todo):
+                todo.append((value.__name__, vars(value)))
+
+
+def _is_offered(name: str, value: object) -> bool:
+    if name.startswith("__") or name in _OF_THE_SHELL or isinstance(value, Node | NodeSpec):
+        return False  # the graph has the text of its nodes
+    if isinstance(value, ModuleType | type) or inspect.isroutine(value) or (callable(value) and name[0] != "_"):
+        return True
+    return (name[0] != "_" or name.isupper()) and _is_constant(name, value)  # IPython keeps inputs and outputs as _1
+
+
+def _is_constant(name: str, value: object) -> bool:
+    if isinstance(value, Mapping | list | tuple | set | frozenset) and len(value) > MOST_ITEMS:
+        return False
+    writer = Literals(most=MOST_ITEMS)
+    writer.write(value)
+    return not writer.hidden
