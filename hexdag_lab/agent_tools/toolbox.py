@@ -323,8 +323,9 @@ class Toolbox:
         handle = self._lab.proposal(proposal)
         view = self._lab.open_run(proposal.rpartition("/")[0]).view.seen_by(self.agent)
         found = view.state.proposals[proposal]
+        text = proposal_text(found, view.state, values=self._rows)
         return {
-            "proposal": proposal, "state": str(handle.state), "text": proposal_text(found, view.state),
+            "proposal": proposal, "state": str(handle.state), "text": text,
             "tally": str(view.proposals[proposal].tally), "seen": handle.effect_digest or "", "why": handle.why,
         }  # fmt: skip
 

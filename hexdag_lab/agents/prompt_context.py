@@ -19,6 +19,8 @@ from ..core.dag.changeset import Changeset
 from ..core.dag.code_text import own_params
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
+from ..core.machine.explain.diffs import proposal_diff
+from ..core.machine.explain.review import objective_note
 from ..core.machine.state import RunState
 from ..core.runs.run import SETTLED, NodeRecord, NodeState
 from ..core.votes.proposal import Proposal
@@ -28,6 +30,7 @@ PREVIEW = 60  #: characters of a value
 WORDS = 600  #: characters of a text from others
 FRAME = 40  #: tokens of a frame around several lines, at most
 MAX_DIFF = 40  #: lines of a change
+_DIFF = "The code and values that it changes, as a diff:"
 _PLAIN = re.compile(r"[\w.+-]{1,40}|'[\w.+-]{0,40}'")  #: values that cannot contain instructions
 _NO_NAME = re.compile(r"[^\w .:/@-]")
 _OWN_TAG = re.compile(r"<(?=\||[\s/]*untrusted)", re.IGNORECASE)
@@ -253,8 +256,10 @@ def _code(spec: NodeSpec | None) -> str:
     return "" if spec is None else spec.code.digest.hex()[:12]
 
 
-def proposal_text(proposal: Proposal, state: RunState, tokens: int = TOKENS) -> str:
-    """A proposal: first the facts that the lab has computed, then the proposer's reason, marked as untrusted."""
+def proposal_text(proposal: Proposal, state: RunState, tokens: int = TOKENS, *, values: bool = True) -> str:
+    """A proposal: first the facts that the lab has computed, then the proposer's reason, marked as untrusted.
+
+    Without `values`, its diff has only the sizes of inputs and of results that are set by hand."""
     what = diff_text(proposal.changeset, state.dag) if proposal.raises is None else f"more budget: {proposal.raises}"
     lines = [f"Proposal {proposal.id} by {proposal.by}, {proposal.kind}. The change, as the lab has computed it:", what]
     effect = proposal.effect
@@ -265,16 +270,21 @@ def proposal_text(proposal: Proposal, state: RunState, tokens: int = TOKENS) -> 
             lines.append(
                 f"Estimate (P50, P90): ends {later[0]:.0f} s, {later[1]:.0f} s later; costs {cost[0]:.3g} more."
             )
-    if code := proposal.changeset.source_diff(state.dag):
-        lines.append(
-            f"The code that it changes, as a diff:\n{framed_lines(chr(10).join(code), proposal.by, tokens // 2)}"
-        )
+    if (note := objective_note(state, proposal)) is not None:
+        lines.append(note.text)
+    diff = proposal_diff(state, proposal, values=values)
+    if diff.unseen:
+        lines.append(f"Not in the diff: {framed('; '.join(diff.unseen), proposal.by)}")
     if proposal.checks:
         lines.append(
             "Checks: " + "; ".join(f"{'holds' if c.ok else 'FAILS'}: {c.message or c.rule}" for c in proposal.checks)
         )
     lines.append(f"What the proposer says for it: {framed(proposal.reason or 'nothing', proposal.by)}")
-    return "\n".join(_cut(lines, tokens))
+    *facts, reason = _cut(lines, tokens)
+    if diff.text:  # it gets the tokens that are left, and says itself how many lines did not fit
+        left = tokens - tokens_of("\n".join([*facts, _DIFF, reason]))
+        facts.append(f"{_DIFF}\n{framed_lines(diff.text, proposal.by, left)}")
+    return "\n".join([*facts, reason])
 
 
 def _cut(lines: list[str], tokens: int) -> list[str]:

@@ -80,20 +80,29 @@ class _Screen:
     def __init__(self, run: Run, console: Console, person: str, keys: Keyboard | None, notes: NotesOf) -> None:
         self._run, self._console, self._person, self._keys, self._notes = run, console, person, keys, notes
         self._asked: str | None = None
+        self._seen = ""  # the effect digest of the proposal as it is on the screen
+        self._above = False  # whether its diff is printed above the screen
         self._said = ""
 
     def draw(self, live: Live) -> bool:
         """Draw the latest state. Returns whether the run has ended."""
         state = self._run.view.state
         asked = self._question(state)
-        if asked != self._asked:
-            self._asked, self._said = asked, ""
+        proposal = state.proposals.get(asked or "")
+        seen = "" if proposal is None else proposal.seen
+        if (asked, seen) != (self._asked, self._seen):
+            self._asked, self._seen, self._above, self._said = asked, seen, False, ""
             if self._keys is not None:
                 self._keys.forget()  # text from before the question is not an answer
         width, height = self._console.size
         prompt = self._prompt(self._asked) if self._asked else []
-        shown = terminal.run(state, time.time(), self._notes(self._run), width, height - len(prompt) - 1, self._asked)
-        live.update(Group(shown, *prompt), refresh=True)
+        height -= len(prompt) + 1
+        shown = terminal.run(state, time.time(), self._notes(self._run), width, height, self._asked)
+        live.update(Group(shown, *prompt))
+        if proposal is not None and not self._above and not terminal.fits(state, proposal, width, height):
+            terminal.print_diff(self._console, state, proposal)
+            self._above = True
+        live.refresh()
         return bool(state.resting)
 
     def listen(self) -> None:
@@ -135,7 +144,7 @@ class _Screen:
         if choice is None:
             return f"not understood: {line[:40]!r}"
         try:
-            self._run.proposal(asked).vote(self._person, choice, reason.strip(), "terminal")
+            self._run.proposal(asked).vote(self._person, choice, reason.strip(), "terminal", seen=self._seen)
         except HexdagError as error:
             return str(error)
         return ""

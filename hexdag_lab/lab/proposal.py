@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Generator, Iterable
+from dataclasses import replace
 from typing import Any, NamedTuple, TypedDict, Unpack
 
 from ..agents import Agent, name_of
@@ -14,6 +15,7 @@ from ..core.dag.node import name_of as node_name
 from ..core.machine import messages as ms
 from ..core.machine.explain.diffs import proposal_diff
 from ..core.machine.proposals.other_results import set_in_name_of
+from ..core.machine.proposals.renewal import renewal_id
 from ..core.machine.state import RunState
 from ..core.votes.ballot import ChoiceLike, ceiling, choice_of, which_counts
 from ..core.votes.budget import Budget
@@ -192,14 +194,71 @@ class ProposalHandle(ProposalView):
         Example:
             >>> p.vote("dana", "approve", "cheap enough")
         """
-        about, said = tuple(node_name(node) for node in nodes), choice_of(choice)
-        limits = ceiling(most_lost, "most_lost", said), ceiling(most_cost, "most_cost", said)
-        message = ms.CastBallot(time.time(), self._id, name_of(by), said, reason or "", via, about, seen, None, *limits)
+        message = self._ballot(
+            by, choice, reason, via, nodes=nodes, seen=seen, most_lost=most_lost, most_cost=most_cost
+        )
         old = self._proposal.cast().get(message.by)
         answer = self._command(message)
         if isinstance(answer, Waits):
             return Voted(str(answer), waits=True)
         return None if old is None or not old.present else Voted(which_counts(message.by, message.choice, old))
+
+    def renew(
+        self,
+        by: Agent | str,
+        choice: ChoiceLike,
+        reason: str = "",
+        *,
+        via: str = "notebook",
+        **about: Unpack[BallotOptions],
+    ) -> ProposalHandle | Voted:
+        """Renew an expired proposal, and cast one ballot on it.
+
+        The renewal has the same proposer and change, a new deadline, and this proposal's id followed by "r". Earlier
+        ballots do not count for it.
+
+        Args:
+            by: The voter: a person other than the proposer.
+            choice: "approve", "reject", "abstain" or "request_changes".
+            reason: The voter's reason.
+            via: Where the ballot was cast, for the audit.
+            **about: The keyword arguments of `vote`.
+
+        Returns:
+            The renewal; or, if the lab has no leader, the remark that the ballot is saved until it has one.
+
+        Raises:
+            NotAllowed: If `by` may not vote on it.
+            Refused: If the proposal has not expired, or no longer fits the run.
+
+        Example:
+            >>> p.renew("dana", "approve").wait()
+        """
+        new = renewal_id(self._id)
+        answer = self._command(replace(self._ballot(by, choice, reason, via, **about), proposal=new, renews=self._id))
+        if isinstance(answer, Waits):
+            return Voted(str(answer), waits=True)
+        self._connection.feed(self._run_id).wait(lambda state: new in state.proposals, 30)
+        return ProposalHandle(self._connection, self._run_id, new)
+
+    def _ballot(
+        self, by: Agent | str, choice: ChoiceLike, reason: str, via: str, **about: Unpack[BallotOptions]
+    ) -> ms.CastBallot:
+        if unknown := sorted(about.keys() - BallotOptions.__annotations__.keys()):
+            raise TypeError(f"a ballot has no option {unknown[0]!r}; it has {', '.join(BallotOptions.__annotations__)}")
+        said = choice_of(choice)
+        return ms.CastBallot(
+            at=time.time(),
+            proposal=self._id,
+            by=name_of(by),
+            choice=said,
+            reason=reason or "",
+            via=via,
+            nodes=tuple(node_name(node) for node in about.get("nodes", ())),
+            seen=about.get("seen", ""),
+            most_lost=ceiling(about.get("most_lost"), "most_lost", said),
+            most_cost=ceiling(about.get("most_cost"), "most_cost", said),
+        )
 
     def judge(self, good: bool, by: Agent | str | None = None, reason: str = "") -> None:
         """Record how the decided proposal turned out, or would have if it was rejected. Voters earn trust from this.

@@ -37,7 +37,8 @@ def render(value: object, screen: Screen) -> Any:
             from .render.report import report
 
             lab = lab_of(run)
-            return report(run.events(), run.log(), lab.standings(run.agents), lab.owner.id, view=run.view)
+            standings = lab.standings(run.agents)
+            return report(run.events(), run.log(), standings, lab.owner.id, view=run.view, code=run.code())
         case "cells", Lab():
             from .notebook.reload_offers import watch_cells
 

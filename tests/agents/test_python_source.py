@@ -47,11 +47,11 @@ def test_it_waits_for_a_person_under_any_policy_and_runs_once_she_says_yes(room:
     assert room.end(run).result("code") == 4
 
 
-def test_its_text_is_on_the_card_with_its_hash_and_a_change_of_it_as_a_diff(room: Room) -> None:
+def test_its_text_is_on_the_card_and_a_change_of_it_as_a_diff(room: Room) -> None:
     run = room.start(hx.Majority())
     first = proposed(room, run, hx.Changeset.on(run.dag).add_node(coded(FIRST)))
     shown = card_model.card(run.view.state, run.view.state.proposals[first.id], 0.0).source
-    assert shown[0] == f"code.source, SHA-256 {sha256(FIRST.encode()).hexdigest()}:"
+    assert [f"+{line}" for line in FIRST.splitlines()] == list(shown[3 : 3 + len(FIRST.splitlines())])
     assert "+    return total + 1" in shown
     first.vote("marie", "approve")
     first.wait(30)
@@ -59,7 +59,7 @@ def test_its_text_is_on_the_card_with_its_hash_and_a_change_of_it_as_a_diff(room
     change = hx.Changeset.on(run.dag).replace_node("code", coded(SECOND), running="restart", finished="rerun")
     second = proposed(room, run, change)
     shown = card_model.card(run.view.state, run.view.state.proposals[second.id], 0.0).source
-    assert [line for line in shown if line[0] in "+-"] == ["-    return total + 1", "+    return total + 2"]
+    assert [line for line in shown[2:] if line[0] in "+-"] == ["-    return total + 1", "+    return total + 2"]
     second.vote("marie", "approve")
     second.wait(30)
     assert room.end(run).result("code") == 5

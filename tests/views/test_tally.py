@@ -82,22 +82,22 @@ def test_risk_is_low_for_additions_middle_for_changes_and_high_where_work_is_los
     base = hx.Changeset.on(run.dag)
     deeper = fit.as_node("fit", depth=9)
     told = {
-        "adds": base.add_node(report.after("fit")),
-        "costs": base.add_node(report.as_node("r2", fit="x").after("fit").but(cost=1)),
+        "adds": base.add_node(fit.as_node("f1").after("load")),
+        "costs": base.add_node(fit.as_node("f2").after("load").but(cost=1)),
         "changes": base.replace_node("fit", deeper, finished="keep"),
         "reruns": base.replace_node("fit", deeper, finished="rerun"),
     }
     state = run.view.state
     made = {name: proposal(run, change).id for name, change in told.items()}
     state = run.view.state
-    assert {name: tally.risk(state.proposals[id_]) for name, id_ in made.items()} == {
+    assert {name: tally.risk(state, state.proposals[id_]) for name, id_ in made.items()} == {
         "adds": (tally.LOW, "only adds nodes"),
         "costs": (tally.MIDDLE, "costs money"),
         "changes": (tally.MIDDLE, "changes existing nodes"),
         "reruns": (tally.HIGH, "discards work"),
     }
     raised = run.raise_budget(cost=5, by="worker")
-    assert tally.risk(run.view.state.proposals[raised.id]).tier == tally.HIGH
+    assert tally.risk(run.view.state, run.view.state.proposals[raised.id]).tier == tally.HIGH
 
 
 def test_a_card_draws_only_what_the_change_is_about(run: hx.Run) -> None:

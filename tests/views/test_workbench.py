@@ -332,8 +332,10 @@ def test_the_panes_below_the_graph(screen: Screen, run: hx.Run) -> None:
     assert any("fit succeeded" in event["text"] for event in screen.parts["pane"]["events"])
 
 
-def test_decide_has_all_runs_and_what_only_adds_is_approved_together(lab: hx.Lab, run: hx.Run) -> None:
-    other = lab.start(hx.Dag.of(load, held.after("load")))
+def test_decide_has_all_runs_and_additions_from_the_catalog_are_approved_together(lab: hx.Lab) -> None:
+    lab.catalog = hx.Catalog(fit)
+    run, other = (lab.start(hx.Dag.of(load, fit.after("load"), held.after("load"))) for _ in range(2))
+    until(lambda: run.nodes["fit"].state == "SUCCEEDED")
     found = [asked(run, "one"), asked(run, "two"), asked(other, "three")]
     spec = fit.as_node("fit", depth=9)
     risky = run.propose(hx.Changeset.on(run.dag).replace_node("fit", spec, finished="rerun"), by="critic")

@@ -167,6 +167,7 @@ class Clients:
             {
                 "id": client.lab.id, "name": client.lab.name, "where": client.lab.where, "agent": client.agent,
                 "problem": client.problem, "runs": client.state["runs"], "inbox": client.state["inbox"],
+                "expired": client.state.get("expired", []),
             }
             for (_, viewer), (client, _) in sorted(self._clients.items(), key=lambda item: item[1][0].lab.name)
             if viewer == agent

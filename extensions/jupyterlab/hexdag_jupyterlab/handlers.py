@@ -1,7 +1,8 @@
 """The HTTP API for the browser. It acts for the user who is logged in to the Jupyter server, and who may do so there.
 
-GET  hexdag-lab/state?after=TAG    labs with their runs and open proposals; waits for changes
-POST hexdag-lab/vote               {"lab", "proposal", "choice", "reason", "seen"}
+GET  hexdag-lab/state?after=TAG    labs with their runs and open proposals; waits for changes. With &known=KEY,KEY
+                                   cards come without the long diffs that the browser has
+POST hexdag-lab/vote               {"lab", "proposal", "choice", "reason", "seen", "renew"}
 GET  hexdag-lab/dashboard?lab=ID   {"url"}: the dashboard, as that user
 POST hexdag-lab/invite             {"lab", "agent", "write"} -> {"change"}: see `Client.invite`
 """
@@ -60,7 +61,12 @@ class _State(_Handler):
     @authenticated
     @authorized
     async def get(self) -> None:
-        self.tell(await self.clients.news(self.agent(), self.get_query_argument("after", ""), TIMEOUT))
+        state = await self.clients.news(self.agent(), self.get_query_argument("after", ""), TIMEOUT)
+        known = set(self.get_query_argument("known", "").split(",")) - {""}
+        for lab in state["labs"]:
+            for part in ("inbox", "expired"):
+                lab[part] = [card | {"source": None} if card.get("source_key") in known else card for card in lab[part]]
+        self.tell(state)
 
 
 class _Vote(_Handler):
@@ -71,7 +77,7 @@ class _Vote(_Handler):
             asked = self.get_json_body() or {}
             body = {word: str(asked.get(word, "")) for word in WORDS}
             client = await self.clients.client(str(asked.get("lab", "")), self.agent())
-            self.tell(await client.ask("/api/vote", body))
+            self.tell(await client.ask("/api/vote", {**body, "renew": asked.get("renew") is True}))
         except ClientError as error:
             self.refuse(error)
 

@@ -1,6 +1,9 @@
 /* Sends requests to the Jupyter server, which forwards them to the labs. */
 
+import { restoreSources } from '../../../hexdag_lab/views/static/workbench/source.js';
+
 const RETRY_DELAY = 3000; // milliseconds
+const MOST_KNOWN = 100; // keys of diffs in an address
 
 export class Client {
   /** `request(path, init)` is like `fetch`, with the credentials for the server. */
@@ -18,10 +21,12 @@ export class Client {
 
   /** Calls `seen(state)` with each new state, and `seen(null, error)` while the server does not answer. */
   async follow(seen) {
-    let tag = '';
+    let tag = '', sources = new Map(); // the long diffs of the last state, which the server does not send again
     while (!this.stopped) {
       try {
-        const state = await this.json(`state?after=${encodeURIComponent(tag)}`);
+        const state = await this.json(`state?after=${encodeURIComponent(tag)}&known=${[...sources.keys()].slice(0, MOST_KNOWN)}`);
+        restoreSources(sources, state);
+        restoreSources(sources = new Map(), state);
         if (state.tag !== tag) seen(state);
         tag = state.tag;
       } catch (error) {
@@ -33,7 +38,7 @@ export class Client {
   }
 
   vote(lab, card, choice, reason) {
-    const body = { lab, proposal: card.id, choice, reason, seen: card.seen };
+    const body = { lab, proposal: card.id, choice, reason, seen: card.seen, renew: card.renewable };
     return this.json('vote', { method: 'POST', body: JSON.stringify(body) });
   }
 

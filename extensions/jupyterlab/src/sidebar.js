@@ -2,6 +2,7 @@
 
 import { html, render } from 'htm/preact';
 import { Card } from '../../../hexdag_lab/views/static/workbench/card.js';
+import sourceStyle from '!../../../hexdag_lab/views/static/source.css?url';
 import { el, Kept, place } from './dom.js';
 
 const SHAPES = { RUNNING: '▶', PAUSED: '⏸', SUCCEEDED: '✓', FAILED: '✕', CANCELLED: '∅' };
@@ -46,7 +47,7 @@ function labView(first, acts, style) {
       title.textContent = lab.name;
       title.title = lab.where;
       problem.textContent = lab.problem ?? '';
-      waiting.show(lab.inbox);
+      waiting.show([...lab.inbox, ...lab.expired.filter(card => card.may_vote)]);
       runs.replaceChildren(...lab.runs.slice(-LATEST).reverse().map(runView));
     }
   };
@@ -55,8 +56,9 @@ function labView(first, acts, style) {
 /** The cards stand in a shadow root, so that JupyterLab's styles do not get in. */
 function cards(lab, acts, style) {
   const node = el('div'), root = node.attachShadow({ mode: 'open' }), box = el('div.wb');
-  root.append(el('link', { rel: 'stylesheet', href: style }), box);
+  root.append(el('link', { rel: 'stylesheet', href: style }), el('link', { rel: 'stylesheet', href: sourceStyle }), box);
   const vote = card => async message => {
+    if (message.act !== 'vote') return 'Open the dashboard for this.';
     try {
       const answer = await acts.vote(lab, card, message.choice, message.reason);
       return answer.state === 'OPEN' ? answer.tally : answer.answer ?? '';
@@ -69,7 +71,7 @@ function cards(lab, acts, style) {
     card: proposal => root.querySelector(`[data-proposal="${CSS.escape(proposal)}"]`),
     show(inbox) {
       box.classList.toggle('dark', document.body.dataset.jpThemeLight === 'false');
-      render(html`${inbox.map(card => html`<${Card} key=${card.id} card=${{ ...card, editable: false }} acts=${vote(card)} />`)}`, box);
+      render(html`${inbox.map(card => html`<${Card} key=${card.id} card=${{ ...card, editable: false, runs: [] }} folded acts=${vote(card)} />`)}`, box);
     }
   };
 }

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from ...core.base.errors import HexdagError
+from ...lab.proposal import Voted
 from ...text_files import read_text
 from ..parser import Commands, given, screen, watched
 
@@ -27,6 +28,7 @@ def add(commands: Commands) -> None:
         "--most-lost", type=float, metavar="SECONDS", help="approve only while at most this much work is thrown away"
     )
     vote.add_argument("--most-cost", type=float, metavar="COST", help="approve only while it costs at most this")
+    vote.add_argument("--renew", action="store_true", help="renew an expired proposal, and vote on it")
     trial = commands.add("try", _try, "run the nodes of a proposal once before the vote", "proposal")
     trial.add_argument("--by", default=None, help="the person who tries it; default: your login name")
     trial.add_argument(
@@ -61,6 +63,11 @@ def _vote(options: argparse.Namespace) -> int:
         if options.key:
             lab.keys.hold(options.by or lab.owner.id, options.key)
         limits = {"most_lost": options.most_lost, "most_cost": options.most_cost}
+        if options.renew:
+            old = lab.proposal(options.proposal)
+            new = old.renew(options.by or lab.owner, options.choice, options.reason, via="key", **limits)
+            print(f"{old.id}: {new}" if isinstance(new, Voted) else f"{new.id}: {new.state}, {new.tally}")
+            return 0
         said = lab.vote(options.proposal, options.by or lab.owner, options.choice, options.reason, via="key", **limits)
         proposal = lab.proposal(options.proposal)
         print(f"{proposal.id}: {said if said and said.waits else f'{proposal.state}, {proposal.tally}'}")

@@ -10,7 +10,9 @@ import signal
 import sys
 import threading
 import time
+from dataclasses import replace
 
+from ...core.votes.proposal import ProposalState
 from ...lab.run_index import GOING_ON
 from ...runtime.stores import where
 from ..parser import Commands, screen, version, watched
@@ -43,7 +45,8 @@ def add(commands: Commands) -> None:
     text = "also allow pages from this HOST:PORT, such as a proxy"
     serve.add_argument("--allow-origin", action="append", metavar="HOST:PORT", help=text)
     inbox = commands.add("inbox", _inbox, "list open proposals and questions, the most urgent first")
-    inbox.add_argument("--full", action="store_true", help="show long texts in full")
+    inbox.add_argument("--full", action="store_true", help="show long reasons in full")
+    inbox.add_argument("--expired", action="store_true", help="also show expired proposals that can be renewed")
     diff = commands.add("diff", _diff, "show the diff between two versions of a run", "run")
     diff.add_argument("old", type=version, help="the number of a version")
     diff.add_argument("new", type=version, help="the number of another version")
@@ -122,6 +125,7 @@ def _until_input_ends() -> None:
 def _inbox(options: argparse.Namespace) -> int:
     from ...views.model import card_model
     from ...views.render import terminal
+    from ...views.session.expired import Renewals
 
     console = screen()
     with watched(options.store) as lab:
@@ -131,13 +135,19 @@ def _inbox(options: argparse.Namespace) -> int:
                 console.print(terminal.question(proposal.run_state, proposal.id, time.time(), lab.owner.id))
                 continue
             state = lab.open_run(proposal.id.rpartition("/")[0]).view.state
-            console.print(terminal.card(state, state.proposals[proposal.id], time.time(), console.width, lab.owner.id))
+            terminal.print_card(console, state, state.proposals[proposal.id], lab.owner.id)
             if words := card_model.whole(state, state.proposals[proposal.id], lab.owner.id):
                 text = words if options.full else "the text is shortened; hexdag-lab inbox --full shows all of it"
                 console.print(text, soft_wrap=True)
             console.print(f"hexdag-lab vote {proposal.id} approve|reject|abstain|request_changes", style="dim")
-    if not found:
-        console.print("no open proposals or questions")
+        if not found:
+            console.print("no open proposals or questions")
+        renewals = Renewals().of_lab(lab, lab.runs())
+        for state, new in renewals if options.expired else ():
+            terminal.print_card(console, state, replace(new, id=new.renews, state=ProposalState.EXPIRED), lab.owner.id)
+            console.print(f"hexdag-lab vote {new.renews} approve|reject --renew", style="dim")
+        if renewals and not options.expired:
+            console.print(f"{len(renewals)} expired, and can be renewed: hexdag-lab inbox --expired", style="dim")
     return 0
 
 

@@ -103,6 +103,7 @@ class CastBallot:
     nodes   which ones a request for changes is about
     seen    the effect digest (hex) that the voter looked at; if it is another one by now, the ballot is refused
     most_lost, most_cost   as in `Ballot`
+    renews  an expired proposal; `proposal` is the id of its renewal, which this ballot opens if nobody has yet
     """
 
     at: float
@@ -116,6 +117,7 @@ class CastBallot:
     proof: Proof | None = None
     most_lost: float | None = None
     most_cost: float | None = None
+    renews: str = ""
 
 
 @record

@@ -259,6 +259,7 @@ class Proposal:
     sent         the signed changeset, if parts of it were already in the graph and are not voted on
     idle_at      the version at which the run had nothing left to do when it was made; 0 if the run had work
     first        the changeset as it was first put to the vote, if it has been revised since
+    renews       the expired proposal that it is a copy of
     """
 
     id: str
@@ -292,6 +293,7 @@ class Proposal:
     steers: Steer | None = None
     idle_at: int = 0
     first: Changeset | None = None
+    renews: str = ""
 
     @property
     def changes_graph(self) -> bool:

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, urlencode, urlsplit, urlunsplit
 
 from ...core.base.safe_text import safe_line
+from ...core.machine.explain.review import new_code, set_by_hand
 from ...core.machine.questions.questions import may_answer, unanswered
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState, RunStatus
@@ -19,6 +20,7 @@ from ...core.votes.proposal import Proposal, ProposalState
 from ...core.votes.question import Question
 
 WORDS = 500  #: characters of the proposer's reason that go along
+MOST_NAMES = 20  #: nodes with new code, or with values set by hand, that are named
 
 
 class NoticeKind(StrEnum):
@@ -107,6 +109,8 @@ def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, n
         "by": proposal.by,
         "reason": proposal.reason[:WORDS],
         "effect": None if proposal.effect is None else str(proposal.effect),
+        "new_code": list(new_code(state, proposal)[:MOST_NAMES]),
+        "set_by_hand": [*set_by_hand(proposal.changeset), *sorted(proposal.changeset.inputs)][:MOST_NAMES],
         "tally": proposal.tally(state.policy, now, seat.id).text,
         "opened_at": opened,
         "deadline": due,
@@ -154,6 +158,12 @@ def as_message(body: dict[str, Any]) -> tuple[str, str]:
     return safe_line(title), "\n".join(safe_line(line) for line in (*lines, body.get("link")) if line)
 
 
+_TO_READ = {
+    "new_code": "There is code to read before you approve: {}",
+    "set_by_hand": "There are values to check before you approve: {}",
+}
+
+
 def _wording(body: dict[str, Any]) -> tuple[str, list[str]]:
     person, run, about = body["person"], body["run"], body["summary"]
     if body["type"] not in DECISIONS:
@@ -162,4 +172,6 @@ def _wording(body: dict[str, Any]) -> tuple[str, list[str]]:
     title = f"{person}: run {run} needs you" + (" soon" if body["type"] == NoticeKind.REMINDER else "")
     lines = [f"{body['by']} {what}: {body.get('action', about)}", f"“{body['reason']}”" if body.get("reason") else ""]
     lines += [f"Answers: {', '.join(body['options'])}" if body.get("options") else "", body.get("effect") or ""]
+    for key, sentence in _TO_READ.items():
+        lines += [sentence.format(", ".join(body[key]))] if body.get(key) else []
     return title, lines

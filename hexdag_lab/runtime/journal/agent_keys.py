@@ -21,6 +21,7 @@ from urllib.parse import quote
 
 from ...core.base.errors import NotAllowed, Refused, SchemaError
 from ...core.machine import messages as ms
+from ...core.machine.proposals.renewal import renewal, with_renewal
 from ...core.machine.proposals.signatures import Signable, claims, expired, with_proof
 from ...core.machine.state import RunState
 from ...core.votes.signed import LIFETIME, Proof, canonical_text, is_canonical
@@ -130,6 +131,9 @@ class Keys:
         seat = state.seats.get(message.by)
         if seat is None or not seat.key or self._public(message.by) != seat.key:
             return message
+        if isinstance(message, ms.CastBallot) and message.renews:
+            new = renewal(state, message.renews, max(message.at, state.at))
+            state = state if isinstance(new, Refused) else with_renewal(state, new)
         if isinstance(message, ms.CastBallot | ms.TryOut) and message.proposal not in state.proposals:
             return message
         if isinstance(message, ms.AnswerQuestion) and message.question not in state.questions:

@@ -19,6 +19,7 @@ from ...core.machine import events as ev
 from ...core.machine import messages as ms
 from ...core.machine.budget.budget_requests import ASKER
 from ...core.machine.evolve import evolve
+from ...core.machine.proposals.renewal import is_copy
 from ...core.machine.proposals.signatures import Signable, refused
 from ...core.machine.state import RunState
 from ...core.votes.agent import Seat
@@ -263,6 +264,8 @@ class _Audit:
                 self._seats(event.seq, event.seats)
             case ev.SeatTaken():
                 self._seats(event.seq, [event.seat])
+            case ev.ProposalMade() if event.proposal.renews:
+                self._renewal(event.seq, event.proposal)
             case ev.ProposalMade():
                 self._proposal(event.seq, event.proposal)
             case ev.BallotCast():
@@ -301,6 +304,13 @@ class _Audit:
         if p.sent is not None and _net(sent, self.state) != p.changeset.digest:
             self.wrong(seq, f"the change of {p.id} differs from the one that {p.by} has signed")
         self.votes.append(_vote(p.id, p.by, "proposed", p.at, "", proof, p.proof))
+
+    def _renewal(self, seq: int, p: Proposal) -> None:
+        """A renewal has no signature of its own: that of the expired proposal covers it."""
+        same = is_copy(self.state, p)
+        if not same:
+            self.wrong(seq, f"{p.id} is not a copy of the expired proposal {p.renews}")
+        self.votes.append(_vote(p.id, p.by, "proposed", p.at, "", f"renews {p.renews}" if same else "BAD", None))
 
     def _ballot(self, event: ev.BallotCast) -> None:
         b: Ballot = event.ballot

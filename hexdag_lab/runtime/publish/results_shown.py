@@ -10,7 +10,7 @@ from ...core.base.errors import SchemaError
 from ...core.base.field_types import full_repr
 from ...core.base.natural_order import natural
 from ...core.base.safe_text import safe
-from ...core.dag.code_text import SOURCE, TEXT_PARAMS, is_text
+from ...core.dag.code_text import TEXT_PARAMS, is_text
 from ...core.dag.diff import Diff, diff
 from ...core.runs.run import NodeState
 from ...worker.metrics import as_json, as_number
@@ -137,7 +137,7 @@ def _values(view: RunView, name: str, *, defaults: bool) -> dict[str, Any]:
     if name not in view.dag:
         return {}
     spec = view.dag.nodes[name]
-    text = ({SOURCE} if defaults else TEXT_PARAMS) if is_text(spec) else ()
+    text = TEXT_PARAMS if is_text(spec) and not defaults else ()  # screens show `settings`, not `params`
     return settings_of(view, name, defaults=defaults) | {key: spec.params[key] for key in text if key in spec.params}
 
 

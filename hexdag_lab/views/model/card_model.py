@@ -11,6 +11,7 @@ from ...core.dag.changeset import Changeset
 from ...core.dag.code_text import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
+from ...core.machine.explain.review import ObjectiveNote
 from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.state import RunState
 from ...core.runs.plan import plan
@@ -21,6 +22,7 @@ from ...core.votes.policies.weights import ORCHESTRATORS, voting_weight
 from ...core.votes.policy import Policy, Verdict
 from ...core.votes.proposal import ENVELOPE, MEANING, Effect, Proposal, ProposalState, covered
 from . import wording
+from .shown_diff import review
 
 
 class Card(NamedTuple):
@@ -31,7 +33,8 @@ class Card(NamedTuple):
     kind      add_node, add_subgraph, replace_node, remove, rewire, composite or budget
     outlook   how it changes the end and the cost of the run, which work is lost, and what an approval covers
     standing  notes on its progress: what it waits for, how newer versions affect it, which changes voters request
-    source    the diff of parameters with several lines of text, such as code; lines start with + or -
+    source    its whole diff, uncut;  unseen  a sentence for each part that the diff cannot show
+    objective how it touches the run's objective, if it does
     """
 
     id: str
@@ -50,6 +53,8 @@ class Card(NamedTuple):
     outlook: str = ""
     standing: tuple[str, ...] = ()
     source: tuple[str, ...] = ()
+    unseen: tuple[str, ...] = ()
+    objective: ObjectiveNote | None = None
 
     @property
     def countdown(self) -> str:
@@ -74,7 +79,7 @@ PASSED = {
 def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> Card:
     """A proposal with everything that voters need to decide. Sealed ballots are shown as `viewer` may see them."""
     tally = proposal.tally(state.policy, now, viewer)
-    effect = proposal.effect
+    effect, reviewed = proposal.effect, review(state, proposal)
     left, settles = _deadline(state, proposal, now)
     passed = {**PASSED, "frozen": "discards only the work named here"} if effect and effect.losses else PASSED
     return Card(
@@ -96,7 +101,9 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
         proposal.kind,
         _outlook(effect) if effect else "",
         standing(state, proposal),
-        sources(proposal.changeset, state.dag),
+        reviewed.diff.lines,
+        reviewed.diff.unseen,
+        reviewed.objective,
     )
 
 
@@ -119,6 +126,8 @@ def standing(state: RunState, proposal: Proposal) -> tuple[str, ...]:
         notes.append(revalidated)
     if proposal.in_reply_to:
         notes.append(f"replaces {wording.clean(proposal.in_reply_to, 80)}")
+    if proposal.renews and proposal.id in state.proposals:
+        notes.append(f"renews {proposal.renews}, which had expired")
     notes += _dropped(state, proposal)
     notes += _tried(state, proposal)
     for request in proposal.requests:
@@ -216,11 +225,6 @@ def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES) -> tuple[s
     return tuple(
         wording.clean(line, 200) if line.startswith("…") else line[:2] + wording.clean(line[2:], 200) for line in lines
     )
-
-
-def sources(changeset: Changeset, dag: Dag) -> tuple[str, ...]:
-    """Diffs of all changed parameters that have several lines of text, each with the SHA-256 of the new text."""
-    return tuple(wording.plain(line) for line in changeset.source_diff(dag))
 
 
 def _short(value: Any) -> str:
@@ -322,10 +326,8 @@ def _deadline(state: RunState, proposal: Proposal, now: float) -> tuple[float | 
 
 
 def whole(state: RunState, proposal: Proposal, viewer: str = "") -> str:
-    """The full text of everything that a proposal's card had to shorten, line by line; empty if nothing was."""
+    """The full text of the reasons that a proposal's card had to shorten, line by line; empty if it shortened none."""
     texts = [(proposal.by, proposal.reason, LONGEST_REASON)]
     texts += [(ballot.voter, ballot.reason, LONGEST_VOTE) for ballot in proposal.seen_by(viewer, state.policy)]
     cut = [f"{by}: {text}" for by, text, most in texts if len(text) > most]
-    source = sources(proposal.changeset, state.dag)
-    cut += source if len(source) > MOST_CHANGES else []
     return "\n".join(wording.plain(line) for text in cut for line in text.splitlines())

@@ -5,6 +5,7 @@ Times are in unix seconds, so that the card counts by itself. All texts are clea
 
 from __future__ import annotations
 
+from dataclasses import replace
 from fractions import Fraction
 from typing import Any
 
@@ -13,15 +14,17 @@ from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
 from ...core.votes.proposal import Effect, Proposal, ProposalState
 from . import card_model, tally, wording
+from .shown_diff import review
 
 MOST_ROWS = 50  #: nodes in the table of parameters
 LONGEST_VALUE = 400  #: characters of a parameter in it
+LONGEST_ROUTINE = 120  #: characters of a line of the diff, if the buttons are to stay in sight above it
 
 
 def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> dict[str, Any]:
     """Everything that a voter needs, as `viewer` may see it."""
     shown = card_model.card(state, proposal, now, viewer)
-    risk, share, electorate = tally.risk(proposal), tally.share(state, proposal, viewer), proposal.electorate
+    risk, share, electorate = tally.risk(state, proposal), tally.share(state, proposal, viewer), proposal.electorate
     voters = [seat.id for seat in electorate.seats] if electorate else []
     deadline = state.policy.deadline(electorate) if electorate and shown.seconds_left is not None else None
     open_ = not proposal.terminal
@@ -31,7 +34,10 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
         "why": wording.clean(proposal.why, 300) if proposal.terminal else "",
         "deadline": deadline, "settles": shown.settles,
         "risk": risk.tier, "risk_why": risk.why, "facts": facts(state, proposal) if open_ else [],
-        "lost": lost(state, proposal) if open_ else None, "changes": shown.changes, "source": shown.source,
+        "lost": lost(state, proposal) if open_ else None, "changes": shown.changes,
+        **review(state, proposal).diff.as_data(), "objective": shown.objective and shown.objective._asdict(),
+        "routine": tally.is_routine(state, proposal) and all(len(line) <= LONGEST_ROUTINE for line in shown.source),
+        "renewable": False,
         "added": added(proposal) if open_ else None, "effect": shown.effect, "estimate": shown.estimate,
         "outlook": shown.outlook, "checks": [{"ok": ok, "text": text} for ok, text in shown.checks],
         "votes": shown.votes, "tally": shown.tally, "share": None if share is None else share._asdict(),
@@ -43,6 +49,23 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
         "tried": proposal.id in state.trials,
         "editable": open_ and proposal.changes_graph and proposal.raises is None,
     }  # fmt: skip
+
+
+def expired(state: RunState, renewal: Proposal, viewer: str = "") -> dict[str, Any]:
+    """The card of an expired proposal that still fits. It shows what its renewal would do to the run as it is now."""
+    old = state.proposals[renewal.renews]
+    card = decision(state, replace(renewal, state=ProposalState.OPEN), renewal.at, viewer)
+    return card | {
+        "id": old.id,
+        "at": old.at,
+        "state": ProposalState.EXPIRED.value,
+        "why": wording.clean(old.why, 300),
+        "decided_at": old.decided_at,
+        "deadline": None,
+        "needs_you": False,
+        "editable": False,
+        "renewable": True,
+    }
 
 
 def heading(proposal: Proposal) -> str:

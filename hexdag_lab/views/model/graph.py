@@ -15,6 +15,7 @@ from ...core.base.frozen import FrozenDict
 from ...core.base.gc_pause import in_bulk
 from ...core.base.persistent.overlay import Overlay
 from ...core.dag.changeset import Changeset
+from ...core.dag.code_text import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec
@@ -178,7 +179,7 @@ def _note(spec: NodeSpec) -> str:
     if not spec.params:
         return ""
     texts = [f"{key} {wording.number(value)}" if isinstance(value, float) else f"{key} {value}"
-             for key, value in sorted(spec.params.items()) if isinstance(value, str | int | float)]  # fmt: skip
+             for key, value in sorted(own_params(spec).items()) if isinstance(value, str | int | float)]  # fmt: skip
     return wording.clean(" · ".join(texts), LONGEST_NOTE)
 
 

@@ -53,7 +53,9 @@ class _Do(TypedDict):
 
 
 class DoVote(_Do):
-    """Vote on a proposal in the state `seen`. `most_lost` limits the seconds of work that an approval may discard."""
+    """Vote on a proposal in the state `seen`. `most_lost` limits the seconds of work that an approval may discard.
+
+    With `renew`, the proposal has expired, and the ballot is cast on its renewal."""
 
     act: Literal["vote"]
     proposal: str
@@ -61,10 +63,11 @@ class DoVote(_Do):
     reason: NotRequired[str]
     seen: NotRequired[str]
     most_lost: NotRequired[str | float]
+    renew: NotRequired[bool]
 
 
 class DoVoteAll(_Do):
-    """Approve several proposals, each given as its id and the state that was seen."""
+    """Approve several additions from the catalog, each given as its id and the state that was seen."""
 
     act: Literal["vote_all"]
     proposals: list[tuple[str, str]]

@@ -5,10 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from ...core.machine.explain.review import from_catalog, set_by_hand
 from ...core.machine.state import RunState
 from ...core.votes.policies.weights import Supermajority, count
 from ...core.votes.policy import Policy
 from ...core.votes.proposal import Proposal
+from ...core.votes.steer import End, Move
+from .shown_diff import review
 
 LOW, MIDDLE, HIGH = "low", "middle", "high"
 
@@ -59,17 +62,40 @@ class Risk(NamedTuple):
     why: str
 
 
-def risk(proposal: Proposal) -> Risk:
-    """high: it discards work or raises a limit; middle: it changes existing nodes or costs money; low: it only adds."""
-    effect, change = proposal.effect, proposal.changeset
-    if proposal.raises is not None:
-        return Risk(HIGH, "raises a limit")
-    if effect is not None and effect.losses:
-        return Risk(HIGH, "discards work")
-    if change.removed:
-        return Risk(MIDDLE, "removes existing nodes")
-    if change.changed or any(down not in change.added for _, down in change.edges):
-        return Risk(MIDDLE, "changes existing nodes")
-    if effect is not None and effect.cost:
-        return Risk(MIDDLE, "costs money")
-    return Risk(LOW, "only adds nodes")
+def risk(state: RunState, proposal: Proposal) -> Risk:
+    """The most serious thing that a proposal does. It is low only if it adds nodes with code that the run has."""
+    effect, change, electorate = proposal.effect, proposal.changeset, proposal.electorate
+    reviewed = review(state, proposal)
+    high = {
+        "cancels the run": isinstance(proposal.steers, End),
+        "raises a limit": proposal.raises is not None,
+        "has code or values that cannot be shown": reviewed.diff.unseen,
+        "changes how the run is scored": reviewed.objective and reviewed.objective.warns,
+        "sets a result by hand": set_by_hand(change),
+        "runs code that an agent wrote": electorate and set(electorate.risky).intersection(reviewed.new_code),
+        "runs an operation of high risk": electorate and electorate.risky and not reviewed.new_code and change.added,
+        "discards work": (effect and effect.losses) or (isinstance(proposal.steers, Move) and proposal.steers.restart),
+    }
+    middle = {
+        "moves a node": proposal.steers is not None,
+        "runs new code": reviewed.new_code,
+        "changes inputs": change.inputs,
+        "removes existing nodes": change.removed,
+        "changes existing nodes": change.changed or any(down not in change.added for _, down in change.edges),
+        "runs nodes again, or restores their results": change.results,
+        "costs money": effect and effect.cost,
+    }
+    found = (
+        Risk(tier, why) for tier, facts in ((HIGH, high), (MIDDLE, middle)) for why, holds in facts.items() if holds
+    )
+    return next(found, Risk(LOW, "only adds nodes"))
+
+
+def is_routine(state: RunState, proposal: Proposal) -> bool:
+    """Whether a proposal only adds nodes with known code, so that the table of their parameters says it all."""
+    return bool(proposal.changeset.added) and risk(state, proposal).why in ("only adds nodes", "costs money")
+
+
+def may_approve_together(state: RunState, proposal: Proposal) -> bool:
+    """Whether *Approve all* covers a proposal: it only adds nodes from the catalog, at no cost."""
+    return risk(state, proposal).tier == LOW and from_catalog(state, proposal.changeset)

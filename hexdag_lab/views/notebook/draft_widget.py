@@ -41,9 +41,10 @@ class DraftWidget(ipywidgets.VBox):  # type: ignore[misc]  # ipywidgets has no t
         self.cards.children = [self._card(conflict, now) for conflict in held]
 
     def _card(self, conflict: Held, now: float) -> ipywidgets.VBox:
-        text = ipywidgets.HTML(drafts.conflict(conflict, self._draft.intents(conflict), now))
-        buttons = []
-        for choice in self._draft.choices(conflict):
+        choices, buttons = self._draft.choices(conflict), []
+        sides = drafts.conflict(conflict, self._draft.intents(conflict), now)
+        text = ipywidgets.HTML(sides + drafts.choices(self._draft.dag, choices))
+        for choice in choices:
             button = ipywidgets.Button(description=choice.label, layout=ipywidgets.Layout(width="auto"))
             button.on_click(lambda _, choice=choice: self._choose(choice))
             buttons.append(button)

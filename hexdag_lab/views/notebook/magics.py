@@ -32,6 +32,9 @@ from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.diff import diff
 from ...core.dag.node import node
+from ...core.machine.explain.diffs import proposal_diff
+from ...core.machine.explain.review import objective_note
+from ...core.votes.proposal import Proposal
 from ...lab import Lab, Run
 from ...lab.kernel import in_kernel
 from ...lab.lab import open_labs
@@ -39,6 +42,8 @@ from ...lab.question import QuestionHandle
 from ...lab.run_index import GOING_ON
 from ...llm import LLMAgent
 from ...runtime.thread import LoopThread
+from ..model.shown_diff import shown
+from ..render import cards, html
 
 T = TypeVar("T")
 
@@ -210,8 +215,7 @@ def _show_inbox(lab: Lab) -> None:
             console.print(terminal.question(proposal.run_state, proposal.id, time.time(), lab.owner.id))
             continue
         state = lab.open_run(proposal.id.rpartition("/")[0]).view.state
-        found = state.proposals[proposal.id]
-        console.print(terminal.card(state, found, time.time(), min(console.width, 100), lab.owner.id))
+        terminal.print_card(console, state, state.proposals[proposal.id], lab.owner.id)
         print(f'lab.vote("{proposal.id}", lab.owner, "approve" | "reject" | "abstain" | "request_changes", "why")')
     if not waiting:
         print("nothing waits for a decision")
@@ -305,6 +309,7 @@ def _asked(run: Run, change: Changeset, by: str | None, at_once: bool) -> Any:
         raise UsageError(f"%%propose: the graph has moved on meanwhile, and the change no longer fits: {fits}")
     if fits.target is not None:
         display(diff(head, fits.target))
+    _show_diff(run, fits)
     if at_once:
         return run.propose(change, by=by)
     how = f"run {run.id}: nothing is proposed yet"
@@ -314,6 +319,16 @@ def _asked(run: Run, change: Changeset, by: str | None, at_once: bool) -> Any:
     from .propose_buttons import AskWidget
 
     return AskWidget(how, lambda: run.propose(change, by=by))
+
+
+def _show_diff(run: Run, change: Changeset) -> None:
+    """Show the whole diff of a change that is not proposed yet: the owner's proposal may be applied without a vote."""
+    state = run.view.state
+    proposal = Proposal(id=f"{run.id}/proposed", by=state.owner, changeset=change, base=state.version)
+    found, note = shown(proposal_diff(state, proposal)), objective_note(state, proposal)
+    warnings = (*found.unseen, *([note.text] if note is not None and note.warns else []))
+    page = html.style() + html.wrap(cards.source(found.lines, warnings))
+    display({"text/plain": "\n".join((*found.lines, *warnings)), "text/html": page}, raw=True)
 
 
 def register(shell: Any) -> None:

@@ -5,6 +5,7 @@ same, and the votes. All untrusted text is escaped here.
 from __future__ import annotations
 
 import time
+from collections.abc import Sequence
 from html import escape
 
 from ...core.dag.conflict import Conflict
@@ -20,18 +21,22 @@ _TIERS = {tally.LOW: "ok", tally.MIDDLE: "chg", tally.HIGH: "bad"}
 def head(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> str:
     """The proposer and the change, its risk, age and deadline, and notes on its progress."""
     c = card_model.card(state, proposal, now, viewer)
-    danger = tally.risk(proposal)
+    danger = tally.risk(state, proposal)
     chip = f'<span class="chip {_TIERS[danger.tier]}" title="{escape(danger.why)}">{danger.tier} risk</span>'
     about = [escape(c.id), escape(c.kind), escape(c.state)]
     if not proposal.terminal:
         about += [wording.ago(now - proposal.at)]
     left = f" · <b>{escape(c.countdown)}</b>" if c.countdown else ""
     line = f'<div class="bar"><b>{escape(c.title)}</b>{chip}</div><div class="dim">{" · ".join(about)}{left}</div>'
+    if c.objective is not None:
+        line += f'<p class="{"bad" if c.objective.warns else "dim"}">{escape(c.objective.text)}</p>'
     return line + "".join(f"<p><b>{escape(text)}</b></p>" for text in c.standing)
 
 
-def body(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> str:
-    """The reason, the change as a picture and line by line, its effect on the work, and the checks."""
+def body(state: RunState, proposal: Proposal, now: float, viewer: str = "", *, diff_at: str = "") -> str:
+    """The reason, the change as a picture and as a diff, its effect on the work, and the checks.
+
+    `diff_at`: the id of an element that has the diff. The card then links to it."""
     c = card_model.card(state, proposal, now, viewer)
     parts = []
     if c.reason:
@@ -46,8 +51,10 @@ def body(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> s
     parts.append(
         f'<div class="sides change"><div class="wide">{drawn}</div><div>{lines}</div></div>' if drawn else lines
     )
-    if c.source:
-        parts.append(f"<pre>{''.join(map(changed, c.source))}</pre>")
+    if not diff_at:
+        parts.append(source(c.source, c.unseen))
+    elif c.source or c.unseen:
+        parts.append(f'<p><a href="#{escape(diff_at)}">The diff: {len(c.source):,} lines</a></p>{source((), c.unseen)}')
     checks = " ".join(
         f'<span class="{"ok" if ok else "bad"}">{"✓" if ok else "✕"} {escape(text)}</span>' for ok, text in c.checks
     )
@@ -78,10 +85,11 @@ def bar(found: tally.Share | None) -> str:
     )
 
 
-def card(state: RunState, proposal: Proposal, now: float | None = None, viewer: str = "") -> str:
+def card(state: RunState, proposal: Proposal, now: float | None = None, viewer: str = "", *, diff_at: str = "") -> str:
     """The whole card, for places that do not update its parts separately."""
     at = time.time() if now is None else now
-    return "".join(part(state, proposal, at, viewer) for part in (head, body, votes))
+    about = state, proposal, at, viewer
+    return head(*about) + body(*about, diff_at=diff_at) + votes(*about)
 
 
 def picture(state: RunState, proposal: Proposal) -> str:
@@ -93,6 +101,14 @@ def picture(state: RunState, proposal: Proposal) -> str:
     if proposal.terminal or isinstance(rebased, Conflict) or rebased.target is None:
         return ""
     return pictures.change_svg(diff(state.dag, rebased.target))
+
+
+def source(lines: Sequence[str], unseen: Sequence[str] = (), *, signs: bool = True) -> str:
+    """A whole diff, and in red what it cannot show. Without `signs`, the lines are plain code."""
+    kinds = {"+": ' class="add"', "-": ' class="del"', "@": ' class="hunk"'} if signs else {}
+    rows = "\n".join(f"<span{kinds.get(line[:1], '')}>{escape(line, quote=False)}</span>" for line in lines)
+    notes = "".join(f'<p class="bad">{escape(text)}</p>' for text in unseen)
+    return (f'<div class="source">{rows}</div>' if lines else "") + notes
 
 
 def changed(line: str) -> str:

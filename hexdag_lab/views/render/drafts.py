@@ -7,13 +7,17 @@ from collections.abc import Sequence
 from html import escape
 from typing import Any
 
+from ...core.dag.changeset import Changeset, NodeChange
 from ...core.dag.dag import Dag
-from ...core.replica.conflicts import Intent
+from ...core.dag.node import NodeSpec
+from ...core.dag.source.text_diff import Differ
+from ...core.replica.conflicts import Intent, Resolution
 from ...core.replica.copies import Copy
 from ...core.replica.view import Held, named
 from ...lab import SharedDraft
 from ..model import wording
-from . import lists
+from ..model.shown_diff import shown
+from . import cards, lists
 from .html import wrap
 from .svg import dag_svg
 
@@ -66,8 +70,8 @@ def _who(copy: Copy) -> str:
 
 
 def _side(intent: Intent) -> str:
-    shown = " (shown)" if intent.shown else ""
-    return f"{wording.clean(intent.by, 40)} {wording.clean(intent.text, 120)}{shown}"
+    mark = " (shown)" if intent.shown else ""
+    return f"{wording.clean(intent.by, 40)} {wording.clean(intent.text, 120)}{mark}"
 
 
 # -- as HTML
@@ -102,6 +106,18 @@ def conflict(held: Held, intents: Sequence[Intent], now: float) -> str:
     )
     title = f'<div class="bar"><b>{escape(named(held.key))}</b>{chip}</div>'
     return wrap(f"{title}<p>{escape(wording.clean(str(held), 400))}</p><dl>{sides}</dl>")
+
+
+def choices(dag: Dag, found: Sequence[Resolution]) -> str:
+    """For each way to settle a conflict, the diff of the node that it would put into the draft."""
+    parts = []
+    for choice in found:
+        differ = Differ(("shown", "chosen"), is_owners=lambda name, value: True)
+        specs = {name: spec for name, spec in choice.values.items() if isinstance(spec, NodeSpec)}
+        differ.graph(dag, Changeset(dag.digest, {name: NodeChange(None, spec) for name, spec in specs.items()}))
+        if (diff := shown(differ.result())).lines:
+            parts.append(f"<p>{escape(wording.clean(choice.label, 80))}:</p>{cards.source(diff.lines, diff.unseen)}")
+    return wrap("".join(parts)) if parts else ""
 
 
 def changes(found: Sequence[Any], now: float) -> str:

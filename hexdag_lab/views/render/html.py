@@ -19,7 +19,9 @@ MOST_VERSIONS = 6  #: in the line below the header
 WIDEST = 24  #: characters of a node's name before its output
 LONGEST_LINE, LONGEST_TRACE = 400, 6000  #: characters
 
-STYLE = (Path(__file__).parents[1] / "static" / "style.css").read_text("utf-8")  #: for all markup of this package
+_STATIC = Path(__file__).parents[1] / "static"
+#: for all markup of this package
+STYLE = "".join((_STATIC / name).read_text("utf-8") for name in ("style.css", "source.css"))
 
 
 def wrap(body: str) -> str:
@@ -67,9 +69,9 @@ def _chain(state: RunState) -> str:
     return f'<div class="chain">{"".join(f"<span>{escape(word)}</span>" for word in words)}</div>' if words else ""
 
 
-def card(state: RunState, proposal: Proposal, now: float | None = None, viewer: str = "") -> str:
-    """A proposal's card."""
-    return wrap(cards.card(state, proposal, now, viewer))
+def card(state: RunState, proposal: Proposal, now: float | None = None, viewer: str = "", *, diff_at: str = "") -> str:
+    """A proposal's card. With `diff_at`, it links to the element of that id instead of showing the diff."""
+    return wrap(cards.card(state, proposal, now, viewer, diff_at=diff_at))
 
 
 def whole(state: RunState, proposal: Proposal, viewer: str = "") -> str:

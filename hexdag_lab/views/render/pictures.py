@@ -10,6 +10,7 @@ from __future__ import annotations
 from html import escape
 from typing import Any
 
+from ...core.dag.code_text import SOURCE, is_text, own_params
 from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff
 from ...core.dag.keys import outdated
@@ -252,9 +253,11 @@ def _detail(diff: Diff, name: str, mark: int) -> str:
 
 def what_changed(old: NodeSpec, new: NodeSpec) -> list[str]:
     """The differing parts of two specs, with short values."""
-    told = ["code"] if old.code.digest != new.code.digest else []
-    for name in sorted({*old.params, *new.params}):
-        one, two = old.params.get(name, _NONE), new.params.get(name, _NONE)
+    other_text = is_text(new) and old.params.get(SOURCE) != new.params.get(SOURCE)
+    told = ["code"] if old.code.digest != new.code.digest or other_text else []
+    before, after = own_params(old), own_params(new)
+    for name in sorted({*before, *after}):
+        one, two = before.get(name, _NONE), after.get(name, _NONE)
         if type(one) is not type(two) or one != two:
             told.append(f"{name} {_short(one)} → {_short(two)}")
     for name in _FIELDS:

@@ -7,10 +7,12 @@ a wave, failed, running and new nodes come before waiting ones, and finished nod
 from __future__ import annotations
 
 import io
+import re
 import time
 from collections.abc import Iterable, Mapping
 from typing import Any, TextIO
 
+from rich.cells import cell_len, chop_cells
 from rich.console import Console, ConsoleOptions, Group, RenderableType
 from rich.markup import escape as markup_escape
 from rich.panel import Panel
@@ -25,6 +27,7 @@ from ...core.votes.proposal import Proposal
 from ...runtime.publish.receipts import Score
 from ..model import card_model, models, outcomes, wording
 from ..model.questions import question_card
+from ..model.shown_diff import review
 
 STYLES = {
     NodeState.RUNNING: "bold cyan",
@@ -34,6 +37,8 @@ STYLES = {
     NodeState.SUSPENDED: "yellow",
 }
 SIGNS = {"+": "green", "-": "red", "~": "yellow"}
+WRAPPED = "  ↪ "  #: starts the rest of a wrapped line; no line of a diff starts like that
+WIDEST_CARD = 110  #: columns
 MOST_ROWS = 14  #: nodes shown of a wave
 NARROW = 76  #: columns; in a narrower terminal, tables become lists
 GAP = 3  #: columns between two waves
@@ -70,12 +75,17 @@ def run(
 ) -> Group:
     """Header, versions, waves and open proposals, within `width` x `height` characters where possible.
 
-    `ask` names the proposal whose card is shown; by default, it is the most urgent one that waits for a person.
+    `ask` names the proposal whose card is shown; by default, it is the most urgent one that waits for a person. If
+    its diff does not fit, the caller of `ask` prints it above, and the graph makes room for it.
     """
     now = time.time() if now is None else now
     open_ = list(state.open_proposals())
     shown = next((p for p in open_ if p.id == ask or (ask is None and card_model.waits_for_person(state, p))), None)
-    below: list[Panel | Text] = [card(state, shown, now, width)] if shown is not None else []
+    below: list[Panel | Text] = []
+    if shown is not None:
+        elsewhere = "" if fits(state, shown, width, height) else "above" if ask else "shown by hexdag-lab inbox"
+        below.append(card(state, shown, now, width, diff_is=elsewhere))
+        height -= len(review(state, shown).diff.lines) if elsewhere and ask else 0
     below += [_waiting(state, p, now) for p in open_ if p is not shown][:3]
     lines = sum(len(_MEASURE.render_lines(part, _MEASURE.options.update(width=width))) for part in below)
     rows = min(MOST_ROWS, height - lines - 4)
@@ -84,6 +94,15 @@ def run(
 
 
 _MEASURE = SafeConsole(io.StringIO())
+
+
+def fits(state: RunState, proposal: Proposal, width: int, height: int) -> bool:
+    """Whether the screen of a run has room for a proposal's card with its diff."""
+    lines, others = review(state, proposal).diff.lines, min(3, len(state.open) - 1)
+    if not lines or len(lines) > height:
+        return not lines
+    drawn = _MEASURE.render_lines(card(state, proposal, state.at, width), _MEASURE.options.update(width=width))
+    return len(drawn) + others + 2 <= height
 
 
 def _waiting(state: RunState, proposal: Proposal, now: float) -> Text:
@@ -172,18 +191,21 @@ def _node(row: models.NodeRow, notes: NodeNotes) -> Text:
     return text
 
 
-def card(state: RunState, proposal: Proposal, now: float, width: int = 100, viewer: str = "") -> Panel:
-    """A proposal's card."""
+def card(
+    state: RunState, proposal: Proposal, now: float, width: int = 100, viewer: str = "", *, diff_is: str = ""
+) -> Panel:
+    """A proposal's card with its whole diff; or without it, if `diff_is` says where it is instead."""
     c = card_model.card(state, proposal, now, viewer)
     lines = [Text(f'"{c.reason}"  — {wording.clean(proposal.by, 40)}', "italic")] if c.reason else []
-    for line in c.changes:
+    for line in card_model.changes(proposal.changeset, state.dag, card_model.MOST_CHANGES - bool(diff_is)):
         lines.append(Text("  " + line, SIGNS.get(line[:1], "dim"), overflow="ellipsis", no_wrap=True))
-    for line in c.source[: card_model.MOST_CHANGES]:
-        lines.append(Text("    " + line, SIGNS.get(line[:1], "dim"), overflow="ellipsis", no_wrap=True))
-    if len(c.source) > card_model.MOST_CHANGES:
-        lines.append(
-            Text(f"    … {len(c.source) - card_model.MOST_CHANGES} more lines: hexdag-lab inbox --full", "bold")
-        )
+    if c.source and diff_is:
+        lines.append(Text(f"its diff of {len(c.source):,} lines is {diff_is}", "bold"))
+    elif c.source:
+        lines.append(diff(c.source, min(width, WIDEST_CARD) - 4))
+    lines += [Text(text, "bold red") for text in c.unseen]
+    if c.objective is not None:
+        lines.append(Text(c.objective.text, "bold red" if c.objective.warns else "dim"))
     table = Table.grid(padding=(0, 2, 0, 0))
     table.add_column(style="dim")
     table.add_column(overflow="fold")
@@ -199,9 +221,44 @@ def card(state: RunState, proposal: Proposal, now: float, width: int = 100, view
     left = f" · {c.countdown}" if c.countdown else ""
     title = Text.assemble((c.title, "bold"), overflow="ellipsis", no_wrap=True)
     return Panel(
-        Group(*lines, table), title=title, title_align="left", width=min(width, 110), border_style="yellow",
+        Group(*lines, table), title=title, title_align="left", width=min(width, WIDEST_CARD), border_style="yellow",
         subtitle=Text(f"{c.id} · {c.state}{left}"), subtitle_align="right",
     )  # fmt: skip
+
+
+def print_card(console: Console, state: RunState, proposal: Proposal, viewer: str) -> None:
+    """Print a proposal's card, and below it the whole diff."""
+    console.print(card(state, proposal, time.time(), console.width, viewer, diff_is="below"))
+    print_diff(console, state, proposal)
+
+
+def print_diff(console: Console, state: RunState, proposal: Proposal) -> None:
+    """Print the whole diff of a proposal. Into a file or a pipe, its lines go as they are."""
+    if lines := review(state, proposal).diff.lines:
+        on_screen = console.is_terminal or console.is_jupyter
+        console.print(diff(lines, console.width if on_screen else None), soft_wrap=True)
+
+
+def diff(lines: Iterable[str], width: int | None) -> Text:
+    """A diff in colour. Lines that are wider than `width` continue after a mark, and lose no character."""
+    text = Text(no_wrap=True)
+    for line in lines:
+        rows = [line] if width is None else _wrapped(line[:1] + line[1:].expandtabs(8), width)
+        text.append("\n" * bool(text) + f"\n{WRAPPED}".join(rows), SIGNS.get(line[:1]))
+    return text
+
+
+def _wrapped(line: str, width: int) -> list[str]:
+    """Break a line between words where possible, into rows that leave room for the mark."""
+    if cell_len(line) <= width:
+        return [line]
+    room, rows = max(2, width - len(WRAPPED)), [""]
+    for word in re.findall(r"\S+|\s+", line):
+        for piece in chop_cells(word, room):
+            if cell_len(rows[-1] + piece) > room:
+                rows.append("")
+            rows[-1] += piece
+    return rows
 
 
 def question(state: RunState, id_: str, now: float, viewer: str = "") -> Group:

@@ -7,21 +7,23 @@ from collections.abc import Sequence
 from typing import Any
 
 from ...core.base.errors import HexdagError, Refused, UnknownNode
+from ...core.dag.source.text_diff import TextDiff
 from ...core.machine.state import RunState
 from ...core.runs.worker import WorkerState
 from ...core.votes.agent import Role
 from ...lab import Run, SharedDraft
 from ...lab.run_index import RunRow
 from ..model import tally
-from ..model.decision import decided, decision
+from ..model.decision import decided, decision, expired
 from ..model.node_panel import shown_as_data
 from ..model.questions import asked
+from ..model.shown_diff import between, shown
 from ..render import drafts, html, lists, versions
 from ..render.regions import regions
+from .expired import MOST_RUNS, Renewals
 from .run_screen import receipt_of
 from .user_session import UserSession
 
-MOST_RUNS = 5  #: runs whose latest decisions are shown
 MOST_DECIDED = 10
 MOST_COMPARED = 40  #: nodes whose previews are shown side by side
 DAY = 24 * 3600.0
@@ -35,34 +37,38 @@ class LabPages:
         self._user, self._lab = user, user.lab
         self._standings: dict[str, Any] = {}
         self._looked = -TRUST_INTERVAL
+        self._renewals = Renewals()
 
     def decide(self, rows: Sequence[RunRow]) -> dict[str, Any]:
-        """The open proposals of all runs, those that can be approved together, and the outcomes of earlier
-        decisions."""
+        """The open proposals of all runs, those that can be approved together, the expired ones that still fit, and
+        the outcomes of earlier decisions."""
         viewer, now = self._user.viewer, time.time()
-        cards, waiting = [], self._lab.inbox()
+        cards, alike, waiting = [], [], self._lab.inbox()
         asking = {handle.run_state.run: handle.run_state for handle in waiting if handle.kind == "question"}
         questions = [question for state in asking.values() for question in asked(state, viewer)]
         for handle in waiting:
             state = handle.run_state
             if handle.id in state.proposals:
                 cards.append({**decision(state, state.proposals[handle.id], now, viewer), "live": True})
-        alike = [c for c in cards if c["needs_you"] and c["risk"] == tally.LOW]
+                if cards[-1]["needs_you"] and tally.may_approve_together(state, state.proposals[handle.id]):
+                    alike.append(handle.id)
+        renewals = {new.renews: (state, new) for state, new in self._renewals.of_lab(self._lab, rows)}
         past = []
         for row in list(rows)[-MOST_RUNS:]:
             run = self._lab.open_run(row.id)
             state = run.feed.state
             for proposal in decided(state, MOST_DECIDED):
-                if (proposal.decided_at or 0) > now - DAY:
+                if (proposal.decided_at or 0) > now - DAY and proposal.id not in renewals:
                     past.append((run, decision(state, proposal, now, viewer)))
         past.sort(key=lambda found: -(found[1]["decided_at"] or 0))
-        shown = [{**card, "receipt": receipt_of(run, card) if card["version"] else ""}
-                 for run, card in past[:MOST_DECIDED]]  # fmt: skip
+        latest = [{**card, "receipt": receipt_of(run, card) if card["version"] else ""}
+                  for run, card in past[:MOST_DECIDED]]  # fmt: skip
         return {
             "questions": questions,
             "cards": cards,
-            "alike": [c["id"] for c in alike] if len(alike) > 1 else [],
-            "decided": shown,
+            "alike": alike if len(alike) > 1 else [],
+            "expired": [{**expired(state, new, viewer), "live": True} for state, new in renewals.values()],
+            "decided": latest,
         }
 
     def runs(self, rows: Sequence[RunRow]) -> dict[str, Any]:
@@ -81,9 +87,12 @@ class LabPages:
         except (Refused, UnknownNode) as error:  # as in the address of a page that somebody has kept
             return {"one": one, "two": two, "error": str(error)}
         old, new = sides
-        picture = ""
-        if isinstance(old, int) and isinstance(new, int) and old < new:
-            picture = versions.side_by_side(run.feed.state, old, new)
+        picture, diff = "", None
+        if isinstance(old, int) and isinstance(new, int):
+            picture = versions.side_by_side(run.feed.state, old, new) if old < new else ""
+            diff = between(run.feed.state, old, new).as_data()
+        elif isinstance(new, Run):
+            diff = shown(TextDiff(found.graph.text)).as_data()
         return {
             "one": one, "two": two, "error": "", "names": list(found.names),
             "params": [change.as_data() for change in found.settings],
@@ -91,7 +100,7 @@ class LabPages:
             "previews": [{"node": name, "shown": [shown_as_data(each) for each in pair]}
                          for name, pair in list(found.previews.items())[:MOST_COMPARED]],
             "graph": str(found.graph).splitlines()[:MOST_COMPARED * 5] if found.graph else [],
-            "picture": picture,
+            "picture": picture, "diff": diff,
         }  # fmt: skip
 
     def _side(self, run: Run, name: str) -> Run | int | str:
@@ -133,7 +142,8 @@ def _draft(draft: SharedDraft) -> dict[str, Any]:
             "name": draft.name, "head": drafts.head(draft, held),
             "body": drafts.who(draft.copies(), now) + drafts.picture(draft.dag) + drafts.changes(draft.changes(), now),
             "conflicts": [
-                {"id": one.digest.hex(), "html": drafts.conflict(one, draft.intents(one), now),
+                {"id": one.digest.hex(),
+                 "html": drafts.conflict(one, draft.intents(one), now) + drafts.choices(draft.dag, draft.choices(one)),
                  "choices": [choice.label for choice in draft.choices(one)]}
                 for one in held
             ],

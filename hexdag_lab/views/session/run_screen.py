@@ -14,19 +14,21 @@ from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import story
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeRecord, NodeState
-from ...core.votes.proposal import Proposal
+from ...core.votes.proposal import Proposal, ProposalState
 from ...lab import Run
 from ...runtime.publish.receipts import VersionScores
 from ...runtime.publish.run_view import RunView
 from ..model import models, run_panel
-from ..model.decision import decided, decision
+from ..model.decision import decided, decision, expired
 from ..model.graph import Stream
 from ..model.messages import LabelsMessage, ShownParts
 from ..model.node_panel import group_panel, node_panel
 from ..model.questions import asked
 from ..model.replay import Moment, Replay
+from ..model.shown_diff import between
 from ..model.spans import Span, Spans
 from ..render import versions
+from .expired import Renewals
 
 MOST_DECIDED = 20  #: decided proposals beside the open ones
 MOST_SPANS = 2000  #: attempts in the timeline, the latest ones and all that run
@@ -51,6 +53,7 @@ class RunScreen:
         self._labels: dict[str, str] = {}
         self._decided: dict[str, tuple[tuple[Any, Any], dict[str, Any]]] = {}  # cards, and what they are made of
         self._stale: list[str] = []
+        self._renewals = Renewals()
         self.past: float | None = None  # the moment that is shown, in unix seconds; None: the present
         self.node, self.group, self.tab = "", list[str](), "Result"
         self.pane, self.search = PANES[0], ""
@@ -152,6 +155,9 @@ class RunScreen:
         found = [*state.open_proposals(), *decided(state, MOST_DECIDED)]
         cards = [self._card(state, proposal, moment.now) for proposal in found]
         self._decided = {proposal.id: self._decided[proposal.id] for proposal in found if proposal.terminal}
+        if moment.live and any(proposal.state is ProposalState.EXPIRED for proposal in found):
+            renewals = {new.renews: new for new in self._renewals.of_run(state)}
+            cards = [expired(state, renewals[c["id"]], self._viewer) if c["id"] in renewals else c for c in cards]
         receipts = [receipt_of(self.run, card) if moment.live and card["version"] else "" for card in cards]
         return [{**card, "live": moment.live, "receipt": text} for card, text in zip(cards, receipts, strict=True)]
 
@@ -184,7 +190,7 @@ class RunScreen:
         if self.pane == "Results":
             return pane | run_panel.results(view, found, self.search)
         if self.pane == "History":
-            compared = {"compared": list(self.compared), "diff": self._diff(state)}
+            compared = {"compared": list(self.compared), **self._diff(state)}
             scores = (self._scores if moment.live else VersionScores()).of(view)
             return pane | run_panel.history(state, moment.events, scores, self.search, self._viewer) | compared
         if len(moment.events) < self._spans.taken:
@@ -195,9 +201,11 @@ class RunScreen:
         end = None if moment.live and not state.resting else state.at
         return pane | {"spans": [_span(span) for span in shown], "more": len(spans) - len(shown), "end": end}
 
-    def _diff(self, state: RunState) -> str:
+    def _diff(self, state: RunState) -> dict[str, Any]:
         old, new = self.compared
-        return versions.side_by_side(state, old, new) if 0 < old < new <= len(state.versions) else ""
+        if not 0 < old < new <= len(state.versions):
+            return {"diff": "", "code": None}
+        return {"diff": versions.side_by_side(state, old, new), "code": between(state, old, new).as_data()}
 
 
 def _span(span: Span) -> list[Any]:

@@ -11,7 +11,8 @@ from ...core.replica.conflicts import Resolution
 from ...core.votes.agent import Role
 from ...core.votes.ballot import choice_of
 from ...lab import Lab, Run, SharedDraft
-from ..model import messages
+from ...lab.proposal import Voted
+from ..model import messages, tally
 from .editing import edited, literal
 
 VERBS = ("pause", "resume", "cancel", "finish")
@@ -81,6 +82,18 @@ class UserSession:
         except HexdagError as error:
             return str(error)
         return str(notice or "")
+
+    def renew(self, proposal: str, choice: str, reason: str, seen: str, most_lost: float | None = None) -> str:
+        """Renew an expired proposal and cast a ballot on it, as `vote` does."""
+        found = self.identity
+        if found is None:
+            return NOT_SIGNED_IN.format("vote")
+        try:
+            expired, said = self.lab.proposal(proposal), choice_of(choice)
+            answer = expired.renew(found.agent, said, reason, via=found.via, seen=seen, most_lost=most_lost)
+        except HexdagError as error:
+            return str(error)
+        return str(answer) if isinstance(answer, Voted) else ""
 
     def answer(self, question: str, value: Any, seen: int) -> str:
         """Answer a question, as the user has seen it."""
@@ -155,7 +168,8 @@ def perform(user: UserSession, run: Run | None, message: messages.DoMessage) -> 
 def _vote(user: UserSession, m: messages.DoVote) -> str:
     reason, seen = str(m.get("reason", "")), str(m.get("seen", ""))
     limit = None if m.get("most_lost") in (None, "") else float(m["most_lost"])
-    return user.vote(str(m["proposal"]), str(m["choice"]), reason, seen, limit)
+    cast = user.renew if m.get("renew") else user.vote
+    return cast(str(m["proposal"]), str(m["choice"]), reason, seen, limit)
 
 
 def _try(user: UserSession, m: messages.DoTry) -> str:
@@ -170,9 +184,22 @@ def _answer(user: UserSession, m: messages.DoAnswer) -> str:
 
 
 def _vote_all(user: UserSession, m: messages.DoVoteAll) -> str:
-    """Approve several proposals, each in the state that the screen shows."""
-    said = [user.vote(str(id_), "approve", "", str(seen)) for id_, seen in m["proposals"]]
+    """Approve several additions from the catalog, each in the state that the screen shows."""
+    said = [_approve_addition(user, str(id_), str(seen)) for id_, seen in m["proposals"]]
     return "; ".join(text for text in said if text)
+
+
+def _approve_addition(user: UserSession, id_: str, seen: str) -> str:
+    if user.identity is None:
+        return NOT_SIGNED_IN.format("vote")
+    try:
+        state = user.lab.proposal(id_).run_state
+    except HexdagError as error:
+        return str(error)
+    proposal = state.proposals[id_]
+    if not tally.may_approve_together(state, proposal):
+        return f"{id_} does more than add free nodes from the catalog; read its card, and approve it there"
+    return user.vote(id_, "approve", "", seen or proposal.seen)
 
 
 def _edit(user: UserSession, m: messages.DoEdit) -> str:

@@ -20,6 +20,7 @@ from ...lab import Lab, Run
 from ...lab.run import reopener
 from ...lab.run_index import RunRow
 from ..model.messages import DoMessage, GoMessage, ShownParts, ToPage, ToServer
+from ..model.shown_diff import without_known
 from .lab_pages import LabPages
 from .run_screen import PANES, RunScreen
 from .updates import Gone, Updates
@@ -78,6 +79,7 @@ class Workbench:
         self._run: RunScreen | None = None
         self._rows: Sequence[RunRow] = ()
         self._shown: dict[str, Any] = {}
+        self._diffs: set[str] = set()  # the keys of the long diffs that the page has
         self._greeted, self._drawn, self._warning = False, False, warning  # drawn: the page shows a graph
         self._key = secrets.token_hex(8)
         self._sides = ("", "")  # of the page Compare
@@ -138,7 +140,7 @@ class Workbench:
         """`known`: the key of what `first` has returned to the page, which may be that of an expired session."""
         self._greeted = True
         if known != self._key:
-            self._shown, self._drawn = {}, False
+            self._shown, self._diffs, self._drawn = {}, set(), False
             if known is not None:  # it shows a graph of then
                 self.updates.do(self._greet)
         self._show(me=self._me())
@@ -234,7 +236,7 @@ class Workbench:
         new = {part: data for part, data in parts.items() if part not in self._shown or self._shown[part] != data}
         if self._greeted and new:
             self._shown |= new
-            self._send({"t": "show", "parts": cast(ShownParts, new)})
+            self._send({"t": "show", "parts": cast(ShownParts, without_known(new, self._diffs))})
 
     def _draw(self, state: RunState) -> None:
         if self._run is not None and self._drawn and self._whole and state.run == self._run.run.id:

@@ -68,6 +68,8 @@ export interface ByeMessage {
 }
 /**
  * Vote on a proposal in the state `seen`. `most_lost` limits the seconds of work that an approval may discard.
+ *
+ * With `renew`, the proposal has expired, and the ballot is cast on its renewal.
  */
 export interface DoVote {
   t: "do";
@@ -78,9 +80,10 @@ export interface DoVote {
   reason?: string;
   seen?: string;
   most_lost?: string | number;
+  renew?: boolean;
 }
 /**
- * Approve several proposals, each given as its id and the state that was seen.
+ * Approve several additions from the catalog, each given as its id and the state that was seen.
  */
 export interface DoVoteAll {
   t: "do";

@@ -22,9 +22,10 @@ from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.base.limits import MOST_BODY, MOST_REQUESTS, RateLimit
 from ...core.votes.ballot import choice_of
 from ...lab import Lab
-from ...lab.proposal import ProposalHandle
-from ..model.decision import decision
+from ...lab.proposal import ProposalHandle, Voted
+from ..model.decision import decision, expired
 from ..model.questions import question_card
+from ..session.expired import Renewals
 
 POLL_INTERVAL = 0.5  #: seconds between two checks for changes while a request waits
 TIMEOUT = 20.0  #: seconds after which a waiting request is answered without changes
@@ -77,11 +78,12 @@ class _State(_JsonHandler):
         """List all runs, and what waits for a decision. With `?after=TAG` the answer comes when the state differs from
         TAG, or after 20 seconds.
 
-        gives   `tag`, `agent`, `runs`, `inbox`, `questions`"""
+        gives   `tag`, `agent`, `runs`, `inbox`, `expired`, `questions`"""
         after, give_up = self.get_query_argument("after", ""), time.monotonic() + TIMEOUT
+        renewals = Renewals()
         while True:
             try:
-                state = await asyncio.to_thread(state_of, self.lab, self.agent)
+                state = await asyncio.to_thread(state_of, self.lab, self.agent, renewals)
             except StoreUnavailable as error:
                 return self.refuse(503, str(error), "try again once the store answers")
             except HexdagError as error:
@@ -94,9 +96,9 @@ class _State(_JsonHandler):
 
 class _Vote(_JsonHandler):
     async def post(self) -> None:
-        """Vote on a proposal as the agent of the token.
+        """Vote on a proposal as the agent of the token. With `"renew": true`, renew an expired one and vote on it.
 
-        takes   `proposal`, `choice`, `reason`, `seen`
+        takes   `proposal`, `choice`, `reason`, `seen`, `renew`
         gives   `state`, `tally`"""
         try:
             asked = json.loads(self.request.body)
@@ -104,11 +106,13 @@ class _Vote(_JsonHandler):
             words |= {key: asked.get(key, "") for key in ("reason", "seen")}
             if not all(isinstance(word, str) for word in words.values()):
                 raise TypeError("all values must be strings")
+            if not isinstance(renew := asked.get("renew", False), bool):
+                raise TypeError("renew must be true or false")
         except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
             fix = '{"proposal": "run-1/p1", "choice": "approve", "reason": "…", "seen": "…"}'
             return self.refuse(400, f"the ballot is not valid ({error})", fix)
         try:
-            self.tell(**await asyncio.to_thread(self._cast, **words))
+            self.tell(**await asyncio.to_thread(self._renew if renew else self._cast, **words))
         except StoreUnavailable as error:
             self.refuse(503, str(error), "vote again once the store answers")
         except (HexdagError, ValueError) as error:
@@ -119,6 +123,13 @@ class _Vote(_JsonHandler):
         after = self.lab.proposal(proposal)
         answer = {"state": str(after.state), "tally": str(after.tally)}
         return {**answer, "answer": str(notice)} if notice else answer
+
+    def _renew(self, proposal: str, choice: str, reason: str, seen: str) -> dict[str, Any]:
+        old = self.lab.proposal(proposal)
+        new = old.renew(self.agent, choice_of(choice), reason, via=VIA, seen=seen)
+        if isinstance(new, Voted):
+            return {"state": str(old.state), "tally": str(old.tally), "answer": str(new)}
+        return {"state": str(new.state), "tally": str(new.tally)}
 
 
 class _Answer(_JsonHandler):
@@ -145,14 +156,16 @@ class _Answer(_JsonHandler):
         return self.tell(state=state, **({"answer": str(notice)} if notice else {}))
 
 
-def state_of(lab: Lab, agent: str) -> dict[str, Any]:
-    """All runs, and the open proposals and questions as an agent may see them."""
-    runs, waiting = [row._asdict() for row in lab.runs()], lab.inbox()
+def state_of(lab: Lab, agent: str, renewals: Renewals | None = None) -> dict[str, Any]:
+    """All runs, the open proposals and questions, and the expired proposals that still fit, as an agent sees them."""
+    rows, waiting = lab.runs(), lab.inbox()
+    renewable = (renewals or Renewals()).of_lab(lab, rows)
     asked = [handle for handle in waiting if handle.kind == "question"]
     states = [(handle.run_state, handle.id) for handle in asked]
     cards = [question_card(state, state.questions[id_], agent)._asdict() for state, id_ in states]
     return {
-        "agent": agent, "runs": runs,
+        "agent": agent, "runs": [row._asdict() for row in rows],
+        "expired": [{**expired(state, new, agent), "live": True} for state, new in renewable],
         "inbox": [card_of(lab, proposal, agent) for proposal in waiting if isinstance(proposal, ProposalHandle)],
         "questions": cards,
     }  # fmt: skip

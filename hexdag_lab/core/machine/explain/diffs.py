@@ -29,7 +29,10 @@ def proposal_diff(
         earlier: Finds the functions of nodes that earlier releases have stored.
     """
     base, change = state.versions[proposal.base - 1], proposal.first or proposal.changeset
-    differ = Differ((f"v{base.number}", proposal.id.rpartition("/")[2]), partial(_is_owners, state), earlier)
+    original = proposal
+    while original.renews:  # a renewal has the diff of the expired proposal, with its name
+        original = state.proposals[original.renews]
+    differ = Differ((f"v{base.number}", original.id.rpartition("/")[2]), partial(_is_owners, state), earlier)
     differ.graph(base.dag, change)
     _add_inputs(differ, base.inputs, change.inputs, values)
     for name, outcome in sorted(change.results.items()):

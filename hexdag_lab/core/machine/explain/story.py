@@ -209,6 +209,8 @@ def _about_node(event: ev.AnyEvent) -> str:
 
 def _about_proposal(event: ev.AnyEvent) -> str:
     match event:
+        case ev.ProposalMade() if (proposal := event.proposal).renews:
+            return f"{proposal.renews} of {proposal.by} is renewed as {proposal.id}: {proposal.summary}"
         case ev.ProposalMade():
             proposal = event.proposal
             return f"{proposal.by} proposes {proposal.id}: {proposal.summary}"

@@ -94,10 +94,10 @@ def _agents(state: RunState, rebased: Changeset) -> list[Check]:
 def cap_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
     """The limits of an agent, checked once, when it proposes."""
     caps, found = seat.limits, []
-    made = sum(p.by == seat.id for p in state.proposals.values())
+    made = sum(p.by == seat.id and not p.renews for p in state.proposals.values())
     size = len(proposal.changeset.added) + len(proposal.changeset.changed)
     for name, what, count in (
-        ("proposals", "proposals in a run", made + 1),
+        ("proposals", "proposals in a run", 0 if proposal.renews else made + 1),
         ("nodes", "nodes in a proposal", size),
         ("depth", "proposals that cause one another", proposal.depth),
     ):

@@ -29,6 +29,7 @@ from .apply_proposal import MOVED, apply, ask, conflict, end, said, voters, wait
 from .checks import CHECKS, cap_checks, examine, landing_check
 from .electorate import electorate_of
 from .other_results import forged
+from .renewal import renewal, renewal_id, with_renewal
 
 REST = "the run rests"  #: the `cause` of proposals that an agent makes in answer to the end of a run
 HIGHEST_PRIORITY = {Role.ORCHESTRATOR: 100, Role.EXECUTOR: 10}
@@ -223,6 +224,8 @@ def cast_ballot(step: Step, m: ms.CastBallot) -> None:
         return step.reply(seat)
     if m.via == BY_DEFAULT:
         return step.reply(_ONLY_THE_DEADLINE)
+    if m.renews and not _is_renewed(state, m):
+        return _renew(step, m, seat)
     _settle_late(step, m.proposal, m.at)  # a ballot in time counts, even if nobody led the lab at the deadline
     proposal = step.state.proposals.get(m.proposal)
     if proposal is None:
@@ -234,17 +237,54 @@ def cast_ballot(step: Step, m: ms.CastBallot) -> None:
         when = f"{proposal.state} by {proposal.decided_by}" if proposal.decided_by else proposal.state
         text = f"proposal {proposal.id} is {when}: {proposal.why}"
         return step.reply(AlreadyDecided(text, rule="decided", fix="propose it again"))
-    refused = long_reason(m.reason) or _not_in(proposal, m.by) or _looked_at_another(proposal, m.seen)
-    refused = refused or signatures.refused(step.state, m, step.at)
-    if refused is not None:
+    if (refused := _invalid(step.state, m, step.at)) is not None:
         return step.reply(refused)
     said = (m.choice, m.reason, m.nodes, m.most_lost, m.most_cost)
     if old is None or (old.choice, old.reason, old.nodes, old.most_lost, old.most_cost) != said:
-        ballot = Ballot(m.choice, m.reason, m.by, step.at, m.via, m.nodes, m.proof, m.most_lost, m.most_cost)
-        step.emit(ev.BallotCast, proposal=m.proposal, ballot=ballot)
-        settle(step, m.proposal, m.at)
+        _count(step, m)
     step.reply(True)
     return None
+
+
+def _invalid(state: RunState, m: ms.CastBallot, at: float) -> Refused | None:
+    """Why a ballot on an open proposal may not count; None if it may."""
+    proposal = state.proposals[m.proposal]
+    refused = long_reason(m.reason) or _not_in(proposal, m.by) or _looked_at_another(proposal, m.seen)
+    return refused or signatures.refused(state, m, at)
+
+
+def _count(step: Step, m: ms.CastBallot) -> None:
+    ballot = Ballot(m.choice, m.reason, m.by, step.at, m.via, m.nodes, m.proof, m.most_lost, m.most_cost)
+    step.emit(ev.BallotCast, proposal=m.proposal, ballot=ballot)
+    settle(step, m.proposal, m.at)
+
+
+def _is_renewed(state: RunState, m: ms.CastBallot) -> bool:
+    return m.proposal in state.proposals and state.proposals[m.proposal].renews == m.renews
+
+
+def _renew(step: Step, m: ms.CastBallot, seat: Seat) -> None:
+    """Open the renewal of an expired proposal with its first ballot. If the ballot is refused, nothing is opened."""
+    if not seat.human:
+        text = f"only a person may renew {m.renews}, not {m.by}"
+        return step.reply(NotAllowed(text, rule="person", fix="ask a person who may vote on it"))
+    if m.proposal != renewal_id(m.renews):
+        return step.reply(_unknown(m.proposal))
+    _settle_late(step, m.renews, step.at)
+    new = renewal(step.state, m.renews, step.at)
+    if isinstance(new, Refused):
+        return step.reply(new)
+    if m.by == new.by:
+        text = f"{m.by} made {m.renews}, so may not vote on it"
+        return step.reply(NotAllowed(text, rule="own-proposal", fix="propose it again"))
+    if (refused := _invalid(with_renewal(step.state, new), m, step.at)) is not None:
+        return step.reply(refused)
+    step.emit(ev.ProposalMade, proposal=new)
+    step.emit(ev.ProposalOpened, proposal=new.id, by=m.by)
+    _count(step, m)
+    if (opened := step.state.proposals[new.id]).state is ProposalState.OPEN and opened.effect == new.effect:
+        ask(step, opened)  # a revised proposal has asked already
+    return step.reply(True)
 
 
 #: the vote of somebody who got what she voted for

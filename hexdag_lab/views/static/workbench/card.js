@@ -5,20 +5,21 @@ import { html } from "htm/preact";
 import { useState } from "preact/hooks";
 import { ago, countdown, duration, now } from "./format.js";
 import { Markup, useClock } from "./parts.js";
+import { Source } from "./source.js";
 
 const OUTCOMES = { APPLIED: "✓ Applied", REJECTED: "✕ Rejected", EXPIRED: "✕ Refused: no decision in time", WITHDRAWN: "– Withdrawn", CONFLICTED: "✕ In conflict with another change", APPROVED: "✓ Approved" };
 const LATER = ["REJECTED", "EXPIRED", "WITHDRAWN"]; // these can be proposed again
 
 // `acts(message)` sends an action and returns a promise of what is to be said about it. The answer stays with the card
 // when somebody else's decision changes its form.
-export function Card({ card, acts, compact = false, open }) {
+export function Card({ card, acts, compact = false, folded = false, open }) {
   useClock(card.live && (card.deadline !== null || (card.lost?.since.length ?? 0) > 0));
   const deciding = useDeciding(card, acts);
-  const Form = ["REJECTED", "EXPIRED", "WITHDRAWN", "CONFLICTED", "APPLIED"].includes(card.state) ? Decided : compact ? Compact : Whole;
+  const Form = ["REJECTED", "EXPIRED", "WITHDRAWN", "CONFLICTED", "APPLIED"].includes(card.state) && (folded || !card.renewable) ? Decided : compact ? Compact : Whole;
   return html`<${Form} card=${card} deciding=${deciding} open=${open} />`;
 }
 
-const named = (card) => ({ class: `card ${card.risk}`, "data-proposal": card.id, tabIndex: -1, "aria-label": `Proposal ${card.id}: ${card.heading}` });
+const named = (card) => ({ class: `card ${card.risk}${card.routine ? " routine" : ""}`, "data-proposal": card.id, tabIndex: -1, "aria-label": `Proposal ${card.id}: ${card.heading}` });
 
 function useDeciding(card, acts) {
   const [said, say] = useState(""), [busy, setBusy] = useState(false), [reason, setReason] = useState(""), [limit, setLimit] = useState("");
@@ -28,7 +29,7 @@ function useDeciding(card, acts) {
   };
   const decide = (choice) => {
     if (choice === "request_changes" && !reason.trim()) return say("Say in the text field what should change.");
-    return send({ act: "vote", proposal: card.id, choice, reason, seen: card.seen, ...(choice === "approve" && limit !== "" ? { most_lost: limit } : {}) });
+    return send({ act: "vote", proposal: card.id, choice, reason, seen: card.seen, renew: card.renewable, ...(choice === "approve" && limit !== "" ? { most_lost: limit } : {}) });
   };
   return { said, say, busy, reason, setReason, limit, setLimit, send, decide };
 }
@@ -41,7 +42,13 @@ export function Lost({ card }) {
   return html`<b class="bad">${duration(seconds)}${grows}</b> <span class="dim">${card.lost.nodes.join(", ")}</span>`;
 }
 
-const About = ({ card }) => html`<p class="dim about">${card.by} · ${ago(card.at)}${countdown(card) && html` · <b class="warn">${countdown(card)}</b>`}</p>`;
+const About = ({ card }) => html`<p class="dim about">${card.by} · ${ago(card.at)}${countdown(card) && html` · <b class="warn">${countdown(card)}</b>`}${card.renewable && " · expired"}</p>`;
+
+const Objective = ({ card }) => card.objective && html`<p class=${card.objective.warns ? "bad objective" : "dim"}>${card.objective.text}</p>`;
+
+// A button that says yes needs the diff.
+const Approve = ({ card, deciding, primary = true }) => html`<button type="button" class=${primary ? "primary" : ""} data-act="approve" disabled=${deciding.busy || !card.source}
+  onClick=${() => deciding.decide("approve")}>${card.renewable ? "Renew and approve" : "Approve"}</button>`;
 
 function Whole({ card, deciding }) {
   const { said, busy, reason, setReason, limit, setLimit, send, decide } = deciding;
@@ -54,7 +61,7 @@ function Whole({ card, deciding }) {
   const broken = card.checks.filter((check) => !check.ok), passed = card.checks.filter((check) => check.ok);
   return html`<article ...${named(card)}>
     <h3>${card.heading}</h3><div class="under"><${About} card=${card} />
-    ${card.reason && html`<blockquote>${card.reason}</blockquote>`}
+    ${card.reason && html`<blockquote>${card.reason}</blockquote>`}<${Objective} card=${card} />
     ${card.standing.map((text) => html`<p class="warn" key=${text}>${text}</p>`)}
     <dl class="facts">
       ${card.facts.map((fact) => html`<div key=${fact.label}><dt>${fact.label}</dt><dd class=${fact.tone}>${fact.text}</dd></div>`)}
@@ -62,23 +69,23 @@ function Whole({ card, deciding }) {
     </dl>
     ${card.added && card.added.rows.length > 0 ? html`<${Parameters} card=${card} edits=${edits} edit=${edit} />`
       : card.changes.length > 0 && html`<${Changes} lines=${card.changes} />`}
-    ${card.source.length > 0 && html`<${Changes} lines=${card.source} />`}
-    <${Votes} card=${card} />
+    <${Source} of=${card} />
+    <div class="after"><${Votes} card=${card} />
     ${broken.map((check) => html`<p class="bad" key=${check.text}>✕ ${check.text}</p>`)}
     ${passed.length > 0 && html`<details><summary>✓ ${passed.length} checks passed</summary>${passed.map((check) => html`<p key=${check.text}>✓ ${check.text}</p>`)}</details>`}
     ${card.whole && html`<details><summary>Show full text (${card.whole.length.toLocaleString("en")} characters)</summary><pre tabIndex="0">${card.whole}</pre></details>`}
     ${card.live && html`<footer>
       <input class="reason" placeholder=${`reason (goes to ${card.by})`} aria-label="Reason" value=${reason} onInput=${(event) => setReason(event.target.value)} />
-      ${edited ? html`<button type="button" class="primary" data-act="approve" disabled=${busy} onClick=${propose}>Propose this edit</button>`
-        : html`<button type="button" class="primary" data-act="approve" disabled=${busy} onClick=${() => decide("approve")}>Approve</button>`}
+      ${edited ? html`<button type="button" class="primary" data-act="approve" disabled=${busy || !card.source} onClick=${propose}>Propose this edit</button>`
+        : html`<${Approve} card=${card} deciding=${deciding} />`}
       <button type="button" data-act="reject" disabled=${busy} onClick=${() => decide("reject")}>Reject</button>
       <button type="button" data-act="request_changes" disabled=${busy} onClick=${() => decide("request_changes")}>Ask for changes</button>
-      ${card.needs_you && card.runs.length > 0 && !card.tried && html`<button type="button" disabled=${busy} title="Run the proposed nodes once before you decide; the results are used if it is approved"
+      ${card.needs_you && card.runs.length > 0 && !card.tried && html`<button type="button" disabled=${busy || !card.source} title="Run the proposed nodes once before you decide; the results are used if it is approved"
         onClick=${() => send({ act: "try", proposal: card.id, seen: card.seen })}>Try it</button>`}
       ${card.lost && html`<label>Approve only if at most <input type="number" min="0" value=${limit} onInput=${(event) => setLimit(event.target.value)} /> s of work are thrown away</label>`}
       ${said && html`<p role="status" class="bad">${said}</p>`}
-    </footer>`}</div>
-  </article>`; // the buttons stay in sight, and never cover the title
+    </footer>`}</div></div>
+  </article>`; // the buttons stay in sight from the end of the diff on, or on a routine card from below the title
 }
 
 // A question of a node: a button for each option, a field for each part of a form, or a text.
@@ -111,35 +118,37 @@ function typed(text, example) {
   try { return JSON.parse(text); } catch { return text; }
 }
 
-// In the list of all that waits: the same facts beside each other, and a way to the rest.
+// In the list of all that waits: the same facts beside each other, the diff, and a way to the rest.
 function Compact({ card, deciding, open }) {
   const { said, busy, decide } = deciding;
   return html`<article ...${named(card)}><div class="compact">
     <div class="what"><h3>${card.heading}</h3>
-      <p class="dim">${card.by}${card.reason && html`: “${card.reason}”`} · ${card.run}</p></div>
+      <p class="dim">${card.by}${card.reason && html`: “${card.reason}”`} · ${card.run}</p><${Objective} card=${card} /></div>
     <dl class="facts beside"><div><dt>Work thrown away</dt><dd><${Lost} card=${card} /></dd></div>
       ${card.facts.map((fact) => html`<div key=${fact.label}><dt>${fact.label}</dt><dd class=${fact.tone}>${fact.text}</dd></div>`)}
       ${card.needs.length > 0 && html`<div><dt>Waits for</dt><dd>${card.needs.join(" or ")}</dd></div>`}</dl>
+    <div class="change">${card.standing.map((text) => html`<p class="warn" key=${text}>${text}</p>`)}<${Source} of=${card} /></div>
     <div class="deciding"><div class="acts">
-        <button type="button" class=${card.risk === "low" ? "primary" : ""} data-act="approve" disabled=${busy} onClick=${() => decide("approve")}>Approve</button>
+        <${Approve} card=${card} deciding=${deciding} primary=${card.risk === "low"} />
         <button type="button" data-act="reject" disabled=${busy} onClick=${() => decide("reject")}>Reject</button>
         <button type="button" data-act="open" onClick=${open}>Details</button></div>
-      <p class="dim">${countdown(card)}</p></div></div>
-    ${card.standing.map((text) => html`<p class="warn" key=${text}>${text}</p>`)}
+      <p class="dim">${card.renewable ? `expired, proposed ${ago(card.at)}` : countdown(card)}</p></div></div>
     ${said && html`<p role="status" class="bad">${said}</p>`}
   </article>`;
 }
 
 // A decided proposal takes one line in its place.
 function Decided({ card, deciding }) {
-  const { said, busy, send } = deciding;
+  const { said, busy, send } = deciding, [opened, setOpened] = useState(false);
   const by = card.decided_by && card.decided_by !== "checks" && card.state !== "EXPIRED" ? ` by ${card.decided_by}` : "";
-  return html`<details class="decided" data-proposal=${card.id}><summary><b class=${card.state === "APPLIED" ? "ok" : "dim"}>${OUTCOMES[card.state]}${by}</b>
+  return html`<details class="decided" data-proposal=${card.id} onToggle=${(event) => setOpened(event.target.open)}><summary><b class=${card.state === "APPLIED" ? "ok" : "dim"}>${OUTCOMES[card.state]}${by}</b>
       <span> ${card.heading}</span>${card.receipt && html`<small class="dim"> ${card.receipt}</small>`}
       ${said && html`<p role="status" class="bad">${said}</p>`}</summary>
     <p class="dim">${card.by} · ${ago(card.at)}${card.why && ` · ${card.why}`}</p>
-    ${card.reason && html`<blockquote>${card.reason}</blockquote>`}<${Changes} lines=${card.changes} /><${Votes} card=${card} />
-    ${card.live && LATER.includes(card.state) && html`<button type="button" disabled=${busy} onClick=${() => send({ act: "again", proposal: card.id })}>Propose again</button>`}</details>`;
+    ${card.reason && html`<blockquote>${card.reason}</blockquote>`}<${Objective} card=${card} /><${Changes} lines=${card.changes} />
+    ${opened && html`<${Source} of=${card} />`}<${Votes} card=${card} />
+    ${opened && card.live && card.renewable && card.may_vote ? html`<p>Work thrown away: <${Lost} card=${card} /></p><${Approve} card=${card} deciding=${deciding} />`
+      : opened && card.live && LATER.includes(card.state) && html`<button type="button" disabled=${busy || !card.source} onClick=${() => send({ act: "again", proposal: card.id })}>Propose again</button>`}</details>`;
 }
 
 const TONES = { "+": "ok", "-": "bad", "~": "warn" };

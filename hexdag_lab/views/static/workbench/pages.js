@@ -6,6 +6,7 @@ import { Card, Changes, Question } from "./card.js";
 import { Preview } from "./charts.js";
 import { ago, short } from "./format.js";
 import { Empty, Markup, NoRuns, Twice } from "./parts.js";
+import { Source } from "./source.js";
 
 const WORDS = { RUNNING: "▶ Running", PAUSED: "‖ Paused", SUCCEEDED: "✓ Done", FAILED: "✕ Failed", CANCELLED: "– Cancelled" };
 
@@ -16,12 +17,14 @@ export function Decide({ data, acts, go }) {
   const runs = new Set(data.cards.map((card) => card.run)), count = data.cards.length + data.questions.length;
   return html`<main class="page"><header><h2>${count ? `${count} ${count === 1 ? "decision waits" : "decisions wait"}` : "Nothing waits for a decision"}</h2>
       ${data.cards.length > 0 && html`<span class="dim">in ${[...runs].join(", ")} · oldest ${ago(Math.min(...data.cards.map((card) => card.at)))}</span>`}
-      ${alike.length > 1 && html`<button type="button" onClick=${all}>Approve all ${alike.length} that only add nodes</button>`}</header>
+      ${alike.length > 1 && html`<button type="button" onClick=${all}>Approve all ${alike.length} that only add nodes from the catalog</button>`}</header>
     ${said && html`<p role="status" class="bad">${said}</p>`}
     ${data.questions.map((asked) => html`<${Question} key=${asked.id + asked.seen} asked=${asked} acts=${acts} />`)}
     ${count === 0 && html`<${Empty}>When somebody proposes a change that needs a vote, it stands here.<//>`}
     ${[ // one list, so that a card which is decided keeps what it says
     ...data.cards.map((card) => html`<${Card} key=${card.id} card=${card} acts=${acts} compact open=${() => go({ page: "Run", run: card.run })} />`),
+    data.expired.length > 0 && html`<h3 key="expired">Expired, and still possible</h3>`,
+    ...data.expired.map((card) => html`<${Card} key=${card.id} card=${card} acts=${acts} compact folded=${!card.may_vote} open=${() => go({ page: "Run", run: card.run })} />`),
     data.decided.length > 0 && html`<h3 key="decided">Decided today</h3>`,
     ...data.decided.map((card) => html`<${Card} key=${card.id} card=${card} acts=${acts} />`)]}</main>`;
 }
@@ -40,10 +43,11 @@ export function Compare({ data, run, nav, go }) {
     <optgroup label="Runs">${nav.runs.map((name) => html`<option key=${name} value=${`run:${name}`}>${name}</option>`)}</optgroup>
     ${![...versions, ...nav.runs.map((name) => `run:${name}`)].includes(sides[k]) && html`<option value=${sides[k]}>${sides[k].replace(/^(run|node):/, "")}</option>`}</select></label>`;
   const previews = (data.previews ?? []).filter((each) => each.shown.some(seen));
-  const same = !data.error && !data.metrics.length && !data.params.length && !data.graph.length && !data.previews.length;
+  const same = !data.error && !data.metrics.length && !data.params.length && !data.graph.length && !data.previews.length && !data.diff?.source?.length;
   return html`<main class="page"><header><h2>Compare</h2>${choose(0)} ${choose(1)}</header>
     ${data.error && html`<p class="bad">${data.error}</p>`}${same && html`<${Empty}>${data.one === data.two ? "Choose two versions or runs." : "They do not differ."}<//>`}
     ${!data.error && html`<${Values} title="Metrics" names=${data.names} rows=${data.metrics} /><${Values} title="Parameters" names=${data.names} rows=${data.params} />
+      ${(data.diff?.source?.length > 0 || data.diff?.unseen.length > 0) && html`<h3>Diff</h3><${Source} of=${data.diff} />`}
       ${previews.length > 0 && html`<h3>Results</h3>${previews.map((each) => html`<section key=${each.node} class="sides"><h4>${each.node}</h4>${each.shown.map((shown, k) => html`<div><p class="dim">${data.names[k]}</p>
         ${seen(shown) ? html`<${Preview} shown=${{ ...shown, metrics: {} }} />` : html`<p class="dim">no result</p>`}</div>`)}</section>`)}`}
       ${data.graph.length > 0 && html`<h3>Graph</h3>${data.picture ? html`<${Markup} text=${data.picture} />` : html`<${Changes} lines=${data.graph} />`}`}`}</main>`;

@@ -5,6 +5,7 @@ import { html, render as paint } from "htm/preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { render as graphWidget } from "../graph/graph.js";
 import { isDark } from "../graph/theme.js";
+import SOURCE_STYLE from "../source.css";
 import MARKUP_STYLE from "../style.css";
 import { Card, Question } from "./card.js";
 import { duration } from "./format.js";
@@ -12,6 +13,7 @@ import { GroupPanel, NodePanel } from "./node.js";
 import { Agents, Compare, Decide, Drafts, Runs, Workers } from "./pages.js";
 import { Pane } from "./panes.js";
 import { Chip, Empty, NoRuns, Tabs, Twice } from "./parts.js";
+import { restoreSources, scrolledThrough } from "./source.js";
 import { Moments } from "./timeline.js";
 import STYLE from "./workbench.css";
 
@@ -33,7 +35,7 @@ export function say(model, ...messages) {
 // What the server has sent, and what it is told.
 class Bench {
   constructor(model, box) {
-    Object.assign(this, { model, box, parts: {}, changed: () => {}, graph: [], told: new Map(), count: 0, groupName: "", keys: true, order: [] });
+    Object.assign(this, { model, box, parts: {}, changed: () => {}, graph: [], told: new Map(), count: 0, groupName: "", keys: true, order: [], sources: new Map() });
   }
 
   say(message) { say(this.model, message); }
@@ -49,6 +51,7 @@ class Bench {
   receive(message) {
     message = message.t ? message : message.data; // Panel wraps it
     if (message.t === "show") {
+      restoreSources(this.sources, message.parts);
       this.parts = { ...this.parts, ...message.parts };
       this.changed();
     } else if (message.t === "there") {
@@ -127,7 +130,7 @@ function Run({ bench, parts }) {
     <aside class=${open === "decisions" && waiting > 0 ? "first" : ""}><${Tabs} names=${names} open=${open} pick=${turn} label="Beside the graph" />
       <div class="side">${open === "node" ? (node ? html`<${NodePanel} node=${node} more=${more} tab=${bench.tab ?? "Result"} acts=${acts} may=${may}
           go=${(change) => { if (change.tab) bench.tab = change.tab; go(change); }} />` : html`<${GroupPanel} group=${group} name=${bench.groupName} go=${go} />`)
-        : html`${questions.map((asked) => html`<${Question} key=${asked.id + asked.seen} asked=${asked} acts=${acts} />`)}${cards.map((card) => html`<${Card} key=${card.id} card=${card} acts=${acts} />`)}
+        : html`${questions.map((asked) => html`<${Question} key=${asked.id + asked.seen} asked=${asked} acts=${acts} />`)}${cards.map((card) => html`<${Card} key=${card.id} card=${card} acts=${acts} folded />`)}
           ${waiting === 0 && html`<${Empty}>Nothing waits for a decision. Select a node to see its result.<//>`}
           ${run.failures.length > 0 && html`<${Failed} failures=${run.failures} go=${go} />`}
           ${waiting > 0 && me.keys && html`<${Keys} bench=${bench} />`}`}</div></aside>
@@ -189,6 +192,7 @@ function pressed(event, root, bench) {
     return void next.scrollIntoView({ block: "nearest" });
   }
   const button = card.querySelector(`[data-act=${choice}]`), reason = card.querySelector("input.reason");
+  if (event.key === "a" && !scrolledThrough(card, root)) return;
   if (event.key === "a" || event.key === "Enter" || !reason) return void button?.click();
   reason.focus();
   reason.placeholder = choice === "reject" ? "reason (Enter rejects)" : "what should change? (Enter sends it)";
@@ -205,7 +209,7 @@ export function render({ model, el }) {
   // VS Code puts a white background below all widgets, whatever its theme. This style is outside of the shadow root.
   el.classList.add("hexdag-workbench");
   el.append(Object.assign(document.createElement("style"), { textContent: ".cell-output-ipywidget-background:has(.hexdag-workbench) { background: transparent !important }" }));
-  root.replaceChildren(Object.assign(document.createElement("style"), { textContent: STYLE + MARKUP_STYLE }), box);
+  root.replaceChildren(Object.assign(document.createElement("style"), { textContent: STYLE + MARKUP_STYLE + SOURCE_STYLE }), box);
   const receive = (message) => bench.receive(message);
   const theme = () => box.classList.toggle("dark", isDark(el));
   const themes = new MutationObserver(theme), system = matchMedia("(prefers-color-scheme: dark)");

@@ -1,0 +1,86 @@
+"""A diff as screens show it. Cards are made again at every update, so each diff is computed once and sent once."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable
+from hashlib import sha256
+from typing import Any, NamedTuple
+
+from ...core.dag.source.text_diff import TextDiff
+from ...core.machine.explain.diffs import proposal_diff, versions_diff
+from ...core.machine.explain.review import ObjectiveNote, new_code, objective_note
+from ...core.machine.proposals.signatures import origin
+from ...core.machine.state import RunState
+from ...core.votes.proposal import Proposal
+
+LONG = 2000  #: characters; a page gets a longer diff only once
+MOST_KEPT = 256
+
+_kept: dict[Hashable, Any] = {}
+
+
+class ShownDiff(NamedTuple):
+    """The lines of a diff, a sentence for each part that it cannot show, and a key if the diff is long."""
+
+    lines: tuple[str, ...]
+    unseen: tuple[str, ...]
+    key: str
+
+    def as_data(self) -> dict[str, Any]:
+        """The fields that a page's component `Source` reads."""
+        return {"source": self.lines, "unseen": self.unseen, "source_key": self.key}
+
+
+class Review(NamedTuple):
+    """What a reviewer reads of a proposal: its diff, the nodes with new code, and how it touches the objective."""
+
+    diff: ShownDiff
+    new_code: tuple[str, ...]
+    objective: ObjectiveNote | None
+
+
+def shown(diff: TextDiff) -> ShownDiff:
+    """Split a diff into lines. Only a newline ends one, as in Python."""
+    text = diff.text.removesuffix("\n")
+    key = sha256(text.encode(errors="replace")).hexdigest()[:32] if len(text) > LONG else ""
+    return ShownDiff(tuple(text.split("\n")) if text else (), tuple(diff.unseen), key)
+
+
+def review(state: RunState, proposal: Proposal) -> Review:
+    """The review of a proposal."""
+    moment = (proposal.state, proposal.checked) if proposal.terminal else state.dag.digest
+    found: Review = _once(
+        (origin(state), proposal.id, proposal.changeset.digest, moment),
+        lambda: Review(
+            shown(proposal_diff(state, proposal)), new_code(state, proposal), objective_note(state, proposal)
+        ),
+    )
+    return found
+
+
+def between(state: RunState, old: int, new: int) -> ShownDiff:
+    """The diff of two versions."""
+    found: ShownDiff = _once((origin(state), old, new), lambda: shown(versions_diff(state, old, new)))
+    return found
+
+
+def _once(key: Hashable, compute: Callable[[], Any]) -> Any:
+    if (found := _kept.get(key)) is None:
+        if len(_kept) >= MOST_KEPT:
+            _kept.clear()
+        found = _kept[key] = compute()
+    return found
+
+
+def without_known(data: Any, known: set[str]) -> Any:
+    """Copy a page's data without the long diffs whose keys are `known`, and add the keys of the others."""
+    if isinstance(data, list) and data and isinstance(data[0], dict):
+        return [without_known(item, known) for item in data]
+    if not isinstance(data, dict):
+        return data
+    if not (key := data.get("source_key")) or "source" not in data:
+        return {name: without_known(value, known) for name, value in data.items()}
+    if key in known:
+        return {**data, "source": None}
+    known.add(key)
+    return data
