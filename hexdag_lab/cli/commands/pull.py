@@ -1,0 +1,45 @@
+"""The command that writes a run's changes into the project's files: `pull`."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from pathlib import Path
+
+from ...core.base.errors import Refused
+from ...core.base.safe_text import visible
+from ...lab.lab import connection_of
+from ..parser import Commands, watched
+
+
+def add(commands: Commands) -> None:
+    """Add it to the parser."""
+    text = "write a run's approved changes into a file, and print the diff and a commit message"
+    pull = commands.add("pull", _pull, text, "run")
+    pull.add_argument("file", help="a Python file, a notebook, or the folder of a project")
+    pull.add_argument("--check", action="store_true", help="write nothing, and exit with 1 if the file is behind")
+
+
+def _pull(options: argparse.Namespace) -> int:
+    from ...lab.pull.pull import pull
+
+    with watched(options.store) as lab:
+        state = lab.open_run(options.run).state
+        try:
+            pulled = pull(connection_of(lab), state, Path(options.file), check=options.check)
+        except Refused as refused:
+            if refused.rule != "pull-conflict" or not options.check:
+                raise
+            print(f"hexdag-lab: {refused}", file=sys.stderr)
+            return 1
+    if pulled.diff:
+        print("\n".join(map(visible, f"{pulled.diff}\n{pulled.message}".rstrip("\n").split("\n"))))
+    elif not pulled.left_out:
+        print(f"{options.file} has all changes of run {options.run}")
+    remarks = [*pulled.left_out, *pulled.notes]
+    remarks += [f"your edits stay, and are not in the run: {', '.join(pulled.kept)}"] if pulled.kept else []
+    if options.check and pulled.diff:
+        remarks.append(f"{options.file} is behind run {options.run}; without --check, this is written")
+    for remark in remarks:
+        print(f"hexdag-lab: {remark}", file=sys.stderr)
+    return 1 if pulled.left_out or (options.check and pulled.diff) else 0

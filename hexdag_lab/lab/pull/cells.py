@@ -1,0 +1,170 @@
+"""A cell of Python text: what it defines, and where. Its text is parsed, and never run."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import NamedTuple, TypeVar
+
+from ...core.dag.code.source_text import first_line, is_node
+from ...core.dag.source.pieces import Function, bound_by, last_line, lines_of, parsed
+
+_MAGIC = re.compile(r"\s*([\w., ]+=\s*)?[%!?]|.*\?\s*$|\s*(cat|cd|conda|ls|mkdir|pip|pwd|run|time|uv)\s")
+_PYTHON_MAGICS = re.compile(r"\s*%%(time|capture|prun)\b")  #: cell magics that run their body in the notebook
+
+N = TypeVar("N", bound=ast.AST)
+
+
+@dataclass(frozen=True, eq=False)
+class Cell:
+    """A Python file, or a code cell of a notebook. `index` counts all cells of the notebook; a new cell has none."""
+
+    file: str
+    index: int | None
+    text: str
+    in_notebook: bool = False
+
+    @cached_property
+    def lines(self) -> list[str]:
+        """The lines, with their ends."""
+        return lines_of(self.text)
+
+    @property
+    def newline(self) -> str:
+        """The end of its first line."""
+        return found[0] if (found := re.search(r"\r\n?|\n", self.text)) else "\n"
+
+    @cached_property
+    def _parsed(self) -> ast.Module | SyntaxError:
+        lines = [line.rstrip("\r\n") for line in self.lines]
+        if self.in_notebook and self.text.lstrip().startswith("%%") and not _PYTHON_MAGICS.match(self.text):
+            lines = []
+        while True:
+            try:
+                return parsed("\n".join(lines))
+            except SyntaxError as error:
+                if not (self.in_notebook and _mask_magic(lines, (error.lineno or 0) - 1)):
+                    return error
+
+    @property
+    def error(self) -> str:
+        """Why it is not Python; "" if it is."""
+        found = self._parsed
+        return f"{self.where(found.lineno or 1)}: syntax error: {found.msg}" if isinstance(found, SyntaxError) else ""
+
+    @property
+    def tree(self) -> ast.Module:
+        """Its syntax tree, with a placeholder for each magic; empty if it has a syntax error."""
+        return self._parsed if isinstance(self._parsed, ast.Module) else ast.Module([], [])
+
+    @cached_property
+    def bindings(self) -> dict[str, list[Place]]:
+        """The statements that bind each global name, also those in `if`, `try` and `with`."""
+        found: dict[str, list[Place]] = {}
+        for top in self.tree.body:
+            for statement in _global_statements(top):
+                for name in bound_by(statement):
+                    found.setdefault(name, []).append(Place(self, statement, top))
+        return found
+
+    @cached_property
+    def parents(self) -> dict[ast.AST, ast.AST]:
+        """The parent of each part of the tree."""
+        return {child: node for node in ast.walk(self.tree) for child in ast.iter_child_nodes(node)}
+
+    @cached_property
+    def decorated(self) -> list[Function]:
+        """The functions with `@node`, at any depth."""
+        return [node for node in self.parents if isinstance(node, Function) and any(map(is_node, node.decorator_list))]
+
+    @cached_property
+    def calls(self) -> dict[str, list[ast.Call]]:
+        """The calls by the last name of what they call: "of" for `hx.Dag.of(…)`."""
+        found: dict[str, list[ast.Call]] = {}
+        for call in self.find(ast.Call):
+            found.setdefault(getattr(call.func, "attr", getattr(call.func, "id", "")), []).append(call)
+        return found
+
+    def find(self, kind: type[N]) -> Iterator[N]:
+        """Yield all parts of the tree that have a type."""
+        return (node for node in self.parents if isinstance(node, kind))
+
+    def around(self, node: ast.AST) -> list[ast.AST]:
+        """Return a part of the tree and all that contains it, up to its top-level statement."""
+        found = [node]
+        while self.parents[found[-1]] is not self.tree:
+            found.append(self.parents[found[-1]])
+        return found
+
+    def place(self, node: ast.stmt | ast.expr) -> Place:
+        """Return the place of a part of the tree."""
+        top = self.around(node)[-1]
+        assert isinstance(top, ast.stmt)
+        return Place(self, node, top)
+
+    def where(self, line: int) -> str:
+        """Name a line, for messages."""
+        cell = f", cell {self.index + 1}" if self.in_notebook and self.index is not None else ""
+        return f"{self.file}{cell}, line {line}"
+
+    def span(self, node: ast.stmt | ast.expr) -> tuple[int, int]:
+        """Return the offsets of a part of the tree in the text."""
+        return self.offset(node.lineno, node.col_offset), self.offset(node.end_lineno or 0, node.end_col_offset or 0)
+
+    def offset(self, line: int, column: int = 0) -> int:
+        """Return the offset of a line, counted from 1, and a column, counted in bytes as `ast` does."""
+        before = self.lines[line - 1].encode()[:column].decode() if column else ""
+        return sum(map(len, self.lines[: line - 1])) + len(before)
+
+    def spliced(self, start: int, end: int, text: str) -> Cell:
+        """Return the cell with a part of its text replaced."""
+        return replace(self, text=self.text[:start] + text + self.text[end:])
+
+
+class Place(NamedTuple):
+    """A statement or an expression of a cell, with the top-level statement that contains it."""
+
+    cell: Cell
+    node: ast.stmt | ast.expr
+    top: ast.stmt
+
+    @property
+    def where(self) -> str:
+        """Its line, for messages."""
+        return self.cell.where(self.node.lineno)
+
+    @property
+    def text(self) -> str:
+        """Its text. That of a function or a class has whole lines, with decorators and closing comments."""
+        if isinstance(self.node, Function | ast.ClassDef):
+            return "".join(self.cell.lines[first_line(self.node) - 1 : last_line(self.node, self.cell.lines)])
+        return self.cell.text[slice(*self.cell.span(self.node))]
+
+    @property
+    def indent(self) -> str:
+        """The indentation of its first line."""
+        line = self.cell.lines[self.node.lineno - 1]
+        return line[: len(line) - len(line.lstrip(" \t"))]
+
+
+def _global_statements(node: ast.AST) -> Iterator[ast.stmt]:
+    if isinstance(node, ast.If | ast.Try | ast.With | ast.ExceptHandler):
+        for child in ast.iter_child_nodes(node):
+            yield from _global_statements(child)
+    elif isinstance(node, ast.stmt):
+        yield node
+
+
+def _mask_magic(lines: list[str], index: int) -> bool:
+    """Replace a magic or a shell command with a placeholder, if the line is one."""
+    if not 0 <= index < len(lines) or not _MAGIC.match(lines[index]):
+        return False
+    line = lines[index]
+    lines[index] = line[: len(line) - len(line.lstrip())] + "0"
+    while line.endswith("\\") and index + 1 < len(lines):
+        index += 1
+        line, lines[index] = lines[index], ""
+    return True

@@ -1,0 +1,84 @@
+"""A Python file or a notebook as cells of text, and back as bytes. A Python file has one cell."""
+
+from __future__ import annotations
+
+import io
+import json
+import tokenize
+import warnings
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from ...core.base.errors import Refused
+from .cells import Cell
+from .notebook_json import source_of, with_cells
+
+_BOM = b"\xef\xbb\xbf"
+
+
+class Document(NamedTuple):
+    """A file as it was read."""
+
+    name: str
+    data: bytes
+    encoding: str
+    cells: tuple[Cell, ...]
+
+    def with_cells(self, cells: Sequence[Cell]) -> bytes:
+        """Return the bytes of the file with other cells. Raises `Refused` if its encoding lacks a character."""
+        if self.cells[0].in_notebook:
+            old = self.data.decode(self.encoding)
+            text = with_cells(old, [(cell.index, cell.text) for cell in cells])
+            if problem := "" if _invalid(old) else _invalid(text):
+                raise _unreadable(f"{self.name} would be no valid notebook: {problem}", "copy the change by hand")
+        else:
+            text = cells[0].text
+        try:
+            return text.encode(self.encoding)
+        except UnicodeEncodeError as error:
+            what = f"{self.name} is saved as {self.encoding}, which has no {error.object[error.start]!r}"
+            raise _unreadable(what, "save it as UTF-8, without its coding comment") from None
+
+
+def document_of(name: str, data: bytes) -> Document:
+    """Read a file. Raises `Refused` for one that Python or Jupyter could not read."""
+    if name.lower().endswith(".ipynb"):
+        return _notebook(name, data)
+    try:
+        encoding, _ = tokenize.detect_encoding(io.BytesIO(data).readline)
+        text = data.decode(encoding)
+    except (SyntaxError, UnicodeError):
+        what = f"{name} is neither UTF-8 nor in an encoding that it declares"
+        raise _unreadable(what, "save it as UTF-8, or begin it with a line such as # coding: latin-1") from None
+    return Document(name, data, encoding, (Cell(name, 0, text),))
+
+
+def _notebook(name: str, data: bytes) -> Document:
+    encoding = "utf-8-sig" if data.startswith(_BOM) else "utf-8"
+    try:
+        notebook = json.loads(data.decode(encoding))
+        if notebook["nbformat"] != 4 or not isinstance(notebook["nbformat_minor"], int):
+            raise ValueError(f"it has format {notebook['nbformat']}, not 4")
+        code = [(index, cell) for index, cell in enumerate(notebook["cells"]) if cell["cell_type"] == "code"]
+        cells = tuple(Cell(name, index, source_of(cell), in_notebook=True) for index, cell in code)
+    except (ValueError, LookupError, TypeError, RecursionError) as error:
+        why = f"it lacks {error}" if isinstance(error, KeyError) else str(error)
+        raise _unreadable(f"{name} is not a notebook: {why}", "repair it, or save it again in Jupyter") from None
+    return Document(name, data, encoding, cells)
+
+
+def _invalid(text: str) -> str:
+    """Return why a text is no valid notebook; "" if it is one."""
+    import nbformat
+
+    try:
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            nbformat.validate(json.loads(text))
+    except nbformat.ValidationError as error:
+        return str(error.message)
+    return ""
+
+
+def _unreadable(what: str, fix: str) -> Refused:
+    return Refused(what, rule="pull-file", fix=fix)

@@ -1,0 +1,125 @@
+"""Reads the files that a pull may change, and writes them: all or none."""
+
+from __future__ import annotations
+
+import ast
+import json
+import os
+import stat
+import subprocess
+import sys
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from ...core.base.errors import Refused
+from . import renaming
+from .documents import Document, document_of
+
+_NOT_SOURCE = frozenset({"__pycache__", "build", "dist", "node_modules", "site-packages"})
+
+
+def read(target: Path) -> list[Document]:
+    """Read the modules in a folder, or a file and then the modules beside it that it imports."""
+    if target.is_dir():
+        found: dict[Path, Document] = {}
+        for path in _modules_in(target):
+            with suppress(Refused, OSError):  # Python could not import it either
+                found.setdefault(path.resolve(), document_of(str(path), path.read_bytes()))
+        return list(found.values())
+    if not target.exists():
+        raise Refused(f"there is no {target}", rule="pull-file", fix="name the file that defines the run's nodes")
+    if target.suffix.lower() not in (".py", ".ipynb"):
+        raise Refused(f"cannot pull into {target}", rule="pull-file", fix="name a .py file, a notebook or a folder")
+    found, todo = {}, [target]
+    for path in todo:  # grows during the loop
+        if path.resolve() not in found:
+            document = found[path.resolve()] = document_of(str(path), path.read_bytes())
+            todo += _imported(document, target)
+    return list(found.values())
+
+
+def _modules_in(folder: Path) -> Iterator[Path]:
+    for path in sorted(folder.iterdir()):
+        if path.name.startswith("."):
+            continue
+        if not path.is_dir():
+            yield from [path] if path.suffix == ".py" else []
+        elif not (path.is_symlink() or path.name in _NOT_SOURCE or _is_environment(path)):
+            yield from _modules_in(path)
+
+
+def _is_environment(folder: Path) -> bool:
+    return (folder / "pyvenv.cfg").exists() or (folder / "conda-meta").exists()
+
+
+def _imported(document: Document, target: Path) -> Iterator[Path]:
+    roots = [target.parent, target.resolve().parent]
+    while (roots[-1] / "__init__.py").exists() and roots[-1].parent != roots[-1]:
+        roots.append(roots[-1].parent)
+    for cell in document.cells:
+        names = [(0, alias.name) for node in cell.find(ast.Import) for alias in node.names]
+        for node in cell.find(ast.ImportFrom):
+            names += [(node.level, f"{node.module or ''}.{name}") for name in ("", *(a.name for a in node.names))]
+        for level, name in names:
+            for root in [Path(document.name).parent.joinpath(*[".."] * (level - 1))] if level else roots:
+                base = root.joinpath(*name.split("."))
+                paths = (base.parent / f"{base.name}.py", base / "__init__.py")
+                yield from (Path(os.path.normpath(path)) for path in paths if path.is_file())
+
+
+def write(new: Mapping[str, bytes], old: Mapping[str, bytes]) -> None:
+    """Give files new content. Links stay links, and modes stay.
+
+    Raises:
+        Refused: If a file cannot be written, or no longer has its old content. Nothing is written then.
+    """
+    moves: list[list[str]] = []
+    try:
+        for name, data in new.items():
+            file = Path(name).resolve()
+            if not (file.stat().st_mode & 0o222 and os.access(file, os.W_OK)):
+                raise _unwritten(f"{name} is read-only", f"make it writable: chmod u+w {name}")
+            staged, backup = (file.with_name(f".{file.name}.hexdag-{kind}") for kind in ("new", "old"))
+            moves.append([str(staged), str(file), str(backup)])
+            _stage(staged, data, file)
+            if len(new) > 1:
+                _stage(backup, old[name], file)
+        if changed := [name for name in new if Path(name).read_bytes() != old[name]]:
+            raise _unwritten(f"{changed[0]} was saved during the pull", "pull again")
+    except BaseException as error:
+        for staged_name, _, backup_name in moves:
+            for path in (staged_name, backup_name):
+                with suppress(OSError):
+                    Path(path).unlink()
+        if isinstance(error, OSError):
+            raise _unwritten(f"cannot write {name}: {error.strerror}", "check its folder and the disk") from error
+        raise
+    _rename(moves)
+
+
+def _stage(path: Path, data: bytes, original: Path) -> None:
+    like = original.stat()
+    path.unlink(missing_ok=True)  # left by a pull that was killed
+    with open(path, "xb", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+        file.write(data)
+        file.flush()
+        with suppress(OSError):
+            os.fchown(file.fileno(), like.st_uid, like.st_gid)
+        os.fchmod(file.fileno(), stat.S_IMODE(like.st_mode))
+        os.fsync(file.fileno())
+
+
+def _rename(moves: list[list[str]]) -> None:
+    if len(moves) == 1:
+        renaming.rename_all(moves)
+        return
+    command = [sys.executable, "-I", "-S", renaming.__file__, json.dumps(moves)]
+    child = subprocess.Popen(command, stderr=subprocess.PIPE, text=True, start_new_session=True)
+    _, said = child.communicate()  # unlike `subprocess.run`, this does not kill the child after Ctrl-C
+    if child.returncode:
+        raise _unwritten(f"cannot replace the files: {said.strip()}", "check their folders")
+
+
+def _unwritten(what: str, fix: str) -> Refused:
+    return Refused(f"{what}, so nothing was written", rule="pull-file", fix=fix)

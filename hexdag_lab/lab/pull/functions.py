@@ -1,0 +1,167 @@
+"""Merges the function of a node that the file has."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator
+
+from ...core.dag.code.source_text import tree_bytes
+from ...core.dag.source.pieces import Function, Piece, parsed
+from .cells import Place
+from .definitions import check_order, decorated, decorators_of, overwritten, remarks_in, renamed
+from .helpers import Helpers
+from .history import NodeHistory, NodeState
+from .problems import MergeConflict, Unwritable
+from .project import only
+from .settings import editable, respecify, settings_of
+from .workspace import Workspace, has_change
+
+
+def function_changes(history: NodeHistory) -> Iterator[tuple[NodeState, Piece]]:
+    """Yield each state with a new function, and that function as the file gets it: with the owner's decorators."""
+    decorators: list[str] = []
+    for state in history.changes(lambda state: state.code.function.text):
+        function = state.code.function
+        own = decorators_of(function)
+        decorators = own if state.own_code else decorators
+        keeps = function.kind == "function" and decorators and not own
+        yield state, decorated(function, decorators) if keeps else function
+
+
+def latest_function(history: NodeHistory) -> tuple[NodeState, Piece]:
+    """Return the function that the file should have, with the state that brought it."""
+    return list(function_changes(history))[-1]
+
+
+class Functions:
+    """Decides for each node whose function counts, and writes the run's."""
+
+    def __init__(self, space: Workspace, helpers: Helpers) -> None:
+        self._space, self._helpers = space, helpers
+        self._users: dict[ast.AST, list[str]] = {}  # the nodes of the run that share each function of the file
+        self._pulled = 0  # the latest version of which the file has a proposed text
+        for name, history in space.nodes.items():
+            found = space.functions(name, space.before)
+            if found and history.removed is None:
+                self._users.setdefault(found[-1].node, []).append(name)
+            mine = self._mine(name)
+            for state, function in function_changes(history):
+                if function.identity in mine and not state.in_file and function.proposed:
+                    earlier = {one.identity for one in history.functions()[: history.states.index(state) + 1]}
+                    self._pulled = max(self._pulled, 0 if function.identity in earlier else state.version.number)
+
+    def _mine(self, name: str) -> set[bytes]:
+        """Return the identities of a node's function in the file as it was read."""
+        before = self._space.before
+        if found := self._space.functions(name, before):
+            return before.project.identities(found[-1], "")
+        site = before.get(name)
+        return {tree_bytes(parsed(f"({site.given.text})"))} if site and site.given else set()
+
+    def sharing(self, name: str) -> list[str]:
+        """Return the other nodes that the file makes of a node's function."""
+        found = self._space.functions(name, self._space.before)
+        return [other for other in self._users.get(found[-1].node, ()) if other != name] if found else []
+
+    def is_edited(self, history: NodeHistory) -> bool:
+        """Whether the file has a function for a node that the run has never had."""
+        known = (*history.functions(), *(function for _, function in function_changes(history)))
+        return self._mine(history.name).isdisjoint(function.identity for function in known)
+
+    def merge(self, history: NodeHistory) -> bool:
+        """Bring a node's function up to date. Returns whether the file has the run's function now."""
+        space, name = self._space, history.name
+        changes, mine = list(function_changes(history)), self._mine(name)
+        (state, theirs), places = changes[-1], space.functions(name, space.before)
+        if theirs.identity in mine or history.last.code.function.identity in mine:
+            if len(places) > 1 and not state.own_code:
+                only(places, name)
+            if places and self._has_older_remarks(places[-1], changes):
+                self._write(history, state, theirs)
+            return True
+        if self.is_edited(history):
+            bases = [one for was, one in changes if was.own_code or was.version.number <= self._pulled]
+            was_pulled = len(changes) > 1 and places and has_change(places[-1].text, changes[-2][1].text, theirs.text)
+            if was_pulled or (bases and bases[-1].identity == theirs.identity):
+                space.kept += [name] if places and theirs.name else []
+                return False
+            where = only(places, name).where if places else space.before.one(name).place.where
+            text = f"{name} was changed both in {where} and in the run (v{state.version.number})"
+            raise MergeConflict(f"{text}; undo the edit in the file, or give it to the run with run.reload({name})")
+        self._write(history, state, theirs)
+        if places and (lost := self._own_remarks(places[-1], history)):
+            space.notes.append(f"{name}: the run's function replaces your comment {lost[0]}")
+        if theirs.text != state.code.function.text:
+            kept = ", ".join(f"@{one}" for one in decorators_of(theirs))
+            space.notes.append(f"{name} keeps {kept}, which the run's function lacks; remove it for the run's results")
+        return True
+
+    @staticmethod
+    def _has_older_remarks(place: Place, changes: list[tuple[NodeState, Piece]]) -> bool:
+        """Whether only the comments differ, and the run has changed them."""
+        if len(changes) < 2 or changes[-1][0].own_code or changes[-2][1].identity != changes[-1][1].identity:
+            return False
+        mine, old, new = (remarks_in(text) for text in (place.text, changes[-2][1].text, changes[-1][1].text))
+        return mine == old != new
+
+    @staticmethod
+    def _own_remarks(place: Place, history: NodeHistory) -> list[str]:
+        known = "\n".join(remark for function in history.functions() for remark in remarks_in(function.text))
+        return [remark for remark in remarks_in(place.text) if remark not in known and remark.startswith("#")]
+
+    def _write(self, history: NodeHistory, state: NodeState, theirs: Piece) -> None:
+        space, name = self._space, history.name
+        check_writable(theirs)
+        space.taken.add(state.version.number)
+        site, places = space.sites.get(name), space.functions(name, space.sites)
+        if site is not None and site.is_call and not (places and theirs.name):
+            self._give_own(name, theirs, state.version.number)
+            return
+        place = only(places, name)
+        mine = space.project.identities(place, "")
+        if theirs.identity in mine and remarks_in(place.text) == remarks_in(theirs.text):
+            return  # it was written for another node
+        others = [one for one in self.sharing(name) if place in space.functions(one, space.sites)]
+        others = [one for one in others if latest_function(space.nodes[one])[1].identity != theirs.identity]
+        caller = "" if state.own_code else self._helpers.caller(place, mine - {theirs.identity})
+        if site is not None and site.is_call and (others or caller):
+            self._give_own(name, theirs, state.version.number)
+            return
+        if caller:
+            text = f"{caller} calls {name} as it is in {place.where}, but the run has another function for that node"
+            raise MergeConflict(f"{text}; let {caller} call a copy of it")
+        if not theirs.name:
+            raise Unwritable(f"its function is now {theirs.text}, which cannot replace a def; use hx.NodeSpec for it")
+        for other in [] if state.own_code else others:
+            if (found := space.sites.get(other)) is None or not found.is_call:
+                raise Unwritable(f"{other} shares its function, and stays as it is; give one a function of its own")
+            was, old = latest_function(space.nodes[other])
+            self._give_own(other, old, was.version.number)
+        place = only(space.functions(name, space.sites), name)
+        assert isinstance(place.node, Function)
+        space.project = overwritten(space.project, place, renamed(theirs.text, place.node.name))
+        check_order(space.project, space.anchor(name))
+
+    def _give_own(self, name: str, function: Piece, version: int) -> None:
+        """Let the call that makes a node use another function, which is defined above it."""
+        space = self._space
+        check_writable(function)
+        site = editable(space, name)
+        settings, file, expression = settings_of(space.sites, site), site.place.cell.file, function.text
+        if function.name:
+            if site.functions and site.functions[-1].cell.file != file:
+                raise Unwritable("it shares a function of another module; give it a function of its own")
+            expression = f"{getattr(site.functions and site.functions[-1].node, 'name', function.name)}_v{version}"
+            while (found := space.project.bound(file, expression)) and (
+                function.identity not in space.project.identities(found[-1], "")
+            ):
+                expression += "_"
+            if not found:
+                space.project = space.project.inserted(site.place, renamed(function.text, expression))
+        respecify(space, name, expression, settings)
+
+
+def check_writable(function: Piece) -> None:
+    """Raise `Unwritable` if the text of a function is not all of it."""
+    if function.lacks:
+        raise Unwritable(f"the run's text of its function lacks {function.lacks}; copy it by hand")

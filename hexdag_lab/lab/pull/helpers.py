@@ -1,0 +1,189 @@
+"""Merges the helpers, classes, constants and imports that nodes use."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Callable, Iterable
+from typing import NamedTuple
+
+from ...core.dag.code.source_text import tree_bytes
+from ...core.dag.code_text import is_text
+from ...core.dag.source.pieces import Function, Piece, assigned, bound_by, global_names, is_plain_value
+from .cells import Place
+from .definitions import check_order, overwritten
+from .history import NodeHistory
+from .problems import MergeConflict, Unwritable
+from .project import only
+from .workspace import Workspace, has_change
+
+
+class Use(NamedTuple):
+    """A definition as a node has used it since a version. `owners`: it came from the owner's file."""
+
+    node: str
+    version: int
+    piece: Piece
+    owners: bool
+
+
+class Helpers:
+    """Knows each definition that a name of the project has had in the run. `home` returns the file of a node."""
+
+    def __init__(self, space: Workspace, home: Callable[[str], str]) -> None:
+        self._space, self._home = space, home
+        self._first: dict[tuple[str, str], dict[bytes, Use]] = {}  # the first use of each definition
+        self._wanted: dict[tuple[str, str], dict[bytes, str]] = {}  # a node of the latest version that uses it
+        states = [(history, state) for history in space.nodes.values() for state in history.states]
+        for history, state in sorted(states, key=lambda pair: pair[1].version.number):
+            for piece in state.code.pieces:
+                owners = not piece.proposed and (state.own_code or is_text(state.spec))
+                key, use = self._key(history.name, piece), Use(history.name, state.version.number, piece, owners)
+                self._first.setdefault(key, {}).setdefault(piece.identity, use)
+                if state is history.last and history.removed is None:
+                    self._wanted.setdefault(key, {}).setdefault(piece.identity, history.name)
+
+    def _file(self, node: str, piece: Piece) -> str:
+        return self._space.before.project.file_of(piece.module) or "" if piece.module else self._home(node)
+
+    def _key(self, node: str, piece: Piece) -> tuple[str, str]:
+        file = self._file(node, piece)
+        found = [] if piece.kind == "import" else self._space.before.project.defined(file, piece.name)
+        return found[-1].cell.file if found else file or piece.module, piece.name
+
+    def caller(self, function: Place, identities: set[bytes]) -> str:
+        """Return a node that calls a function as a helper, and needs it as it is; "" if there is none."""
+        wanted = self._wanted.get((function.cell.file, bound_by(function.node)[0]), {})
+        return next((node for identity, node in wanted.items() if identity in identities), "")
+
+    def merge(self, history: NodeHistory, needed: Iterable[str], imports: Iterable[Piece] = ()) -> None:
+        """Bring the names that a node uses up to date, and add the `needed` ones that the file lacks."""
+        names, pieces, todo = set(needed), [*imports, *history.last.code.pieces], dict[Piece, None]()
+        for piece in (*reversed(pieces), *reversed(pieces)):  # twice, for helpers that call each other
+            is_needed = piece.name.partition(".")[0] in names or piece.kind == "statement" or bool(piece.module)
+            if piece not in todo and self._is_behind(history.name, piece, is_needed and bool(names or piece.name)):
+                todo[piece] = None
+                names |= global_names(piece.text)
+        future = [one for one in pieces if needed and one.text.startswith("from __future__")]
+        for piece in (*future, *filter(todo.__contains__, pieces)):
+            if piece not in future or self._is_behind(history.name, piece, is_needed=True):
+                self._write(history, piece)
+
+    def _found(self, file: str, piece: Piece) -> list[Place]:
+        project = self._space.project
+        if piece.kind == "statement":
+            cells = project.files.get(file, [])
+            return [cell.place(one) for cell in cells for one in cell.tree.body if tree_bytes(one) == piece.identity]
+        return project.bound(file, piece.name) if piece.kind == "import" else project.defined(file, piece.name)
+
+    def _is_behind(self, node: str, piece: Piece, is_needed: bool) -> bool:
+        """Whether a piece has to be written. Raises `MergeConflict`, `Unwritable`."""
+        space, file, key = self._space, self._file(node, piece), self._key(node, piece)
+        first = self._first.get(key, {})
+        theirs = first.get(piece.identity, Use(node, 0, piece, owners=False))
+        if piece.kind == "module" or not file:
+            if theirs.owners or (file and (len(first) == 1 or piece.text in space.project.files[file][0].text)):
+                return False
+            if piece.kind != "module" and self._is_provided(node, piece):
+                return False
+            raise Unwritable(f"it uses the module {piece.module} of its proposer; get that file, and pull its folder")
+        found = self._found(file, piece)
+        if not found:
+            root = piece.name.partition(".")[0]
+            return is_needed and not (theirs.owners and space.before.project.reads(file, root))
+        if piece.kind == "statement" or piece.origin:
+            return False
+        mine = space.project.identities(found[-1], piece.name)
+        if piece.identity in mine:
+            return False
+        known = next((first[identity] for identity in mine if identity in first), None)
+        if known is None:
+            return self._replaces_unknown(theirs, found[-1], first.values())
+        user = self._wanted.get(key, {}).get(known.piece.identity)
+        if user is not None and theirs.owners:
+            return known.owners and known.version < theirs.version
+        if user is not None and not (known.owners and known.version > theirs.version):
+            raise _shared(piece.name, node, user, found[-1])
+        return user is None
+
+    def _is_provided(self, node: str, piece: Piece) -> bool:
+        """Whether the node's file has a name of its own for what the proposer imported from elsewhere."""
+        imports = [one for one in self._space.nodes[node].last.code.pieces if one.origin == piece.module]
+        found = [self._space.project.defined(self._home(node), one.name) for one in imports]
+        identities = [self._space.project.identities(places[-1], piece.name) for places in found if places]
+        return any(piece.identity in one for one in identities)
+
+    def _replaces_unknown(self, theirs: Use, mine: Place, uses: Iterable[Use]) -> bool:
+        """Whether the run's definition replaces one that the run has never seen."""
+        piece, earlier = theirs.piece, [use for use in uses if use.version < theirs.version]
+        is_plain = all(map(is_plain_value, self._space.project.identities(mine, piece.name)))
+        computed = piece.by_value and not is_plain
+        if theirs.owners:
+            self._space.kept += [] if computed else [piece.name]
+            return False
+        if computed and any(use.owners for use in earlier) and assigned(mine.node):
+            return True  # the expression gave the value that the run had before
+        if computed:
+            self._space.notes.append(f"{piece.name} stays as it is in {mine.where}; the run may have another value")
+            return False
+        if has_change(mine.text, earlier[-1].piece.text if earlier else "", piece.text):
+            self._space.kept.append(piece.name)
+            return False
+        text = f"{piece.name}, which {theirs.node} uses, is different in {mine.where} and in the run (v{theirs.version})"
+        raise MergeConflict(f"{text}; undo the edit in the file, or rename {piece.name} there")
+
+    def _write(self, history: NodeHistory, piece: Piece) -> None:
+        space, file = self._space, self._file(history.name, piece)
+        if piece.lacks:
+            raise Unwritable(f"the run has no text for {piece.name} ({piece.lacks}); define {piece.name} in {file}")
+        if piece.origin and space.project.file_of(piece.origin) == file:
+            raise Unwritable(f"it imports {piece.origin}, which is the file itself; copy it by hand")
+        if found := self._found(file, piece):
+            place = only(found, piece.name)
+            if len(bound_by(place.node)) > 1 or isinstance(place.node, ast.Import | ast.ImportFrom):
+                raise MergeConflict(f"the run has another {piece.name} than {place.where}; remove it there")
+            space.project = overwritten(space.project, place, piece.text)
+        else:
+            self._add(history.name, piece, file)
+        check_order(space.project, self._found(file, piece)[-1])
+        use = self._first.get(self._key(history.name, piece), {}).get(piece.identity)
+        space.taken |= {use.version} if use and found else set()
+
+    def _add(self, node: str, piece: Piece, file: str) -> None:
+        """Define a name above the node's function, and above all else that reads it."""
+        space, project = self._space, self._space.project
+        cells, anchor = project.files[file], self._space.anchor(node)
+        readers = [anchor] if anchor.cell.file == file else []
+        for cell in cells if piece.name and not project.executed else ():
+            tops = (cell.place(top) for top in cell.tree.body if isinstance(top, Function | ast.ClassDef))
+            readers += [place for place in tops if piece.name in place.text and piece.name in global_names(place.text)]
+        if not readers:
+            readers = [cells[-1].place(top) for top in cells[-1].tree.body if isinstance(top, Function)][:1]
+        if not readers:
+            space.project = project.appended(cells[-1], piece.text)
+            return
+        first = min(readers, key=lambda place: (cells.index(place.cell), place.top.lineno))
+        body = first.cell.tree.body
+        above = body[body.index(first.top) - 1] if body.index(first.top) else None
+        if piece.kind == "import":
+            space.project = project.with_import(first, piece.text)
+        elif piece.kind == "constant" and above is not None and assigned(above):
+            space.project = project.inserted_below(first.cell.place(above), piece.text)
+        else:
+            space.project = project.inserted(first, piece.text)
+
+    def drop_unused(self) -> None:
+        """Remove what an earlier pull has brought, if neither the run nor the file uses it any more."""
+        space = self._space
+        for (file, name), first in reversed(self._first.items()):
+            found = space.project.bound(file, name) if name and (file, name) not in self._wanted else []
+            if len(found) != 1 or isinstance(found[0].node, ast.Import | ast.ImportFrom):
+                continue
+            uses = [first[identity] for identity in space.project.identities(found[0], name) if identity in first]
+            was_used = any(any(space.before.project.uses(one)) for one in space.before.project.bound(file, name))
+            if uses and uses[0].piece.proposed and was_used and not any(space.project.uses(found[0])):
+                space.project = space.project.without(found[0])
+
+
+def _shared(name: str, node: str, other: str, place: Place) -> MergeConflict:
+    text = f"{node} and {other} use different versions of {name} in the run, but {place.where} can hold only one"
+    return MergeConflict(f"{text}; give both nodes the same {name}, or rewrite one with a helper of another name")

@@ -1,0 +1,193 @@
+"""What each node of a run has been, and which of its states came from the owner's own file."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterator, Mapping
+from contextlib import suppress
+from pathlib import PurePath
+from typing import Any, NamedTuple
+
+from ...core.dag.changeset import Changeset
+from ...core.dag.code.secrets import masked
+from ...core.dag.code_text import REPLACED, full_source, is_text, own_params, undecorated
+from ...core.dag.dag import Dag
+from ...core.dag.diff import diff_of
+from ...core.dag.node import CALLBACKS, DEFAULTS, MODELS, NodeSpec, part_of
+from ...core.dag.source.definitions import Definition, NodeSource
+from ...core.dag.source.literals import Literals
+from ...core.dag.source.pieces import NodeCode, Piece, code_in, global_names, parsed, value_identity
+from ...core.dag.source.text_diff import FunctionText
+from ...core.dag.text.spec_data import PLAIN_FIELDS
+from ...core.machine.state import AS_IN, RunState, Version
+
+PLAIN_OPTIONS = (*(name for name in PLAIN_FIELDS if name != "blob"), "requires", "cost")
+OPTIONS = (*PLAIN_OPTIONS, *CALLBACKS, *MODELS, "outputs")
+_NO_CODE = NodeCode(Piece("", "", "constant", "", b"", lacks="its source"), ())
+
+
+class Setting(NamedTuple):
+    """The name of a parameter, or of an option."""
+
+    name: str
+    is_param: bool
+
+
+class Value(NamedTuple):
+    """The value of a setting as an expression, with the imports that it needs."""
+
+    text: str
+    identity: bytes
+    imports: tuple[Piece, ...] = ()
+    lacks: str = ""
+
+
+class NodeState(NamedTuple):
+    """A node in one version.
+
+    Attributes:
+        module: The module of its function.
+        deps: The upstreams that no parameter names.
+        in_file: Whether the version is what the file defined: its first, or one that a notebook's cells made.
+        own_code: Whether its function came from the owner's file, also by `reload`.
+    """
+
+    version: Version
+    spec: NodeSpec
+    module: str
+    code: NodeCode
+    settings: Mapping[Setting, Value]
+    deps: frozenset[str]
+    in_file: bool
+    own_code: bool
+
+
+class NodeHistory(NamedTuple):
+    """The states of a node, first to last. `removed`: the version that removed it, if the run no longer has it."""
+
+    name: str
+    states: list[NodeState]
+    removed: Version | None = None
+
+    @property
+    def last(self) -> NodeState:
+        return self.states[-1]
+
+    def changes(self, part: Callable[[NodeState], Hashable]) -> Iterator[NodeState]:
+        """Yield the first state, and those in which a part of the node became different."""
+        for index, state in enumerate(self.states):
+            if index == 0 or part(state) != part(self.states[index - 1]):
+                yield state
+
+    def functions(self) -> list[Piece]:
+        """Return all functions that it has had, also the one that a text replaced before this run was forked."""
+        first = self.states[0].spec
+        replaced = _code_of_text(str(first.params.get(REPLACED, "")), first.code.name) if is_text(first) else _NO_CODE
+        return [replaced.function, *(state.code.function for state in self.states)]
+
+
+def histories(state: RunState, *, notebook: bool, earlier: FunctionText) -> dict[str, NodeHistory]:
+    """Return the history of each node, except those that hand on parts of a result.
+
+    Args:
+        state: The run.
+        notebook: Whether the file is a notebook, whose cells may have changed the run themselves.
+        earlier: Finds the functions of nodes that earlier releases have stored.
+    """
+    found: dict[str, NodeHistory] = {}
+    before, owner, modules = Dag.of(), state.versions[0].by, set[str]()
+    for version in state.versions:
+        dag, change = version.dag, diff_of(Changeset.between(before, version.dag))
+        seat = state.seats.get(version.by)
+        from_cells = version.reason.startswith(AS_IN) and seat is not None and seat.human
+        in_file = version.number == 1 or (notebook and from_cells)
+        touched = {*change.added, *change.changed, *(down for _, down in (*change.edges_added, *change.edges_removed))}
+        touched |= {part_of(one.nodes[name]) for one in (before, dag) for name in touched if name in one}
+        for name in sorted(name for name in touched if name and name in dag and not part_of(dag.nodes[name])):
+            spec, states = dag.nodes[name], found[name].states if name in found else []
+            modules |= {spec.code.module} if in_file and not is_text(spec) else set()
+            is_new = all(spec.code.digest != one.spec.code.digest for one in states)
+            reloaded = version.by == owner and is_new and spec.code.module in modules and not from_cells
+            source = full_source(spec)
+            code, module = _code(spec, source, earlier), source.module if source else spec.code.module
+            deps = frozenset(wire.up for wire in dag.wires(name) if wire.param != wire.up)
+            own_code = (in_file or reloaded) and not is_text(spec)
+            now = NodeState(version, spec, module, code, _settings(spec, source, dag), deps, in_file, own_code)
+            found[name] = NodeHistory(name, [*states, now])
+        found |= {name: found[name]._replace(removed=version) for name in change.removed if name in found}
+        before = dag
+    return found
+
+
+def option_value(name: str, value: Any) -> Value | None:
+    """Return an option in one spelling, whichever way it was given; None for its default."""
+    if name in ("requires", "retry_on", "files") and value:
+        value = [value] if isinstance(value, str) else sorted(value)
+    elif name in ("cost", "backoff", "timeout") and value is not None and not isinstance(value, str):
+        value = int(value) if float(value).is_integer() else float(value)
+    elif name == "outputs":
+        value = tuple(value)
+    elif name == "version" and value is not None:
+        value = str(value)
+    return None if value == DEFAULTS[name] or value == [] else param_value("", value)
+
+
+def param_value(name: str, value: Any) -> Value:
+    """Return the value of a parameter as an expression."""
+    imports: list[Piece] = []
+
+    def imported(named: Any) -> str | None:
+        if not isinstance(named, type):
+            return None
+        module = named.__module__.partition("._")[0]
+        member = "Path" if issubclass(named, PurePath) and "Pure" not in named.__name__ else named.__name__
+        if module != "builtins":
+            text = f"from {module} import {member}"
+            imports.append(Piece("", member, "import", text, f"import {module}.{member}".encode(), proposed=True))
+        return member
+
+    writer = Literals(imported)
+    text = writer.write(value)
+    lacks = "a secret" if masked(name, value) is not value else ", ".join(writer.hidden)
+    return expression_value(text)._replace(imports=tuple(imports), lacks=lacks)
+
+
+def expression_value(text: str) -> Value:
+    """Return an expression as a value."""
+    statement: Any = parsed(text).body[0]
+    return Value(text, value_identity(statement.value))
+
+
+def _settings(spec: NodeSpec, source: NodeSource | None, dag: Dag) -> dict[Setting, Value]:
+    found = {Setting(name, True): param_value(name, spec.data[name]) for name in own_params(spec)}
+    options = {name: getattr(spec, name) for name in PLAIN_OPTIONS}
+    parts = (dag.nodes[down] for down in dag.dependents(spec.name))
+    options["outputs"] = next((part.params["outputs"] for part in parts if part_of(part) == spec.name), ())
+    found |= {Setting(name, False): value for name in options if (value := option_value(name, options[name]))}
+    written = dict(source.options) if source else {}
+    for name in (*CALLBACKS, *MODELS):
+        if getattr(spec, name) is not None:
+            unknown = Value("...", b"...", lacks="its source")
+            found[Setting(name, False)] = expression_value(written[name]) if name in written else unknown
+    return found
+
+
+def _code(spec: NodeSpec, source: NodeSource | None, earlier: FunctionText) -> NodeCode:
+    if source is None:
+        return _code_of_text(earlier(spec), spec.code.name)
+    try:
+        code = code_in(source)
+    except SyntaxError:
+        return _NO_CODE
+    name = code.function.name
+    if name and any(piece.kind == "statement" and name in global_names(piece.text) for piece in code.pieces):
+        return code._replace(function=code.function._replace(lacks="a function that no later statement changes"))
+    return code
+
+
+def _code_of_text(text: str, qualified_name: str) -> NodeCode:
+    name = qualified_name.rpartition(".")[2]
+    if text and name.isidentifier():
+        with suppress(SyntaxError):
+            code = code_in(NodeSource("", name, (Definition("", name, "function", undecorated(text)),)))
+            return code if code.function.name else _NO_CODE
+    return _NO_CODE

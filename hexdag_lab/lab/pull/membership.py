@@ -1,0 +1,178 @@
+"""Adds nodes to a project and its `Dag.of(…)`, and removes them."""
+
+from __future__ import annotations
+
+import ast
+import keyword
+import re
+
+from ...core.dag.code_text import is_text
+from ...core.dag.source.literals import quoted
+from ...core.dag.source.pieces import Function, Piece, bound_by
+from . import syntax
+from .cells import Place
+from .definitions import decorated, renamed
+from .functions import check_writable
+from .history import NodeHistory
+from .problems import MergeConflict, Unwritable
+from .project import node_decorator, only
+from .settings import editable
+from .sites import Site, whole_node
+from .workspace import Workspace
+
+
+def define(space: Workspace, history: NodeHistory, file: str) -> None:
+    """Write a new node into a file, without its settings and helpers."""
+    name, function = history.name, history.last.code.function
+    check_writable(function)
+    variable = re.sub(r"\W|^(?=\d)", "_", name) + "_" * keyword.iskeyword(name)
+    found = space.project.defined(file, function.name) if function.name else []
+    is_there = bool(found) and function.identity in space.project.identities(found[-1], "")
+    if function.name and not is_there and (found or is_text(history.last.spec) or function.name == variable):
+        options = "" if variable == name else f"(name={quoted(name)})"
+        own = function._replace(text=renamed(function.text, variable))
+        _check_free(space, file, variable)
+        _insert(space, file, decorated(own, [space.spelled("node", file) + options]).text)
+        return
+    _check_free(space, file, variable)
+    if is_there and node_decorator(found[-1].node):
+        _insert(space, file, f"{variable} = {function.name}.as_node({quoted(name)})")
+        return
+    call = f"{space.spelled('NodeSpec', file)}({quoted(name)}, {function.name or function.text})"
+    above = f"{function.text}\n\n\n" if function.name and not is_there else ""
+    _insert(space, file, f"{above}{variable} = {call}")
+
+
+def _check_free(space: Workspace, file: str, name: str) -> None:
+    if found := space.project.bound(file, name):
+        raise MergeConflict(f"{name} is a new node of the run, but means something else in {found[0].where}; rename it")
+
+
+def _insert(space: Workspace, file: str, text: str) -> None:
+    """Put statements above the graph, or else after the last node."""
+    project, graph = space.project, space.sites.graph
+    cells = project.files[file]
+    if graph is not None and graph.cell.file == file:
+        index = cells.index(graph.cell)
+        if index and graph.top is graph.cell.tree.body[0]:
+            space.project = project.appended(cells[index - 1], text)
+        else:
+            space.project = project.inserted(graph, text)
+        return
+    making = [cell for cell in cells if cell.decorated or cell.calls.keys() & {"as_node", "sweep", "NodeSpec"}]
+    space.project = project.appended((making or cells)[-1], text)
+
+
+def enlist(space: Workspace, name: str) -> bool:
+    """Make a node part of the file's graph. Returns whether it was not."""
+    site, graph = space.sites.get(name), space.sites.graph
+    assert site is not None
+    if graph is None:
+        is_plain = site.kind == "plain" and site.place.cell.in_notebook and not _mentions(space, site)
+        return is_plain and bool(editable(space, name))
+    if site.variable is None or any(not _is_elsewhere(space, place, site) for place in _mentions(space, site)):
+        return False
+    [variable, *_], file = bound_by(site.variable.node), site.variable.cell.file
+    if file != graph.cell.file and site.variable not in space.project.defined(graph.cell.file, variable):
+        variable = _imported(space, graph, file, variable)
+        graph = space.sites.graph
+        assert graph is not None
+    elif file == graph.cell.file:
+        cells = space.project.cells
+        if (cells.index(site.variable.cell), site.variable.top.lineno) > (cells.index(graph.cell), graph.top.lineno):
+            raise MergeConflict(f"{name} is defined in {site.variable.where}, after the graph; move it up")
+    space.project = space.project.replaced(graph, syntax.with_argument(graph.text, variable))
+    return True
+
+
+def _imported(space: Workspace, graph: Place, file: str, name: str) -> str:
+    """Return how the graph's file refers to a name of another file, which it imports like that file's other names."""
+    project, here = space.project, graph.cell.file
+    for cell in project.files[here]:
+        for node in cell.find(ast.Attribute):
+            if any(place.cell.file == file for place in project.meaning(here, node)):
+                return f"{ast.unparse(node.value)}.{name}"
+        for statement in cell.find(ast.ImportFrom):
+            module = "." * statement.level + (statement.module or "")
+            if project.file_of(module, here) == file:
+                _check_free(space, here, name)
+                space.project = project.with_import(graph, f"from {module} import {name}")
+                return name
+    raise Unwritable(f"{here} does not import {file}, where its helpers are; import it")
+
+
+def _mentions(space: Workspace, site: Site) -> list[Place]:
+    """Return the expressions that use a node as a node: not to call it, nor to make others of it."""
+    if site.variable is None:
+        return [whole_node(site.place)]
+    found = []
+    for place in space.project.uses(site.variable):
+        parent = place.cell.parents[place.node]
+        is_function = isinstance(parent, ast.Call) and (
+            parent.func is place.node or ast.unparse(parent.func).endswith("NodeSpec")
+        )
+        if not is_function and getattr(parent, "attr", "") not in ("as_node", "sweep", "__wrapped__"):
+            found.append(whole_node(place))
+    return found
+
+
+def _is_elsewhere(space: Workspace, place: Place, site: Site) -> bool:
+    """Whether a mention has nothing to do with the graph, such as one in a test."""
+    graph = space.sites.graph
+    return place.cell.file not in (site.place.cell.file, graph and graph.cell.file)
+
+
+def is_listed(space: Workspace, site: Site) -> bool:
+    """Whether running the file would make a node part of the graph."""
+    if space.sites.graph is None and site.kind != "plain":
+        return True
+    return any(not _is_elsewhere(space, place, site) for place in _mentions(space, site))
+
+
+def remove(space: Workspace, name: str) -> None:
+    """Take a node out of the file's graph, and delete its definition unless other code uses it."""
+    if space.sites.one(name).kind == "sweep":
+        editable(space, name)
+    while (site := space.sites.get(name)) is not None:
+        mentions = [place for place in _mentions(space, site) if not _is_elsewhere(space, place, site)]
+        if not mentions:
+            break
+        _unlist(space, mentions[0])
+    if site is None or site.variable is None or any(space.project.uses(site.variable)):
+        return
+    [variable, *_], file = bound_by(site.variable.node), site.variable.cell.file
+    for other in [one for one in space.project.files if one != file]:
+        _unimport(space, other, variable, file)
+    space.project = space.project.without(only(space.project.bound(file, variable), variable))
+
+
+def _unlist(space: Workspace, mention: Place) -> None:
+    cell, parent = mention.cell, mention.cell.parents[mention.node]
+    is_graph = isinstance(parent, ast.Call) and ast.unparse(parent.func).endswith("Dag.of")
+    if isinstance(parent, ast.Expr):
+        space.project = space.project.without(cell.place(parent))
+    elif isinstance(parent, ast.List | ast.Tuple | ast.Set) or (is_graph and isinstance(parent, ast.Call)):
+        items: list[ast.expr | ast.stmt] = list(parent.args if isinstance(parent, ast.Call) else parent.elts)
+        listing = cell.place(parent)
+        space.project = space.project.replaced(listing, syntax.without_item(listing.text, items.index(mention.node)))
+    else:
+        raise Unwritable(f"the run no longer has it, but {mention.where} uses it; remove it there")
+
+
+def _unimport(space: Workspace, file: str, name: str, home: str) -> None:
+    for place in space.project.bound(file, name):
+        if isinstance(place.node, ast.ImportFrom) and space.project.defined(file, name)[-1].cell.file == home:
+            if len(place.node.names) == 1:
+                space.project = space.project.without(place)
+            else:
+                index = bound_by(place.node).index(name)
+                space.project = space.project.replaced(place, syntax.without_import(place.text, index))
+            return
+
+
+def renamed_to(space: Workspace, functions: list[Piece]) -> Place | None:
+    """Return a function of the files that is one of these under another name."""
+    project, known = space.before.project, {function.identity for function in functions}
+    places = (place for cell in project.cells for found in cell.bindings.values() for place in found)
+    defs = (place for place in places if isinstance(place.node, Function))
+    return next((place for place in defs if known & project.identities(place, "")), None)

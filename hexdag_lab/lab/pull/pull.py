@@ -1,0 +1,117 @@
+"""A pull from start to end: read the files, merge, and write."""
+
+from __future__ import annotations
+
+import difflib
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from ...core.base.errors import Refused
+from ...core.dag.code.secrets import masked_code
+from ...core.dag.source.pieces import lines_of
+from ...core.machine.state import RunState
+from ...core.runs.run import is_set_by_hand
+from ..connection.connection import Connection
+from ..notebook.follower import following_notebook
+from ..source_change import stored_functions
+from . import files
+from .cells import Cell
+from .documents import Document
+from .history import NodeHistory, histories
+from .merge import merge
+from .message import commit_message
+from .project import Project
+
+
+class Pulled(NamedTuple):
+    """What a pull has written, or would write.
+
+    Attributes:
+        diff: The unified diff of the files; for a notebook, of its cells.
+        message: A commit message.
+        left_out: A sentence for each change of a node that cannot be written.
+        notes: Other reasons why the files may not give the run's results.
+        kept: The definitions and settings in which the owner's edit differs from the run.
+    """
+
+    diff: str
+    message: str
+    left_out: tuple[str, ...]
+    notes: tuple[str, ...]
+    kept: tuple[str, ...]
+
+
+def pull(connection: Connection, state: RunState, target: Path, *, check: bool) -> Pulled:
+    """Write a run's changes into a file, the modules that it imports, or a folder: see `Run.pull`."""
+    documents = [document for document in files.read(target) if document.cells]
+    notebook = target.suffix.lower() == ".ipynb"
+    nodes = histories(state, notebook=notebook, earlier=stored_functions(connection.shipping))
+    try:
+        _check_syntax(documents, nodes, strict=not notebook and not target.is_dir())
+        merged = merge(Project(tuple(cell for document in documents for cell in document.cells)), nodes)
+        cells = {document.name: merged.project.files.get(document.name, []) for document in documents}
+        changed = [one for one in documents if _texts(one.cells) != _texts(cells[one.name])]
+        _check_result(changed, cells)
+    except Refused as error:
+        raise Refused(f"cannot pull into {target}: {error.message}", rule=error.rule, fix=error.fix) from None
+    new = {document.name: document.with_cells(cells[document.name]) for document in changed}
+    if new and not check:
+        if notebook:
+            _check_not_followed(connection, state.run, target)
+        files.write(new, {document.name: document.data for document in changed})
+    by_hand = [(name, rec.set_by) for name, rec in sorted(state.nodes.items()) if is_set_by_hand(rec)]
+    notes = [f"{name} has a value that {who} set by hand, which no file holds" for name, who in by_hand]
+    return Pulled(
+        diff="".join(line for document in changed for line in _diff(document.cells, cells[document.name])),
+        message=commit_message(state, merged.versions) if changed else "",
+        left_out=tuple(f"{name} is not pulled: {why}" for name, why in merged.left_out.items()),
+        notes=(*merged.notes, *notes),
+        kept=merged.kept,
+    )
+
+
+def _texts(cells: Sequence[Cell]) -> list[str]:
+    return [cell.text for cell in cells]
+
+
+def _check_syntax(documents: Sequence[Document], nodes: Mapping[str, NodeHistory], *, strict: bool) -> None:
+    """Refuse a cell that is not Python, if it may define something of the run."""
+    codes = [state.code for history in nodes.values() for state in history.states]
+    names = {"Dag", *nodes, *(piece.name for code in codes for piece in (code.function, *code.pieces))}
+    for cell in (cell for document in documents for cell in document.cells if cell.error):
+        defined = re.findall(r"\b(?:def|class)\s+(\w+)|^(\w+)\s*=|\b(Dag)\.of|\.as_node\(.(\w+)", cell.text, re.M)
+        if strict or not names.isdisjoint(name for found in defined for name in found if name):
+            raise Refused(cell.error, rule="pull-file", fix="fix it first")
+
+
+def _check_result(changed: Sequence[Document], cells: Mapping[str, list[Cell]]) -> None:
+    for document in changed:
+        for cell in cells[document.name]:
+            if cell.error and cell not in document.cells:
+                raise Refused(f"the result would be invalid ({cell.error})", rule="pull-file", fix="copy it by hand")
+
+
+def _check_not_followed(connection: Connection, run_id: str, target: Path) -> None:
+    """Refuse a notebook that is open in a live kernel, since its editor would save the old cells again."""
+    followed = connection.in_store(lambda store: following_notebook(store, run_id))
+    path = Path(followed)
+    is_other = path.suffix == ".ipynb" and (
+        not path.samefile(target) if path.is_absolute() and path.exists() else path.name != target.name
+    )
+    if followed and not is_other:
+        fix = 'click "Take this version" below its cells, or shut the kernel down and pull again'
+        raise Refused(f"a running kernel follows run {run_id} from {target}", rule="followed", fix=fix)
+
+
+def _diff(old: Sequence[Cell], new: Sequence[Cell]) -> Iterator[str]:
+    before, after = {cell.index: cell for cell in old}, {cell.index for cell in new}
+    pairs = [(before[cell.index].text if cell.index is not None else "", cell.text, cell) for cell in new]
+    for was, now, cell in (*pairs, *((cell.text, "", cell) for cell in old if cell.index not in after)):
+        label = cell.file
+        if cell.in_notebook:
+            label += ", new cell" if cell.index is None else f", cell {cell.index + 1}"
+        if was != now:
+            one, two = ([line.rstrip("\r\n") + "\n" for line in lines_of(masked_code(text))] for text in (was, now))
+            yield from difflib.unified_diff(one, two, label, label)

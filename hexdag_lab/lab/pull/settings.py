@@ -1,0 +1,257 @@
+"""Merges a node's parameters, options and edges into the decorator or the call that makes it."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from typing import Any
+
+from ...core.dag.source.literals import literal, quoted
+from ...core.dag.source.pieces import is_plain_value, parsed, value_identity, value_of
+from . import syntax
+from .cells import Place
+from .history import OPTIONS, NodeHistory, NodeState, Setting, Value, option_value, param_value
+from .problems import MergeConflict, Unwritable
+from .sites import UNWRAPPED, Site, Sites, keywords
+from .workspace import Workspace
+
+Settings = dict[Setting, Value]
+_COMPUTED = Setting("", True)  #: stands for parameters whose names are not written out, as in `**more`
+_COMPUTED_OPTIONS = Setting("", False)
+
+
+def settings_of(sites: Sites, site: Site) -> Settings:
+    """Return the parameters and options that the file gives a node."""
+    inherited = _inherited(sites, site)
+    if site.kind == "sweep":
+        own = {Setting(key, True): param_value("", value) for key, value in sites.swept(site.place)[site.name].items()}
+    else:
+        own = dict(_written(sites, site.place, as_node=site.kind == "as_node"))
+    return inherited | own
+
+
+def _inherited(sites: Sites, site: Site) -> Settings:
+    found = dict(_written(sites, site.inherits, as_node=False)) if site.inherits else {}
+    if site.kind != "NodeSpec" and site.name != getattr(site.functions and site.functions[-1].node, "name", ""):
+        found.pop(Setting("outputs", False), None)
+    return found
+
+
+def _written(sites: Sites, call: Place, *, as_node: bool) -> Iterator[tuple[Setting, Value]]:
+    constants, given = sites.project.constants(call.cell.file), keywords(call.node)
+
+    def value(expression: ast.expr) -> Value:
+        return Value(call.cell.place(expression).text, value_identity(expression, constants))
+
+    params = {key: one for key, one in given.items() if key != "after"} if as_node else {}
+    if not as_node and "params" in given:
+        with suppress(ValueError, AttributeError):
+            known = value_of(given["params"], constants).items()
+            yield from ((Setting(key, True), param_value("", item)) for key, item in known)
+            given["params"] = given["params"] if isinstance(given["params"], ast.Dict) else ast.Dict([], [])
+        params = _entries(given["params"])
+    yield from ((Setting(key, True), value(one)) for key, one in params.items())
+    for key, one in () if as_node else given.items():
+        found: Value | None = value(one)
+        if key in OPTIONS:
+            with suppress(ValueError, TypeError):
+                found = option_value(key, value_of(one, constants))
+        if found is not None and key not in ("name", "fn", "params", "deps"):
+            yield Setting(key, False), found
+
+
+def _entries(mapping: ast.expr) -> dict[str, ast.expr]:
+    if isinstance(mapping, ast.Dict):
+        return {getattr(key, "value", "") if isinstance(key, ast.Constant) else "": item for key, item in zip(mapping.keys, mapping.values, strict=True)}
+    is_dict = isinstance(mapping, ast.Call) and ast.unparse(mapping.func) == "dict" and not mapping.args
+    return keywords(mapping) if is_dict else {"": mapping}
+
+
+def merged_settings(space: Workspace, history: NodeHistory, mine: Settings | None) -> Settings:
+    """Return the settings that the file should give a node. `mine`: those that it gives, or None for a new node."""
+    theirs = history.last.settings
+    found = dict(mine or {})
+    for key in dict.fromkeys(key for state in history.states for key in state.settings):
+        if mine is None or _is_behind(space, history, key, mine):
+            found.pop(key, None)
+            found |= {key: theirs[key]} if key in theirs else {}
+    for key, value in found.items():
+        if value.lacks:
+            raise Unwritable(f"the value of {key.name} is {value.lacks}, which is never written; set it by hand")
+    return found
+
+
+def changes_of(history: NodeHistory, key: Setting) -> tuple[list[NodeState], NodeState | None]:
+    """Return the states in which a setting changed, and the last of them that came from the file."""
+    changes = list(history.changes(lambda state: _identity(state.settings, key)))
+    return changes, next((state for state in reversed(changes) if state.in_file or state.own_code), None)
+
+
+def _is_behind(space: Workspace, history: NodeHistory, key: Setting, mine: Settings) -> bool:
+    own, theirs = _identity(mine, key), _identity(history.last.settings, key)
+    if own == theirs:
+        return False
+    changes, base = changes_of(history, key)
+    unchanged = base is not None and _identity(base.settings, key) == theirs
+    computed = not is_plain_value(own) if own else (_COMPUTED if key.is_param else _COMPUTED_OPTIONS) in mine
+    known = own in {_identity(state.settings, key) for state in changes}
+    if unchanged and not known:
+        space.kept += [] if computed else [f"{key.name} of {history.name}"]
+        return False
+    if not (known or computed or (base is None and own is None)):
+        values = (one[key].text if key in one else "no value" for one in (mine, history.last.settings))
+        text = "{} of {} is {} in the file and {} in the run".format(key.name, history.name, *values)
+        raise MergeConflict(f"{text} (v{changes[-1].version.number}); undo the edit in the file, or change the run")
+    space.taken.add(changes[-1].version.number)
+    return True
+
+
+def _identity(settings: Mapping[Setting, Value], key: Setting) -> bytes | None:
+    return settings[key].identity if key in settings else None
+
+
+def write_settings(space: Workspace, name: str, wanted: Settings) -> None:
+    """Make the file give a node these settings."""
+    site = space.sites.get(name)
+    assert site is not None
+    now = settings_of(space.sites, site)
+    keys = [key for key in now | wanted if key.name and _identity(now, key) != _identity(wanted, key)]
+    if not keys:
+        return
+    site = editable(space, name)
+    inherited = _inherited(space.sites, site)
+    if any(key in inherited and key not in wanted for key in keys):
+        assert site.given is not None
+        respecify(space, name, f"{site.given.text}.{UNWRAPPED}", wanted)
+    elif site.kind == "as_node" and any(not key.is_param or key.name == "after" for key in keys):
+        assert site.given is not None
+        respecify(space, name, site.given.text, {key: one for key, one in wanted.items() if inherited.get(key) != one})
+    else:
+        text = site.place.text
+        for key in keys:
+            value = wanted[key].text.replace("\n", f"\n{site.place.indent}") if key in wanted else None
+            value = wanted[key].text if value and '"""' in value else value
+            text = _with_param(text, key.name, value) if key.is_param and site.kind != "as_node" else (
+                syntax.with_keyword(text, key.name, value)
+            )
+        space.project = space.project.replaced(site.place, _without_empty_call(text, site))
+
+
+def _without_empty_call(text: str, site: Site) -> str:
+    return text.removesuffix("()") if site.kind == "decorator" else text
+
+
+def _with_param(call: str, name: str, value: str | None) -> str:
+    statement: Any = parsed(call).body[0]
+    given = keywords(statement.value).get("params")
+    old = "{}" if given is None else ast.get_source_segment(call, given) or "{}"
+    if value is None and given is not None and name not in _entries(given):
+        raise Unwritable(f"its parameter {name} is to go, but is set in {old}; remove it there")
+    new = syntax.with_entry(old, name, value)
+    return syntax.with_keyword(call, "params", None if "".join(new.split()) in ("{}", "dict()") else new)
+
+
+def editable(space: Workspace, name: str) -> Site:
+    """Return the site of a node, after giving it a decorator or a call of its own if it has none."""
+    site = space.sites.one(name)
+    if site.kind == "plain":
+        decorator = space.spelled("node", site.place.cell.file)
+        space.project = space.project.with_decorator(space.sites.one(name).place, decorator)
+    elif site.kind == "sweep":
+        assert site.given is not None
+        calls = [
+            f"{site.given.text}.as_node({', '.join([quoted(node), *(f'{k}={literal(v)}' for k, v in params.items())])})"
+            for node, params in space.sites.swept(site.place).items()
+        ]
+        lines = "".join(f"{site.place.indent}    {call},\n" for call in calls)
+        space.project = space.project.replaced(site.place, f"[\n{lines}{site.place.indent}]")
+    return space.sites.one(name)
+
+
+def respecify(space: Workspace, name: str, function: str, settings: Settings) -> None:
+    """Replace the call that makes a node with a `NodeSpec` of a function."""
+    site = editable(space, name)
+    if _COMPUTED in settings or _COMPUTED_OPTIONS in settings:
+        raise Unwritable(f"its settings are computed in {site.place.where}; change it by hand")
+    deps = sorted({name for place in _deps(site) for name in space.sites.names_in(place.cell.file, place.node)})
+    if "" in deps:
+        raise Unwritable(f"its upstreams are computed in {site.place.where}; change it by hand")
+    parts = [quoted(name), function]
+    if params := [f"{quoted(key.name)}: {value.text}" for key, value in settings.items() if key.is_param]:
+        parts.append(f"params={{{', '.join(params)}}}")
+    parts += [f"{key.name}={value.text}" for key, value in settings.items() if not key.is_param]
+    parts += [f"deps={literal(deps)}"] if deps else []
+    call = f"{space.spelled('NodeSpec', site.place.cell.file)}({', '.join(parts)})"
+    space.project = space.project.replaced(space.sites.one(name).place, call)
+
+
+# -- edges
+
+
+def _own_deps(site: Site) -> Place | None:
+    given = keywords(site.place.node).get("after" if site.kind == "as_node" else "deps")
+    return None if given is None or site.kind == "sweep" else site.place.cell.place(given)
+
+
+def _deps(site: Site) -> list[Place]:
+    own, decorator = _own_deps(site), site.inherits
+    inherited = keywords(decorator.node).get("deps") if decorator and not (own and site.kind == "NodeSpec") else None
+    return [*filter(None, [own]), *([decorator.cell.place(inherited)] if decorator and inherited else [])]
+
+
+def merge_edges(space: Workspace, history: NodeHistory, *, is_new: bool) -> None:
+    """Give a node the upstreams that no parameter names, and take those away that the run has cut."""
+    name, last = history.name, history.last
+    for up in sorted(frozenset[str]().union(*(state.deps for state in history.states))):
+        site = space.sites.get(name)
+        assert site is not None
+        places = [*_deps(site), *space.sites.links.get(name, ())]
+        named = {place: space.sites.names_in(place.cell.file, place.node) for place in places}
+        listing = [place for place in places if up in named[place]]
+        *_, change = history.changes(lambda state, up=up: up in state.deps)  # type: ignore[misc]
+        dag = last.version.dag
+        if up in last.deps and not listing and (is_new or not change.in_file):
+            _link(space, name, up)
+        elif up not in dag.dependencies(name) and listing:
+            _unlink(space, name, up, listing[0])
+        else:
+            if up in dag and up not in dag.dependencies(name) and not change.in_file and {""} in named.values():
+                raise Unwritable(f"its edge from {up} is to go, but its upstreams are computed; remove it by hand")
+            continue
+        space.taken.add(change.version.number)
+
+
+def _link(space: Workspace, name: str, up: str) -> None:
+    site = editable(space, name)
+    old = _own_deps(site) or (next(iter(_deps(site)), None) if site.kind == "NodeSpec" else None)
+    if old is None:
+        items = []
+    elif isinstance(old.node, ast.List | ast.Tuple | ast.Set):
+        items = [old.cell.place(item).text for item in old.node.elts]
+    else:
+        items = [old.text]
+    keyword = "after" if site.kind == "as_node" else "deps"
+    text = syntax.with_keyword(site.place.text, keyword, f"[{', '.join([*items, quoted(up)])}]")
+    space.project = space.project.replaced(site.place, text)
+
+
+def _unlink(space: Workspace, name: str, up: str, place: Place) -> None:
+    cell, site = place.cell, space.sites.one(name)
+    items = getattr(place.node, "elts", [place.node])
+    item = next((one for one in items if space.sites.names_in(cell.file, one) == {up}), None)
+    parent = cell.parents[place.node]
+    if item is not None and len(items) > 1:
+        new = place, syntax.without_item(place.text, items.index(item))
+    elif item is not None and place == _own_deps(site):
+        text = syntax.with_keyword(site.place.text, "after" if site.kind == "as_node" else "deps", None)
+        new = site.place, _without_empty_call(text, site)
+    elif item is not None and isinstance(parent, ast.BinOp) and not isinstance(item, ast.BinOp):
+        new = cell.place(parent), cell.place(parent.right).text
+    elif item is not None and isinstance(parent, ast.Call) and isinstance(parent.func, ast.Attribute):
+        alone = len(parent.args) == 1 or parent.func.attr == "add_edge"
+        call, index = cell.place(parent), parent.args.index(place.node)  # type: ignore[arg-type]
+        new = call, cell.place(parent.func.value).text if alone else syntax.without_item(call.text, index)
+    else:
+        raise Unwritable(f"its edge from {up} is to go, but others share it in {place.where}; remove it by hand")
+    space.project = space.project.replaced(*new)

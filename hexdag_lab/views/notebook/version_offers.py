@@ -1,0 +1,61 @@
+"""*Take this version*: offers the approved code of a node below the cell that is behind it."""
+
+from __future__ import annotations
+
+import json
+from html import escape
+from typing import TYPE_CHECKING
+
+from ...core.base.safe_text import python_lines, visible
+from ...core.dag.code_change import same_node
+from ...core.machine.state import RunState
+from ...lab.notebook.approved import history
+from ...lab.notebook.live_graph import LiveGraph
+from ..render.module import STATIC
+from .node_outputs import Bundle
+
+if TYPE_CHECKING:
+    from ...lab.pull.cell_edits import CellEdits
+
+
+class VersionOffers:
+    """Makes the offer for each node, once for each version of the run and each cell that is run."""
+
+    def __init__(self, graph: LiveGraph) -> None:
+        self._graph = graph
+        self._made: dict[str, tuple[tuple[int, int], list[Bundle]]] = {}
+
+    def of(self, state: RunState, name: str) -> list[Bundle]:
+        """Return the output with a node's offer; none if its cell is not behind the run."""
+        graph = self._graph
+        key = state.version, id(graph.defined)
+        if name not in self._made or self._made[name][0] != key:
+            self._made[name] = key, self._offer(state, name) if self._is_behind(state, name) else []
+        return self._made[name][1]
+
+    def _is_behind(self, state: RunState, name: str) -> bool:
+        defined = self._graph.defined.get(name)
+        if defined is None or name not in state.dag or same_node(state.dag.nodes[name], defined.spec):
+            return False
+        return history(state, name).decided
+
+    def _offer(self, state: RunState, name: str) -> list[Bundle]:
+        from ...lab.pull.cell_edits import cell_edits  # libcst is slow to load
+
+        manager = self._graph.shell.history_manager
+        executed = [] if manager is None else list(manager.input_hist_raw)
+        edits = cell_edits(state, name, executed, self._graph.stored_functions)
+        return [_bundle(name, edits)] if edits.cells else []
+
+
+def _bundle(name: str, edits: CellEdits) -> Bundle:
+    cells = "its cell" if len(edits.cells) == 1 else f"{len(edits.cells)} cells"
+    head = " ".join([f"The run has an approved version of {name}, which changes {cells}.", *edits.notes])
+    texts = ["\n".join(map(visible, python_lines(new))) for _, new in edits.cells]
+    shown = "".join(f'<pre style="white-space: pre-wrap">{escape(text)}</pre>' for text in texts)
+    script = (STATIC / "take_version.js").read_text("utf-8")
+    html = (
+        f'<div>{escape(head)} <hexdag-take-version data-edits="{escape(json.dumps(edits.cells))}">'
+        f'</hexdag-take-version>{shown}</div><script type="module">{script}</script>'
+    )
+    return Bundle({"text/plain": "\n\n".join([f"{head} To take it, copy:", *texts]), "text/html": html})
