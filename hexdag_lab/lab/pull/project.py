@@ -143,8 +143,10 @@ class Project:
     def with_lines(self, cell: Cell, first: int, last: int, text: str, indent: str = "") -> Project:
         """Return the project with statements in place of some lines, counted from 1."""
         new = self._fitted(cell, text, indent)
+        if first <= len(cell.lines) and (end := re.search(r"\r\n?|\n", cell.lines[first - 1])):
+            new = new.replace(cell.newline, end[0])  # a file may mix line ends
         if last >= first and not cell.lines[last - 1].endswith(("\n", "\r")):
-            new = new.removesuffix(cell.newline)
+            new = new.rstrip("\r\n")
         return self._with(cell, cell.spliced(cell.offset(first), cell.offset(last + 1), new))
 
     def with_decorator(self, function: Place, decorator: str) -> Project:

@@ -1,0 +1,112 @@
+"""After a pull or *Take this version*, the notebook and the run agree, and its cells behave like any others."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+import hexdag_lab as hx
+from tests.lab.pull.conftest import notebook_of, sources_in
+
+CELLS = [
+    "SCALE = 2",
+    "def double(x):\n    return SCALE * x",
+    "@hx.node\ndef load():\n    return 5",
+    "@hx.node\ndef fit(load, depth=1):\n    return double(load) + depth",
+]
+TEXT = "import math\nSHIFT = 10\ndef shifted(x):\n    return math.floor(x) + SHIFT\ndef fit(load, depth=1):\n    return shifted(double(load)) * depth"
+PATH = Path("work.ipynb")
+
+
+def run_all(notebook, cells):
+    notebook.live()
+    said = "".join(notebook.cell(cell, f"c{index}") for index, cell in enumerate(cells))
+    return said + notebook.cell("run.wait(30);")
+
+
+def approve(notebook, call):
+    return notebook.cell(f"lab.add_agent(hx.Agent('claude'))\np = {call}\np.vote(lab.owner, 'approve')\np.wait(30)\nrun.wait(30);")
+
+
+def pull_and_restart(notebook, meanwhile=""):
+    notebook.cell("run.unfollow()\nrun.pull('work.ipynb');")
+    if meanwhile:
+        approve(notebook, meanwhile)
+    before = notebook.attempts(), len(notebook.get("run.proposals"))
+    notebook.close()
+    notebook.restart()
+    said = run_all(notebook, sources_in(PATH))
+    assert (notebook.attempts(), len(notebook.get("run.proposals"))) == before
+    return said
+
+
+@pytest.fixture
+def behind(notebook):
+    PATH.write_text(json.dumps(notebook_of(*CELLS)))
+    run_all(notebook, CELLS)
+    notebook.said = approve(notebook, f"run.rewrite('fit', {TEXT!r}, params={{'depth': 3}}, by='claude')")
+    return notebook
+
+
+def test_a_notebook_that_a_kernel_follows_is_not_written(behind):
+    with pytest.raises(hx.Refused, match=r"Take this version.*shut the kernel down"):
+        behind.get("run.pull('work.ipynb')")
+    assert "+SHIFT = 10" in behind.get("run.pull('work.ipynb', check=True)")
+    assert sources_in(PATH) == CELLS
+
+
+def test_outside_of_a_browser_the_text_to_copy_is_shown(behind):
+    assert "import math\n" in behind.said
+    assert '@hx.node(params={"depth": 3})\ndef fit(load, depth=1):\n    return shifted(' in behind.said
+
+
+def test_after_a_pull_a_restart_runs_nothing_and_proposes_nothing(behind):
+    approve(behind, "run.rewrite('extra', 'def extra(fit):\\n    return double(fit)', by='claude')")
+    assert "decided" not in pull_and_restart(behind)
+    assert behind.get("extra.result()") == 120
+
+
+@pytest.mark.parametrize(
+    ("change", "result"),
+    [
+        ("run.rewrite('fit', 'def fit(load, depth=1):\\n    return -depth', by='claude')", -3),
+        ("run.set_params('fit', {'depth': 4}, by='claude')", 80),
+    ],
+)
+def test_a_pulled_cell_does_not_undo_a_later_approval(behind, change, result):
+    pull_and_restart(behind, meanwhile=change)
+    assert behind.get("fit.result()") == result
+
+
+def test_pulled_parameters_do_not_undo_later_ones(notebook):
+    PATH.write_text(json.dumps(notebook_of(*CELLS)))
+    run_all(notebook, CELLS)
+    approve(notebook, "run.set_params('fit', {'depth': 3}, by='claude')")
+    pull_and_restart(notebook, meanwhile="run.set_params('fit', {'depth': 4}, by='claude')")
+    notebook.cell("SCALE = 3", "c0")
+    assert notebook.get("fit.result()") == 19
+
+
+def test_an_edited_helper_of_a_pulled_function_marks_it(behind):
+    pull_and_restart(behind)
+    before = behind.attempts()
+    behind.cell("SCALE = 3", "c0")
+    value, warned = behind.read("run.result('fit')")
+    assert (value, behind.attempts()) == (60, before)
+    assert "SCALE" in warned
+    assert behind.get("fit.result()") == 75
+
+
+@pytest.mark.parametrize(("old", "new", "result"), [("SHIFT = 10", "SHIFT = 0", 30), ("* depth", "- depth", 17), (": 3", ": 2", 40)])
+def test_an_edit_of_a_pulled_cell_counts(behind, old, new, result):
+    pull_and_restart(behind)
+    behind.cell(sources_in(PATH)[3].replace(old, new), "c3")
+    assert behind.get("fit.result()") == result
+
+
+def test_going_back_to_the_old_text_of_a_pulled_cell_counts(behind):
+    pull_and_restart(behind)
+    behind.cell(CELLS[3], "c3")
+    assert behind.get("fit.result()") == 11
+    behind.cell("SCALE = 3", "c0")
+    assert behind.get("fit.result()") == 16
