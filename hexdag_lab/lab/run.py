@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import pdb
 import time
+import warnings
 from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -17,6 +18,7 @@ from ..core.base import screens
 from ..core.base.encoding import composed
 from ..core.base.errors import DagError, UnknownNode
 from ..core.base.frozen import FrozenDict
+from ..core.base.safe_text import safe
 from ..core.dag.changeset import Changeset, Handling
 from ..core.dag.code.secrets import masked
 from ..core.dag.code_change import nodes_of, reloaded
@@ -888,6 +890,33 @@ class Run:
         file = Path(path)
         file.write_text(screens.show(self, "report"), "utf-8")
         return file
+
+    def pull(self, path: str | Path, *, check: bool = False) -> str:
+        """Write the run's changes into the file that defines its nodes. The file is read, and never run.
+
+        Only the functions, helpers, constants, imports and `params=` concerned are changed. Your own edits stay. A
+        warning names what cannot be written, such as a value that was set by hand.
+
+        Args:
+            path: A `.py` file, a notebook, or a folder of modules. A file includes the modules that it imports.
+            check: Write nothing, and only return the diff.
+
+        Returns:
+            The diff of the files; empty if they have all changes.
+
+        Raises:
+            Refused: If the file and the run have both changed one thing, if a file cannot be read or written, or if
+                a running kernel follows the run from that notebook. Nothing is written then.
+
+        Example:
+            >>> print(run.pull("pipeline.py"))
+        """
+        from .pull.pull import pull  # libcst is slow to load
+
+        pulled = pull(self._connection, self.state, Path(path), check=check)
+        for remark in (*pulled.left_out, *pulled.notes):
+            warnings.warn(safe(remark), stacklevel=2)
+        return pulled.diff
 
     # -- debugging
 

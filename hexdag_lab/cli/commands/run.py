@@ -188,7 +188,8 @@ def _has_ended(options: argparse.Namespace, id_: str, console: Any) -> bool:
 def _continued(lab: Lab, id_: str, dag: Dag, retry: bool) -> Run:
     """An existing run. This process continues it if its own one has ended."""
     run = lab.attach(id_)
-    if not same_graph(run.versions[0].dag, with_current_code(dag)):
+    current = with_current_code(dag)
+    if not (same_graph(run.versions[0].dag, current) or same_graph(run.dag, current)):  # the latter after a pull
         print(f"hexdag-lab: run {id_} was started with another graph, and keeps it", file=sys.stderr)
     if retry and run.resting and run.status != "SUCCEEDED":
         run.retry()

@@ -18,12 +18,17 @@ from .code_text import is_text, own_params
 from .dag import Dag
 from .keys import under_first_scheme
 from .node import NOT_READ, Node, NodeSpec, all_current, current, spec_of, variant
+from .source.same_source import same_source
 
 
 def same_node(stored: NodeSpec, live: NodeSpec) -> bool:
-    """Whether a node of a stored graph is what `live` defines, compared under the scheme that made `stored`."""
-    if stored.digest == live.digest or stored.code.own:
-        return stored.digest == live.digest
+    """Whether a node of a stored graph is what `live` defines, compared under the scheme that made `stored`.
+
+    Approved code that was pulled into the file counts as the same: see `same_source`."""
+    if stored.digest == live.digest or same_source(stored, live):
+        return True
+    if stored.code.own:
+        return False
     return under_first_scheme(stored).digest == under_first_scheme(live).digest and order_of(stored.data) == live.order
 
 

@@ -32,11 +32,13 @@ class History(NamedTuple):
         given: The node as the notebook last defined it; None if it never did.
         decided: Whether another proposal has changed or removed it since.
         approved: The node after that proposal; None if it was removed.
+        since: The nodes that such proposals have made since `given`, first to last.
     """
 
     given: NodeSpec | None = None
     decided: bool = False
     approved: NodeSpec | None = None
+    since: tuple[NodeSpec, ...] = ()
 
 
 def history(state: RunState, name: str) -> History:
@@ -61,7 +63,7 @@ def _histories(state: RunState, name: str) -> Iterator[tuple[Version, History]]:
             continue
         before = spec
         if not _is_notebooks(state, version):
-            found = History(base, True, spec)
+            found = History(base, True, spec, (*found.since, spec) if spec else found.since)
         elif not _is_merged(found, spec):
             found, base = History(spec), spec
         elif base is not None and spec is not None and spec.code.own == base.code.own:
@@ -88,7 +90,11 @@ def _is_merged(past: History, spec: NodeSpec | None) -> bool:
     """Whether a notebook's change is one that `merged` has made."""
     if spec is None or past.given is None or past.approved is None:
         return False
-    return is_text(spec) or spec.digest == past.approved.digest or spec.code.own == past.given.code.own
+    if is_text(spec) or spec.digest == past.approved.digest:
+        return True
+    given, approved = past.given, past.approved
+    undone = any(spec.params.get(key) == given.params.get(key) != value for key, value in approved.params.items())
+    return spec.code.own == given.code.own == approved.code.own and not undone
 
 
 def merged(past: History, cell: NodeSpec, shipping: Shipping) -> NodeSpec | None:

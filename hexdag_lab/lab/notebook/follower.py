@@ -60,6 +60,15 @@ class Follower(NamedTuple):
         return json.dumps(self._asdict()).encode()
 
 
+async def following_notebook(store: Store, run_id: str) -> str:
+    """Return the notebook whose kernel follows a run; "" if none does."""
+    found = await store.get(store_schema.follower(run_id))
+    follower = None if found is None else Follower.loads(found.data)
+    if follower is None or await store.holder(store_schema.following(follower.claim)) is None:
+        return ""
+    return follower.notebook
+
+
 class NotebookClaim:
     """A notebook's sole right to follow a run. The run keeps going for it, whichever process leads the lab.
 

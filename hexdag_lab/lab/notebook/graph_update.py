@@ -16,12 +16,14 @@ from ...core.dag.code_change import same_node
 from ...core.dag.code_text import is_text, own_params
 from ...core.dag.dag import Dag, unbound_params
 from ...core.dag.node import NodeSpec, all_current, part_of
+from ...core.dag.source.same_source import same_function
 from ...core.dag.structure.entry import Entry
 from ...core.dag.wiring import wire
 from ...core.machine.state import RunState
 from ...core.runs.inputs import differing
 from ...core.runs.value import Kept
 from .approved import History, history, wired_by_cells
+from .pulled import rebased
 
 
 class GraphUpdate(NamedTuple):
@@ -34,6 +36,7 @@ class GraphUpdate(NamedTuple):
         rewritten: The nodes that an approved change has given other code or removed.
         problem: Why the notebook's nodes make no graph; `change` is empty then.
         differing: The nodes whose cells differ from the graph.
+        agreed: The nodes of the graph that are what their cells define.
     """
 
     change: Changeset
@@ -42,6 +45,7 @@ class GraphUpdate(NamedTuple):
     rewritten: tuple[str, ...] = ()
     problem: str = ""
     differing: frozenset[str] = frozenset()
+    agreed: Mapping[str, NodeSpec] = {}
 
 
 def graph_update(
@@ -51,22 +55,27 @@ def graph_update(
     inputs: Mapping[str, Kept],
     merged: Callable[[History, NodeSpec], NodeSpec | None],
     renewed: Mapping[str, NodeSpec],
+    agreed: Mapping[str, NodeSpec],
 ) -> GraphUpdate:
     """Return the update of a run to the nodes and inputs that a notebook defines.
 
     `merged(history, cell)` returns the node for a cell that differs from the graph: see `approved.merged`.
-    `renewed` has new code for nodes that no cell defines."""
+    `renewed` has new code for nodes that no cell defines. `agreed` is that of earlier updates: if such a node is
+    still in the graph, a difference is an edit of its cell."""
     head, cells = state.dag, {spec.name: spec for spec in all_current(defined)}
     new = {name: spec.after(sorted(head.dependencies(name))) for name, spec in renewed.items()}
     rewritten: list[str] = []
+    same: dict[str, NodeSpec] = {}
     try:
         for name, cell in _with_parts(cells).items():
             spec, cut = head.nodes[name] if name in head else None, _cut_edges(state, cell)
             if spec is not None and same_node(spec, cell):
+                same[name] = spec
                 if cut or not head.dependencies(name).issuperset(cell.deps):
                     new[name] = spec.after(cell.deps, sorted(head.dependencies(name) - cut))
                 continue
-            spec = merged(history(state, name), cell)
+            is_edit = spec is not None and agreed.get(name) is spec
+            spec = cell if is_edit else merged(rebased(history(state, name), cell), cell)
             if spec is None or not same_node(spec, cell):
                 rewritten += [] if part_of(cell) else [name]
             if spec is not None and (cut or name not in head or not same_node(head.nodes[name], spec)):
@@ -79,7 +88,7 @@ def graph_update(
     change = replace(Changeset.between(head, target), inputs=differing(state.inputs, inputs))
     edited = {name for name in change.changed if _is_edited(head.nodes[name], target.nodes[name])}
     edited |= {down for _, down in change.edges if down in head and down in target}
-    return GraphUpdate(change, frozenset(edited), waiting, tuple(sorted(rewritten)), differing=frozenset(new))
+    return GraphUpdate(change, frozenset(edited), waiting, tuple(sorted(rewritten)), "", frozenset(new), same)
 
 
 def content(change: Changeset) -> object:
@@ -119,7 +128,7 @@ def _explicit(head: Dag, name: str) -> set[str]:
 def _is_edited(old: NodeSpec, new: NodeSpec) -> bool:
     if own_params(old) != own_params(new):
         return True
-    return not is_text(new) and bool(old.code.own) and old.code.own != new.code.own
+    return not is_text(new) and bool(old.code.own) and old.code.own != new.code.own and not same_function(old, new)
 
 
 def _is_wired(head: Dag) -> bool:

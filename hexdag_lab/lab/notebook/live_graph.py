@@ -19,7 +19,8 @@ from ...core.base import screens
 from ...core.base.errors import HexdagError, Refused
 from ...core.dag.changeset import Changeset
 from ...core.dag.followers import FollowingRun, followers
-from ...core.dag.node import part_of
+from ...core.dag.node import NodeSpec, part_of
+from ...core.dag.source.text_diff import FunctionText
 from ...core.machine.proposals.other_results import rerun_stale
 from ...core.machine.state import AS_IN, RunState
 from ...core.runs.inputs import readers
@@ -32,6 +33,7 @@ from ..file_check import changed_file, check_files
 from ..kernel import current_shell, deleted_cells
 from ..proposal import ProposalHandle, submit
 from ..results import STORED_WITHIN, awaited_result, warn_of_outdated
+from ..source_change import stored_functions
 from ..waiting import needed, wait
 from .approved import history, merged
 from .borrowed import borrowed
@@ -108,6 +110,7 @@ class LiveGraph(FollowingRun):
         self._definitions = definitions_in(self.shell)
         self._wanted, self._retried, self._made = set[str](), set[str](), list[str]()
         self._asked: tuple[str, frozenset[str]] | None = None  # an open proposal, and the nodes that it refreshes
+        self._agreed: dict[str, NodeSpec] = {}
         old = live_graph_of(connection, run_id)
         self.defined: dict[str, Defined] = old.defined if old else {}
         self._ever: set[str] = old._ever if old else set()  # all nodes that this kernel has defined
@@ -143,6 +146,11 @@ class LiveGraph(FollowingRun):
     def owner(self) -> str:
         """The person in whose name the cells change the graph."""
         return self._connection.owner.id
+
+    @property
+    def stored_functions(self) -> FunctionText:
+        """Finds the functions of nodes that earlier releases have stored."""
+        return stored_functions(self._connection.shipping)
 
     def stop(self) -> None:
         """Stop following the cells. The run stays as it is."""
@@ -277,7 +285,9 @@ class LiveGraph(FollowingRun):
             inputs=state.inputs if self._inputs is None else self._inputs,
             merged=partial(merged, shipping=self._connection.shipping),
             renewed=others.renewed,
+            agreed=self._agreed,
         )
+        self._agreed.update(found.agreed)
         behind = others.behind | {name: one.problem for name, one in self.defined.items() if one.problem}
         behind |= {name: f"nothing fills its parameter {param!r}" for name, param in found.waiting.items()}
         problem = "\n".join(

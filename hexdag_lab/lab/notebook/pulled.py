@@ -5,7 +5,8 @@ Such a cell differs from what the notebook last gave the run, but it is no edit,
 
 from __future__ import annotations
 
-from ...core.dag.code_text import is_text, own_params
+from ...core.dag.code_change import same_node
+from ...core.dag.code_text import own_params
 from ...core.dag.node import NodeSpec
 from ...core.dag.options import SHARED
 from ...core.dag.source.same_source import same_function
@@ -15,15 +16,27 @@ from .approved import History
 def rebased(past: History, cell: NodeSpec) -> History:
     """Return a node's history as it is seen from the approved change that its cell has taken, if any."""
     given = past.given
-    alike = [one for one in reversed(past.since) if one.code.own == cell.code.own or same_function(one, cell)]
-    exact = (one for one in alike if own_params(one) == own_params(cell) and SHARED(one) == SHARED(cell))
-    taken = next(exact, None)
-    if taken is None and (given is None or given.code.own != cell.code.own):
-        taken = next(iter(alike), None)
+    if not past.since or (given is not None and same_node(given, cell)):
+        return past
+    if any(same_node(one, cell) for one in past.since):
+        return past._replace(given=cell)
+    alike = [one for one in reversed(past.since) if _has_function(one, cell)]
+    if given is None or not _has_function(given, cell):
+        taken = next((one for one in alike if _has_settings(one, cell)), next(iter(alike), None))
+    else:
+        taken = next((one for one in alike if _has_settings(one, cell) and not _has_settings(given, cell)), None)
     if taken is None:
         return past
-    if taken is past.approved and not (given is not None and given.digest == cell.digest):
+    if taken is past.approved:
         return History()  # what still differs is the owner's edit
-    if is_text(taken):
+    if taken.code.own != cell.code.own:
         taken = cell.but(params={key: value for key, value in own_params(taken).items() if cell.code.accepts(key)})
     return past._replace(given=taken)
+
+
+def _has_function(spec: NodeSpec, cell: NodeSpec) -> bool:
+    return spec.code.own == cell.code.own or same_function(spec, cell)
+
+
+def _has_settings(spec: NodeSpec, cell: NodeSpec) -> bool:
+    return own_params(spec) == own_params(cell) and SHARED(spec) == SHARED(cell)

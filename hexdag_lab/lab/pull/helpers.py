@@ -128,7 +128,9 @@ class Helpers:
         if has_change(mine.text, earlier[-1].piece.text if earlier else "", piece.text):
             self._space.kept.append(piece.name)
             return False
-        text = f"{piece.name}, which {theirs.node} uses, is different in {mine.where} and in the run (v{theirs.version})"
+        text = (
+            f"{piece.name}, which {theirs.node} uses, is different in {mine.where} and in the run (v{theirs.version})"
+        )
         raise MergeConflict(f"{text}; undo the edit in the file, or rename {piece.name} there")
 
     def _write(self, history: NodeHistory, piece: Piece) -> None:

@@ -98,7 +98,13 @@ class _Merge:
         site, removed = self._space.before.get(history.name), history.removed is not None
         level = history.last.version.dag.level(history.name)
         is_call = site is not None and site.is_call
-        return removed, history.name not in self._present, is_call != removed, -level if removed else level, history.name
+        return (
+            removed,
+            history.name not in self._present,
+            is_call != removed,
+            -level if removed else level,
+            history.name,
+        )
 
     def _is_needed(self, name: str) -> bool:
         """Whether the file would have no valid graph without a node's change."""
@@ -149,7 +155,9 @@ class _Merge:
         space, name = self._space, history.name
         before, site = space.project, space.before.get(name)
         agrees = self._functions.merge(history)
-        needed = set(global_names(latest_function(history)[1].text)) if agrees and space.project is not before else set()
+        needed = (
+            set(global_names(latest_function(history)[1].text)) if agrees and space.project is not before else set()
+        )
         if site is None:
             if self._has_other_settings(history):
                 raise Unwritable("the file computes its name or its parameters; change them by hand")

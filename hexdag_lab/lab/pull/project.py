@@ -190,7 +190,9 @@ class Project:
         """Return the project without a statement and the comment above it. A notebook's emptied cell goes, too."""
         cell, node = place.cell, place.node
         assert isinstance(node, ast.stmt)
-        siblings = next(body for _, body in ast.iter_fields(cell.parents[node]) if isinstance(body, list) and node in body)
+        siblings = next(
+            body for _, body in ast.iter_fields(cell.parents[node]) if isinstance(body, list) and node in body
+        )
         lines = range(node.lineno, (node.end_lineno or 0) + 1)
         shares_line = any(one is not node and (one.lineno in lines or one.end_lineno in lines) for one in siblings)
         if shares_line or (node is not place.top and len(siblings) == 1):

@@ -63,7 +63,10 @@ def _written(sites: Sites, call: Place, *, as_node: bool) -> Iterator[tuple[Sett
 
 def _entries(mapping: ast.expr) -> dict[str, ast.expr]:
     if isinstance(mapping, ast.Dict):
-        return {getattr(key, "value", "") if isinstance(key, ast.Constant) else "": item for key, item in zip(mapping.keys, mapping.values, strict=True)}
+        return {
+            getattr(key, "value", "") if isinstance(key, ast.Constant) else "": item
+            for key, item in zip(mapping.keys, mapping.values, strict=True)
+        }
     is_dict = isinstance(mapping, ast.Call) and ast.unparse(mapping.func) == "dict" and not mapping.args
     return keywords(mapping) if is_dict else {"": mapping}
 
@@ -132,8 +135,10 @@ def write_settings(space: Workspace, name: str, wanted: Settings) -> None:
         for key in keys:
             value = wanted[key].text.replace("\n", f"\n{site.place.indent}") if key in wanted else None
             value = wanted[key].text if value and '"""' in value else value
-            text = _with_param(text, key.name, value) if key.is_param and site.kind != "as_node" else (
-                syntax.with_keyword(text, key.name, value)
+            text = (
+                _with_param(text, key.name, value)
+                if key.is_param and site.kind != "as_node"
+                else (syntax.with_keyword(text, key.name, value))
             )
         space.project = space.project.replaced(site.place, _without_empty_call(text, site))
 

@@ -195,7 +195,11 @@ def whole_node(place: Place) -> Place:
     node, parents = place.node, place.cell.parents
     while True:
         parent = parents[node]
-        if isinstance(parent, ast.Attribute) and parent.attr == "after" and isinstance(call := parents[parent], ast.Call):
+        if (
+            isinstance(parent, ast.Attribute)
+            and parent.attr == "after"
+            and isinstance(call := parents[parent], ast.Call)
+        ):
             node = call
         elif isinstance(parent, ast.BinOp) and isinstance(parent.op, ast.RShift) and parent.right is node:
             node = parent

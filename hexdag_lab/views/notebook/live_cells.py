@@ -57,6 +57,8 @@ class LiveCells:
                     f"{name} runs on what was decided, not on its cell: print(run.source({name!r})) shows that, "
                     f"run.reload({node}) takes the cell"
                 )
+                if not self._displays.shows_offer(name):
+                    yield from (str(one.data["text/plain"]) for one in self._displays.offers.of(view.state, name))
             else:
                 yield f"{name} was removed from the graph; run.propose(run.dag.add_node({name})) brings it back"
 

@@ -23,6 +23,7 @@ from ...lab.waiting import await_previews
 from ...runtime.publish.run_view import RunView
 from ...worker.cell.recording import MOST_DISPLAYS
 from .node_outputs import Bundle, fitted, outputs_of, state_lines, state_of
+from .version_offers import VersionOffers
 
 PLACES = 8  #: outputs that a cell keeps free for each of its nodes
 MOST_PLACES = 2 * MOST_DISPLAYS + 2  #: enough for a text before each display and before the result
@@ -74,7 +75,7 @@ class NodeDisplays:
     """Shows each node of a run below the cell that made it last."""
 
     def __init__(self, graph: LiveGraph) -> None:
-        self._graph = graph
+        self._graph, self.offers = graph, VersionOffers(graph)
         self._areas: dict[str, tuple[object, _Area]] = {}  # by name, the node as its cell made it, and its area
         self._unsynced: set[str] = set()  # nodes whose cells have run since the last update of the graph
         self._cell_began = time.time()
@@ -106,6 +107,10 @@ class NodeDisplays:
                 handle.display(dict(bundle.data), metadata=dict(bundle.metadata), raw=True)
             cell.sent = cell.shown
             self._redraw(in_cell=True)
+
+    def shows_offer(self, name: str) -> bool:
+        """Whether *Take this version* can appear below a node's cell."""
+        return in_kernel() and name in self._areas and len(self._areas[name][1].names) == 1
 
     def synced(self) -> None:
         """Show the run after an update of its graph."""
@@ -188,7 +193,7 @@ class NodeDisplays:
         source = rec, (feed.log.seq, feed.displayed.get(name)) if live else None
         if source != area.outputs[0]:
             area.outputs = source, [] if rec is None else outputs_of(view, name, feed, graph.read, graph.owner)
-        return [state_lines([(mark, name, words)]), *area.outputs[1]]
+        return [state_lines([(mark, name, words)]), *self.offers.of(view.state, name), *area.outputs[1]]
 
     def _is_pending(self, view: RunView, name: str) -> bool:
         """Whether a node's cell has code that the graph is about to get."""

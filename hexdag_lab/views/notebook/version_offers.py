@@ -23,15 +23,20 @@ class VersionOffers:
 
     def __init__(self, graph: LiveGraph) -> None:
         self._graph = graph
-        self._made: dict[str, tuple[tuple[int, int], list[Bundle]]] = {}
+        self._made: dict[str, tuple[tuple[int, int, int], list[Bundle]]] = {}
 
     def of(self, state: RunState, name: str) -> list[Bundle]:
         """Return the output with a node's offer; none if its cell is not behind the run."""
-        graph = self._graph
-        key = state.version, id(graph.defined)
+        defined = self._graph.defined.get(name)
+        key = state.version, len(self._executed), id(defined and defined.spec)
         if name not in self._made or self._made[name][0] != key:
             self._made[name] = key, self._offer(state, name) if self._is_behind(state, name) else []
         return self._made[name][1]
+
+    @property
+    def _executed(self) -> list[str]:
+        manager = self._graph.shell.history_manager
+        return [] if manager is None else manager.input_hist_raw
 
     def _is_behind(self, state: RunState, name: str) -> bool:
         defined = self._graph.defined.get(name)
@@ -42,9 +47,7 @@ class VersionOffers:
     def _offer(self, state: RunState, name: str) -> list[Bundle]:
         from ...lab.pull.cell_edits import cell_edits  # libcst is slow to load
 
-        manager = self._graph.shell.history_manager
-        executed = [] if manager is None else list(manager.input_hist_raw)
-        edits = cell_edits(state, name, executed, self._graph.stored_functions)
+        edits = cell_edits(state, name, list(self._executed), self._graph.stored_functions)
         return [_bundle(name, edits)] if edits.cells else []
 
 

@@ -25,7 +25,9 @@ def run_all(notebook, cells):
 
 
 def approve(notebook, call):
-    return notebook.cell(f"lab.add_agent(hx.Agent('claude'))\np = {call}\np.vote(lab.owner, 'approve')\np.wait(30)\nrun.wait(30);")
+    return notebook.cell(
+        f"lab.add_agent(hx.Agent('claude'))\np = {call}\np.vote(lab.owner, 'approve')\np.wait(30)\nrun.wait(30);"
+    )
 
 
 def pull_and_restart(notebook, meanwhile=""):
@@ -97,7 +99,9 @@ def test_an_edited_helper_of_a_pulled_function_marks_it(behind):
     assert behind.get("fit.result()") == 75
 
 
-@pytest.mark.parametrize(("old", "new", "result"), [("SHIFT = 10", "SHIFT = 0", 30), ("* depth", "- depth", 17), (": 3", ": 2", 40)])
+@pytest.mark.parametrize(
+    ("old", "new", "result"), [("SHIFT = 10", "SHIFT = 0", 30), ("* depth", "- depth", 17), (": 3", ": 2", 40)]
+)
 def test_an_edit_of_a_pulled_cell_counts(behind, old, new, result):
     pull_and_restart(behind)
     behind.cell(sources_in(PATH)[3].replace(old, new), "c3")

@@ -77,7 +77,9 @@ def test_parameters_and_options_go_into_the_decorator_and_leave_it_again(folder)
     assert folder.text == PIPELINE
 
 
-@pytest.mark.parametrize("value", [date(2024, 2, 29), Path("a/b"), (1,), {"b": 1, "a": [None, 1.0]}, "ü\n\"x\"\n'", -1e-9])
+@pytest.mark.parametrize(
+    "value", [date(2024, 2, 29), Path("a/b"), (1,), {"b": 1, "a": [None, 1.0]}, 'ü\n"x"\n\'', -1e-9]
+)
 def test_a_parameter_keeps_its_type(folder, value):
     run = folder.start(PIPELINE.replace("load():\n    return [1, 2, 3]", "load(x=0):\n    return [len(repr(x))]"))
     folder.approve(run.set_params("load", {"x": value}))
@@ -194,7 +196,8 @@ def test_nodes_inside_a_function_keep_their_indentation(folder):
 def test_the_modules_of_a_project_are_changed_where_they_define_things(folder):
     steps = PIPELINE[: PIPELINE.index("dag = ")].rstrip() + "\n"
     run = folder.start(
-        "import hexdag_lab as hx\nfrom steps import fit, load, report\n\ndag = hx.Dag.of(load, fit, report)\n", steps=steps
+        "import hexdag_lab as hx\nfrom steps import fit, load, report\n\ndag = hx.Dag.of(load, fit, report)\n",
+        steps=steps,
     )
     folder.rewrite("fit", FIT)
     folder.rewrite("twice", "def twice(fit):\n    return double(fit)")
@@ -208,7 +211,12 @@ def test_the_modules_of_a_project_are_changed_where_they_define_things(folder):
 def test_the_owners_newer_edits_stay(folder):
     run = folder.start()
     folder.rewrite("fit", FIT)
-    edits = ("math.floor", "math.ceil"), ("SCALE = 2", "SCALE = 3"), ("SCALE * x", "x * SCALE"), ("retries=2", "retries=4")
+    edits = (
+        ("math.floor", "math.ceil"),
+        ("SCALE = 2", "SCALE = 3"),
+        ("SCALE * x", "x * SCALE"),
+        ("retries=2", "retries=4"),
+    )
     wanted = PIPELINE.replace(OLD, NEW)
     for old, new in edits:
         folder.edit(old, new)
@@ -229,7 +237,9 @@ def test_an_edit_after_a_reload_or_after_a_pull_is_no_conflict(folder):
 
 
 def test_a_function_keeps_its_decorators_and_the_pull_says_that_the_run_lacks_one(folder):
-    text = PIPELINE.replace("(retries=2)\n", "(retries=2)\n@logged\n").replace("def double", "def logged(f):\n    return f\n\n\ndef double")
+    text = PIPELINE.replace("(retries=2)\n", "(retries=2)\n@logged\n").replace(
+        "def double", "def logged(f):\n    return f\n\n\ndef double"
+    )
     run = folder.start(text)
     folder.rewrite("fit", FIT)
     with pytest.warns(UserWarning, match="fit keeps @logged"):
@@ -263,7 +273,9 @@ def test_a_value_set_by_hand_and_a_secret_are_named_and_not_written(folder):
 
 
 def test_a_secret_in_the_owners_code_is_neither_a_conflict_nor_overwritten(folder):
-    text = PIPELINE.replace("SCALE = 2", 'API_KEY = "abc"\nSCALE = 2').replace(OLD, f'    token = "t" + API_KEY\n    password = "p"\n{OLD}')
+    text = PIPELINE.replace("SCALE = 2", 'API_KEY = "abc"\nSCALE = 2').replace(
+        OLD, f'    token = "t" + API_KEY\n    password = "p"\n{OLD}'
+    )
     run = folder.start(text)
     folder.rewrite("fit", "def fit(load, depth=1):\n    return len(API_KEY)")
     run.pull(folder.file)
