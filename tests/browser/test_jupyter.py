@@ -141,6 +141,27 @@ def open_notebook(jupyterlab: JupyterLab, tmp_path: Path, pages: Pages) -> Itera
     jupyterlab.end_kernels()
 
 
+def test_one_click_takes_the_approved_version_into_its_cell(open_notebook: Any) -> None:
+    text = "def half(x):\n    return x / 2\n\ndef fit(n=1):\n    return half(n)"
+    page = open_notebook(
+        "import hexdag_lab as hx\nlab = hx.Lab(pool='inline', store='memory://')\nrun = lab.live()",
+        "@hx.node  # mine\ndef fit(n=1):\n    return n",
+        f"run.wait()\nrun.rewrite('fit', {text!r}, params={{'n': 9}}).wait()\nrun.wait()",
+        "print('ended', fit(4), fit.result(), len(run.versions), run.state.nodes['fit'].started)",
+    )
+    for number in range(3):
+        run_cell(page, number)
+    page.get_by_role("button", name="Take this version").click(timeout=60_000)
+    page.get_by_text("Taken.").wait_for()
+    editor = page.locator(".jp-Cell").nth(1).locator(".cm-content")
+    assert '@hx.node(params={"n": 9})  # mine' in editor.inner_text()
+    editor.click()
+    page.keyboard.press("Shift+Enter")
+    run_cell(page, 3)
+    page.get_by_text("ended 2.0 4.5 3 2").wait_for(timeout=60_000)
+    assert page.get_by_text("The run has an approved version").count() == 0
+
+
 def test_approve_in_a_cell_while_another_cell_waits(open_notebook: Any, pages: Pages) -> None:
     page = open_notebook(SHOW, AWAIT)
     run_cell(page, 0)

@@ -68,8 +68,9 @@ def remarks_in(text: str) -> list[str]:
         tokens = list(tokenize.generate_tokens(io.StringIO(text, newline=None).readline))
         begun = next((one.start for one in tokens if one.type == tokenize.NAME and one.string != "async"), (0, 0))
         found += [one.string.rstrip() for one in tokens if one.type == tokenize.COMMENT and one.start > begun]
-        [definition] = parsed(f"if 1:\n{text}").body[0].body if text[0] in " \t" else parsed(text).body  # type: ignore[attr-defined]
-        found += filter(None, [isinstance(definition, Function | ast.ClassDef) and ast.get_docstring(definition)])
+        tree = parsed(f"if True:\n{text}" if text.startswith((" ", "\t")) else text)
+        definitions = (node for node in ast.walk(tree) if isinstance(node, Function | ast.ClassDef))
+        found += filter(None, map(ast.get_docstring, definitions))
     return found
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import re
+import sys
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -170,10 +171,13 @@ class Project:
         return self._with(cell, cell.spliced(end, end, self._fitted(cell, text)))
 
     def with_import(self, before: Place, text: str) -> Project:
-        """Return the project with an import after the last one that is above a place in its cell."""
+        """Return the project with an import above a place in its cell, after the last import of its kind."""
         body = before.cell.tree.body
         imports = [one for one in body[: body.index(before.top)] if isinstance(one, ast.Import | ast.ImportFrom)]
-        if "from __future__" in text:
+        package = text.split()[1].partition(".")[0]
+        alike = [one for one in imports if _is_standard(_package_of(one)) == _is_standard(package)]
+        imports = [one for one in imports if _package_of(one) == package] or alike or imports
+        if package == "__future__":
             first = before.cell.place(body[1 if ast.get_docstring(before.cell.tree) is not None else 0])
             line = _first_with_comments(first.cell, first.top)
             return self.with_lines(first.cell, line, line - 1, text)
@@ -233,6 +237,14 @@ def only(places: list[Place], name: str) -> Place:
 def node_decorator(function: ast.AST) -> ast.expr | None:
     """Return the outermost `@node` of a function."""
     return next(filter(is_node, getattr(function, "decorator_list", ())), None)
+
+
+def _package_of(statement: ast.Import | ast.ImportFrom) -> str:
+    return ast.unparse(statement).split()[1].partition(".")[0]
+
+
+def _is_standard(package: str) -> bool:
+    return package in sys.stdlib_module_names
 
 
 def _module_path(file: str) -> tuple[str, ...]:

@@ -46,11 +46,11 @@ def _written(sites: Sites, call: Place, *, as_node: bool) -> Iterator[tuple[Sett
 
     params = {key: one for key, one in given.items() if key != "after"} if as_node else {}
     if not as_node and "params" in given:
-        with suppress(ValueError, AttributeError):
-            known = value_of(given["params"], constants).items()
-            yield from ((Setting(key, True), param_value("", item)) for key, item in known)
-            given["params"] = given["params"] if isinstance(given["params"], ast.Dict) else ast.Dict([], [])
         params = _entries(given["params"])
+        with suppress(ValueError, AttributeError):
+            known = value_of(params.get("", ast.Dict([], [])), constants).items()
+            yield from ((Setting(key, True), param_value("", item)) for key, item in known)
+            params.pop("", None)
     yield from ((Setting(key, True), value(one)) for key, one in params.items())
     for key, one in () if as_node else given.items():
         found: Value | None = value(one)
@@ -63,10 +63,8 @@ def _written(sites: Sites, call: Place, *, as_node: bool) -> Iterator[tuple[Sett
 
 def _entries(mapping: ast.expr) -> dict[str, ast.expr]:
     if isinstance(mapping, ast.Dict):
-        return {
-            getattr(key, "value", "") if isinstance(key, ast.Constant) else "": item
-            for key, item in zip(mapping.keys, mapping.values, strict=True)
-        }
+        keys = (str(key.value) if isinstance(key, ast.Constant) else "" for key in mapping.keys)
+        return dict(zip(keys, mapping.values, strict=True))
     is_dict = isinstance(mapping, ast.Call) and ast.unparse(mapping.func) == "dict" and not mapping.args
     return keywords(mapping) if is_dict else {"": mapping}
 

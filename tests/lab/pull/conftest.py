@@ -84,11 +84,15 @@ class Folder:
     def approve(self, proposal):
         if proposal.state == "OPEN":
             proposal.vote(self.lab.owner, "approve")
-        assert proposal.wait(30).state == "APPLIED", proposal
+        assert proposal.wait(30) == "APPLIED", proposal
         self.run.wait(30)
 
     def rewrite(self, node, text, **how):
         self.approve(self.run.rewrite(node, dedent(text), by="claude", **how))
+
+    def replace(self, node, spec=None, **options):
+        spec = spec or self.run.dag.nodes[node].but(**options)
+        return hx.Changeset.on(self.run.dag).replace_node(node, spec, finished="rerun")
 
     def colleague(self, *edits):
         """A copy of the file with some edits, imported."""
@@ -98,8 +102,7 @@ class Folder:
             text = text.replace(old, new)
         name = f"copy{len(self.run.versions)}"
         (self.home / f"{name}.py").write_text(text)
-        module = self.module(name)
-        return module
+        return self.module(name)
 
     def pulled(self, target=None):
         """Pull, and check that the file is the run's graph, gives its results, and needs no second pull."""

@@ -68,7 +68,7 @@ def test_a_text_brings_its_imports_constants_and_helpers_and_a_revert_takes_them
 def test_parameters_and_options_go_into_the_decorator_and_leave_it_again(folder):
     run = folder.start()
     folder.approve(run.set_params("fit", {"depth": 6}))
-    folder.approve(run.propose(run.dag.replace_node("load", run.dag.nodes["load"].but(timeout=30, requires=()))))
+    folder.approve(run.propose(folder.replace("load", timeout=30)))
     folder.pulled()
     wanted = PIPELINE.replace("retries=2", 'retries=2, params={"depth": 6}')
     assert folder.text == wanted.replace("@hx.node\ndef load", "@hx.node(timeout=30)\ndef load")
@@ -123,10 +123,10 @@ def test_a_node_whose_name_is_no_identifier_is_added(folder):
 
 def test_edges_are_added_and_cut(folder):
     run = folder.start(PIPELINE.replace("fit, report)", "fit, report.after(load))"))
-    folder.approve(run.propose(run.dag.remove_edge("load", "report")))
+    folder.approve(run.propose(folder.replace("report").remove_edge("load", "report")))
     folder.pulled()
     assert folder.text == PIPELINE
-    folder.approve(run.propose(run.dag.add_edge("load", "report")))
+    folder.approve(run.propose(folder.replace("report").add_edge("load", "report")))
     folder.pulled()
     assert '@hx.node(deps=["load"])\ndef report' in folder.text
 
@@ -143,11 +143,10 @@ def test_a_colleagues_function_comes_with_her_helper_and_constant(folder):
 def test_a_colleagues_function_of_another_name_and_her_sweep_are_written(folder):
     run = folder.start()
     copy = folder.colleague(("dag = ", "def power(load, n):\n    return sum(load) ** n\n\n\ndag = "))
-    dag = run.dag.replace_node("fit", hx.NodeSpec("fit", copy.power, params={"n": 1}, retries=2))
+    change = folder.replace("fit", hx.NodeSpec("fit", copy.power, params={"n": 1}, retries=2))
     for n in (2, 3):
-        dag = dag.add_node(hx.NodeSpec(f"power_{n}", copy.power, params={"n": n}))
-    folder.approve(run.propose(dag))
-    run.run_stale()
+        change = change.add_node(hx.NodeSpec(f"power_{n}", copy.power, params={"n": n}))
+    folder.approve(run.propose(change))
     folder.pulled()
     assert "def fit(load, n):" in folder.text
     assert 'power_3 = hx.NodeSpec("power_3", power, params={"n": 3})' in folder.text
@@ -162,7 +161,7 @@ def test_a_change_of_one_node_leaves_those_alone_that_share_its_function(folder,
     elif change == "params":
         folder.approve(run.set_params(node, {"depth": 7}))
     elif change == "option":
-        folder.approve(run.propose(run.dag.replace_node(node, run.dag.nodes[node].but(retries=0, timeout=9))))
+        folder.approve(run.propose(folder.replace(node, retries=0, timeout=9)))
     else:
         folder.approve(run.remove(node))
     folder.pulled()

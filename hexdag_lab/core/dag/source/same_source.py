@@ -44,6 +44,15 @@ def same_function(stored: NodeSpec, live: NodeSpec) -> bool:
     return then is not None and now is not None and _same_function(then, now)
 
 
+def changed_pieces(stored: NodeSpec, live: NodeSpec) -> tuple[str, ...]:
+    """Return the helpers and constants that differ between two nodes with the same function and parameters."""
+    then, now = _code(stored), _code(live)
+    if then is None or now is None or not _same_function(then, now) or own_params(stored) != own_params(live):
+        return ()
+    old = {(one.module, one.name): one.identity for one in then.pieces if one.kind != "import"}
+    return tuple(sorted(one.name for one in now.pieces if old.get((one.module, one.name), one.identity) != one.identity))
+
+
 def _in_use(code: NodeCode) -> set[Piece]:
     """Return the pieces that a function reaches, and the statements that may act on them."""
     found = {one for one in code.pieces if one.kind == "statement"}

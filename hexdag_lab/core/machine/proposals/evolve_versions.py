@@ -9,6 +9,7 @@ from ...dag.code_change import changed_names
 from ...dag.code_text import changed_definitions, is_text
 from ...dag.dag import Dag
 from ...dag.node import NodeSpec
+from ...dag.source.same_source import changed_pieces
 from ...runs.inputs import inputs_after, readers
 from ...runs.rank import rank_changes
 from ...runs.reuse import UNUSED, Reuse, made_again
@@ -135,6 +136,8 @@ def _cause(state: RunState, new: NodeSpec, version: int) -> str:
     if is_text(new):  # its helpers are named by the function that it replaced
         names = next(filter(None, (changed_names(spec.code, new.code) for spec in specs[first:])), ())
         names = names or changed_definitions(old, new)
+    elif is_text(old):  # the text was pulled into the owner's file
+        names = changed_pieces(old, new)
     elif (old.code.own, old.data) == (new.code.own, new.data):
         names = changed_names(old.code, new.code)
     more = f" and {len(names) - 3} more" if len(names) > 3 else ""
