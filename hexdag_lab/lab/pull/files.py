@@ -15,6 +15,7 @@ from pathlib import Path
 from ...core.base.errors import Refused
 from . import renaming
 from .documents import Document, document_of
+from .project import PACKAGE
 
 _NOT_SOURCE = frozenset({"__pycache__", "build", "dist", "node_modules", "site-packages"})
 
@@ -61,7 +62,7 @@ def _imported(document: Document, target: Path) -> Iterator[Path]:
         names = [(0, alias.name) for node in cell.find(ast.Import) for alias in node.names]
         for node in cell.find(ast.ImportFrom):
             names += [(node.level, f"{node.module or ''}.{name}") for name in ("", *(a.name for a in node.names))]
-        for level, name in names:
+        for level, name in (pair for pair in names if pair[1].partition(".")[0] != PACKAGE):
             for root in [Path(document.name).parent.joinpath(*[".."] * (level - 1))] if level else roots:
                 base = root.joinpath(*name.split("."))
                 paths = (base.parent / f"{base.name}.py", base / "__init__.py")

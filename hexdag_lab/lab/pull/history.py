@@ -111,7 +111,9 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText) -> dict
             code, module = _code(spec, source, earlier), source.module if source else spec.code.module
             deps = frozenset(wire.up for wire in dag.wires(name) if wire.param != wire.up)
             own_code = (in_file or reloaded) and not is_text(spec)
-            now = NodeState(version, spec, module, code, _settings(spec, source, dag), deps, in_file, own_code)
+            forked = version.number == 1 and is_text(spec)  # it was proposed in the run that this one is a fork of
+            settings = _settings(spec, source, dag)
+            now = NodeState(version, spec, module, code, settings, deps, in_file and not forked, own_code)
             found[name] = NodeHistory(name, [*states, now])
         found |= {name: found[name]._replace(removed=version) for name in change.removed if name in found}
         before = dag

@@ -67,12 +67,13 @@ class _Merge:
             counts = Counter(self._homes[one] for one in self._present)
             file = before.project.file_of(last.module) if last.code.pieces else None
             usual = next(iter(counts or before.project.files), "") if before.graph is None else before.graph.cell.file
-            self._homes[name] = file if file in counts else usual
+            self._homes[name] = file if file and file in counts else usual
         return self._homes[name]
 
     def run(self, names: Collection[str]) -> Merged:
         space, conflicts, left_out = self._space, list[str](), dict[str, str]()
-        if not self._present and not space.before.graph and any(one.removed is None for one in space.nodes.values()):
+        began_empty = not any(state.in_file for history in space.nodes.values() for state in history.states)
+        if space.nodes and not self._present and not (began_empty and space.project.cells):
             known = ", ".join(sorted(space.nodes)[:5])
             text = f"it defines none of the run's nodes ({known})"
             raise Refused(text, rule="pull-file", fix="name the file or the folder that does")

@@ -8,6 +8,7 @@ import sys
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property
+from itertools import pairwise
 from pathlib import PurePath
 
 from ...core.dag.code.secrets import masked_code
@@ -254,7 +255,7 @@ def _module_path(file: str) -> tuple[str, ...]:
 
 def _is_local(node: ast.expr, around: list[ast.AST]) -> bool:
     """Whether a name is a parameter or a variable of a function around it."""
-    for inner, outer in zip(around, around[1:], strict=False):
+    for inner, outer in pairwise(around):
         if isinstance(node, ast.Name) and isinstance(outer, Function | ast.Lambda):
             in_body = inner is outer.body or isinstance(inner, ast.stmt)
             stored = (one.id for one in ast.walk(outer) if isinstance(one, ast.Name) and type(one.ctx) is ast.Store)

@@ -131,13 +131,11 @@ def write_settings(space: Workspace, name: str, wanted: Settings) -> None:
     else:
         text = site.place.text
         for key in keys:
-            value = wanted[key].text.replace("\n", f"\n{site.place.indent}") if key in wanted else None
-            value = wanted[key].text if value and '"""' in value else value
-            text = (
-                _with_param(text, key.name, value)
-                if key.is_param and site.kind != "as_node"
-                else (syntax.with_keyword(text, key.name, value))
-            )
+            value = wanted[key].text if key in wanted else None
+            if value and '"""' not in value:
+                value = value.replace("\n", f"\n{site.place.indent}")
+            edit = _with_param if key.is_param and site.kind != "as_node" else syntax.with_keyword
+            text = edit(text, key.name, value)
         space.project = space.project.replaced(site.place, _without_empty_call(text, site))
 
 
@@ -212,7 +210,7 @@ def merge_edges(space: Workspace, history: NodeHistory, *, is_new: bool) -> None
         places = [*_deps(site), *space.sites.links.get(name, ())]
         named = {place: space.sites.names_in(place.cell.file, place.node) for place in places}
         listing = [place for place in places if up in named[place]]
-        *_, change = history.changes(lambda state, up=up: up in state.deps)  # type: ignore[misc]
+        change = _last_change(history, up)
         dag = last.version.dag
         if up in last.deps and not listing and (is_new or not change.in_file):
             _link(space, name, up)
@@ -223,6 +221,10 @@ def merge_edges(space: Workspace, history: NodeHistory, *, is_new: bool) -> None
                 raise Unwritable(f"its edge from {up} is to go, but its upstreams are computed; remove it by hand")
             continue
         space.taken.add(change.version.number)
+
+
+def _last_change(history: NodeHistory, up: str) -> NodeState:
+    return list(history.changes(lambda state: up in state.deps))[-1]
 
 
 def _link(space: Workspace, name: str, up: str) -> None:

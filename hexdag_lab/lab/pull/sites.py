@@ -131,7 +131,8 @@ class Sites:
 
     def swept(self, call: Place) -> dict[str, dict[str, Any]]:
         """Return the parameters of the nodes of a sweep by name; nothing if its values are computed."""
-        assert isinstance(call.node, ast.Call) and isinstance(call.node.func, ast.Attribute)  # noqa: PT018
+        assert isinstance(call.node, ast.Call)
+        assert isinstance(call.node.func, ast.Attribute)
         file = call.cell.file
         for function in self.project.meaning(file, call.node.func.value):
             if (decorator := node_decorator(function.node)) is not None:
@@ -147,7 +148,7 @@ class Sites:
             return value_of(expression, self.project.constants(file))
         return None
 
-    def names_in(self, file: str, expression: ast.expr) -> set[str]:
+    def names_in(self, file: str, expression: ast.expr | ast.stmt) -> set[str]:
         """Return the nodes that an argument of `after` names; "" stands for any that are computed."""
         if isinstance(expression, ast.List | ast.Tuple | ast.Set):
             return set[str]().union(*(self.names_in(file, item) for item in expression.elts))
@@ -157,7 +158,7 @@ class Sites:
             return self.names_in(file, expression.right)
         if isinstance(expression, ast.Call) and getattr(expression.func, "attr", "") == "after":
             return self.names_in(file, getattr(expression.func, "value", expression))
-        if isinstance(name := self.value(file, expression), str):
+        if isinstance(expression, ast.expr) and isinstance(name := self.value(file, expression), str):
             return {name}
         meant = {expression, *(place.node for place in self.project.meaning(file, expression))}
         found = {name for node in meant for name in self._made_by.get(node, ())}

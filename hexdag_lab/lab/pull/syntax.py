@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 import libcst as cst
 
-Item = TypeVar("Item", cst.Arg, cst.BaseElement, cst.BaseDictElement, cst.ImportAlias)
+Item = Any  #: an argument, an element or an imported name; libcst has no common type for them
 
 
 def indented(text: str, *, prefix: str, unit: str, newline: str) -> str:
@@ -109,7 +109,7 @@ def _appended(items: list[Item], new: Item, opening: Any) -> list[Item]:
     """Add an item, on a line of its own if the others have one. A comment stays behind its item."""
     if not items:
         return [new]
-    last: Any = items[-1]
+    last = items[-1]
     gap = getattr(items[-2].comma, "whitespace_after", None) if len(items) > 1 else opening
     if not isinstance(gap, cst.ParenthesizedWhitespace):
         between, end = cst.Comma(whitespace_after=cst.SimpleWhitespace(" ")), _end(last)

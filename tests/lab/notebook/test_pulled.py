@@ -14,7 +14,14 @@ CELLS = [
     "@hx.node\ndef load():\n    return 5",
     "@hx.node\ndef fit(load, depth=1):\n    return double(load) + depth",
 ]
-TEXT = "import math\nSHIFT = 10\ndef shifted(x):\n    return math.floor(x) + SHIFT\ndef fit(load, depth=1):\n    return shifted(double(load)) * depth"
+TEXT = """\
+import math
+SHIFT = 10
+def shifted(x):
+    return math.floor(x) + SHIFT
+def fit(load, depth=1):
+    return shifted(double(load)) * depth
+"""
 PATH = Path("work.ipynb")
 
 

@@ -133,7 +133,8 @@ def test_a_failed_renaming_restores_the_files_before_it(tmp_path):
 KILLED = """
 import os, signal, subprocess, sys
 from hexdag_lab.lab.pull import files
-setattr({"fsync": os, "communicate": subprocess.Popen}[sys.argv[1]], sys.argv[1], lambda _: os.killpg(0, signal.SIGKILL))
+owner = {"fsync": os, "communicate": subprocess.Popen}[sys.argv[1]]
+setattr(owner, sys.argv[1], lambda _: os.killpg(0, signal.SIGKILL))
 files.write({"a": b"new", "b": b"new"}, {"a": b"old", "b": b"old"})
 """
 

@@ -10,7 +10,8 @@ from tests.lab.pull.conftest import FIT, NEW, OLD, PIPELINE
 
 VARIANTS = PIPELINE.replace(
     "dag = hx.Dag.of(load, fit, report)",
-    'deep = fit.as_node("deep", depth=9)\nfits = fit.sweep(depth=[2, 3])\ndag = hx.Dag.of(load, fit, report, deep, *fits)',
+    'deep = fit.as_node("deep", depth=9)\nfits = fit.sweep(depth=[2, 3])\n'
+    "dag = hx.Dag.of(load, fit, report, deep, *fits)",
 )
 
 
@@ -308,3 +309,41 @@ def test_reloading_a_pulled_function_runs_nothing(folder):
     folder.edit("SCALE = 2", "SCALE = 3")
     folder.approve(run.reload(folder.module().fit, rerun=True))
     assert run.result("fit") == 36
+
+
+def test_a_fork_brings_what_was_approved_before_it(folder):
+    run = folder.start()
+    folder.rewrite("fit", FIT, params={"depth": 4})
+    folder.rewrite("twice", "def twice(fit):\n    return double(fit)")
+    folder.run = run.fork()
+    folder.pulled()
+
+
+def test_nodes_that_a_loop_makes_follow_their_function_and_are_named_if_one_alone_changes(folder):
+    loop = 'fit, report, *[fit.as_node(f"fit_{n}", depth=n) for n in range(2)])'
+    run = folder.start(PIPELINE.replace("fit, report)", loop))
+    folder.approve(run.reload(folder.colleague((OLD, NEW)).fit, rerun=True))
+    folder.pulled()
+    folder.approve(run.set_params("fit_1", {"depth": 5}))
+    with pytest.warns(UserWarning, match="fit_1 is not pulled: the file computes its name"):
+        assert run.pull(folder.file) == ""
+
+
+def test_a_callback_and_the_class_of_a_parameter_are_written(folder):
+    run = folder.start()
+    more = "import enum\n\n\nclass Depth(enum.IntEnum):\n    DEEP = 3\n\n\ndef wanted(load):\n    return True\n\n\n"
+    options = 'when=wanted, params={"depth": Depth.DEEP}'
+    copy = folder.colleague(("def double", f"{more}def double"), ("retries=2", options))
+    folder.approve(run.reload(copy.fit, rerun=True))
+    run.pull(folder.file)
+    assert folder.lab.start(folder.module().dag).wait(30) == run.wait(30)
+    assert "when=wanted" in folder.text
+    assert run.pull(folder.file) == ""
+
+
+def test_a_node_gets_and_keeps_its_outputs(folder):
+    text = PIPELINE.replace("@hx.node\ndef load", '@hx.node(outputs=("a", "b", "c"))\ndef load')
+    folder.start(text)
+    folder.rewrite("load", "def load():\n    return [4, 5, 6]")
+    folder.pulled()
+    assert folder.text == text.replace("1, 2, 3", "4, 5, 6")

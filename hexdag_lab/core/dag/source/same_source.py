@@ -50,7 +50,9 @@ def changed_pieces(stored: NodeSpec, live: NodeSpec) -> tuple[str, ...]:
     if then is None or now is None or not _same_function(then, now) or own_params(stored) != own_params(live):
         return ()
     old = {(one.module, one.name): one.identity for one in then.pieces if one.kind != "import"}
-    return tuple(sorted(one.name for one in now.pieces if old.get((one.module, one.name), one.identity) != one.identity))
+    return tuple(
+        sorted(one.name for one in now.pieces if old.get((one.module, one.name), one.identity) != one.identity)
+    )
 
 
 def _in_use(code: NodeCode) -> set[Piece]:
