@@ -311,18 +311,21 @@ def test_reloading_a_pulled_function_runs_nothing(folder):
     assert run.result("fit") == 36
 
 
-def test_a_fork_brings_what_was_approved_before_it(folder):
+def test_a_fork_of_a_rewritten_run_conflicts_until_its_parent_is_pulled(folder):
     run = folder.start()
     folder.rewrite("fit", FIT, params={"depth": 4})
     folder.rewrite("twice", "def twice(fit):\n    return double(fit)")
     folder.run = run.fork()
+    assert "fit was changed both" in folder.refusal()
+    run.pull(folder.file)
     folder.pulled()
 
 
 def test_nodes_that_a_loop_makes_follow_their_function_and_are_named_if_one_alone_changes(folder):
     loop = 'fit, report, *[fit.as_node(f"fit_{n}", depth=n) for n in range(2)])'
     run = folder.start(PIPELINE.replace("fit, report)", loop))
-    folder.approve(run.reload(folder.colleague((OLD, NEW)).fit, rerun=True))
+    for node in ("fit", "fit_0", "fit_1"):
+        folder.rewrite(node, FIT)
     folder.pulled()
     folder.approve(run.set_params("fit_1", {"depth": 5}))
     with pytest.warns(UserWarning, match="fit_1 is not pulled: the file computes its name"):
