@@ -73,7 +73,8 @@ class _Merge:
     def run(self, names: Collection[str]) -> Merged:
         space, conflicts, left_out = self._space, list[str](), dict[str, str]()
         began_empty = not any(state.in_file for history in space.nodes.values() for state in history.states)
-        if space.nodes and not self._present and not (began_empty and space.project.cells):
+        has_code = any(cell.tree.body for cell in space.project.cells)
+        if space.nodes and not self._present and not (began_empty and has_code):
             known = ", ".join(sorted(space.nodes)[:5])
             text = f"it defines none of the run's nodes ({known})"
             raise Refused(text, rule="pull-file", fix="name the file or the folder that does")
