@@ -10,7 +10,8 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Literal
 
 from ..agents.prompt_context import TOKENS, WORDS, framed, framed_lines, node_line, tokens_of
-from ..core.dag.code_text import undecorated
+from ..core.dag.code.secrets import masked_code
+from ..core.dag.code_text import is_text, undecorated
 from ..core.machine.explain.outdated import outdated
 from ..lab import Run
 from ..worker.failures import shortened
@@ -54,7 +55,8 @@ def _error(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
 
 
 def _source(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
-    text = undecorated(seen.run.source(name))
+    text, spec = undecorated(seen.run.source(name)), seen.view.dag.nodes.get(name)
+    text = text if spec is not None and is_text(spec) else masked_code(text)
     return framed_lines(text, f"source of {name}", tokens) if text else ""
 
 

@@ -216,8 +216,9 @@ class Toolbox:
         """Propose new code for a node, or a new node: Python text that defines the function `node(…)`.
 
         Start from the text that `node` shows as its source, change what has to change, and leave out decorators. It can
-        use all names that the old function used; import anything else. A parameter named like another node gets its
-        result. `after`: further nodes that a new node comes after; `params`: values for its other parameters.
+        use the owner's functions, imports and plain constants, and add helpers under new names. If it also defines the
+        functions of other nodes, these change too. A parameter named like another node gets its result.
+        `after`: further nodes that a new node comes after; `params`: values for its other parameters.
         A person sees the diff and decides. Then only this node runs again, and what depends on it."""
         target = self._run(run)
         return self._proposed(

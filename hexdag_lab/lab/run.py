@@ -25,7 +25,7 @@ from ..core.dag.code_change import nodes_of, reloaded
 from ..core.dag.code_text import own_params
 from ..core.dag.dag import Dag
 from ..core.dag.diff import Diff
-from ..core.dag.node import NodeLike, NodeRef, names_of
+from ..core.dag.node import NodeLike, NodeRef, NodeSpec, names_of
 from ..core.dag.node import name_of as node_name
 from ..core.dag.options import Amount, exact
 from ..core.dag.source.literals import literal, whole_value
@@ -947,7 +947,9 @@ class Run:
             NotFinished: If an upstream has no result.
         """
         shipping = self._connection.shipping
-        return inputs_of(self.view, self.node(node).name, shipping.params, shipping.read)
+        values = inputs_of(self.view, self.node(node).name, shipping.params, shipping.read)
+        text = _text_of(self.dag.nodes[node_name(node)])
+        return {name: value for name, value in values.items() if name not in text}
 
     def debug(self, node: NodeRef, call: Callable[..., Any] = pdb.runcall) -> Any:
         """Run a node in this process, on its real inputs, under pdb. The run does not change.
@@ -963,7 +965,7 @@ class Run:
         fn = spec.fn or self._connection.shipping.node_code(spec).fn
         positional = [values.pop(p.name) for p in spec.code.params if p.kind == "positional" and p.name in values]
         many = [values.pop(p.name) for p in spec.code.params if p.kind == "many" and p.name in values]
-        return call(fn, *positional, **values, **(many[0] if many else {}))
+        return call(fn, *positional, **values, **_text_of(spec), **(many[0] if many else {}))
 
     # -- plumbing, hidden from completion and the manual
 
@@ -1042,6 +1044,11 @@ class Run:
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
         return screens.bundle(self, repr(self))
+
+
+def _text_of(spec: NodeSpec) -> dict[str, Any]:
+    """Return the parameters that hold a node's proposed text."""
+    return {name: spec.params[name] for name in spec.params.keys() - own_params(spec)}
 
 
 def _rests(state: RunState) -> bool:

@@ -300,6 +300,10 @@ class TestSecrets:
         approved(proposal)
         assert "from-dana" not in run.set_params("sign", {"api_key": "from-dana"}).diff
 
+    def test_one_in_a_colleagues_function_is_named_as_unseen(self, run, project):
+        proposal = run.reload(project(("sum(load))", 'eval(dict(token="0")["token"]))')).fit, by="claude")
+        assert unseen(run, proposal) == ("fit uses a secret that is not shown, in fit",)
+
     def test_proposed_code_cannot_take_one_that_its_node_does_not_use(self, run):
         with pytest.raises(hx.SchemaError, match=r"needs API_KEY, .*a secret"):
             run.rewrite("load", "def load():\n    return API_KEY\n", by="claude")
@@ -386,11 +390,47 @@ class TestProposedText:
     def test_its_source_names_the_tuned_values(self, run):
         approved(run.rewrite("load", "def load(n=3):\n    return [1] * n\n", by="claude"))
         approved(run.set_params("load", {"n": 25}, by="claude"))
+        assert run.inputs("load") == {"n": 25}
+        assert run.debug("load", call=lambda fn, **values: fn(**values)) == [1] * 25
+        assert [change.name for change in run.compare(1, 3).params] == ["n"]
         assert run.source("load").endswith('# The node has params={"n": 25}\n')
         assert changed(run.diff(2, 3).text) == [
             '-hx.NodeSpec("load", load)',
             '+hx.NodeSpec("load", load, params={"n": 25})',
         ]
+
+
+def test_the_workers_are_asked_for_a_package(pool, project):
+    with hx.Lab(pool=pool, store="memory://") as lab:
+        run = lab.start(hx.Dag.of(project().load))
+        run.wait(60)
+        with pytest.raises(hx.Refused, match="no worker has the package no_such_package"):
+            run.rewrite("load", "import no_such_package, graphviz\ndef load():\n    return 1")
+        run.rewrite("load", "import graphviz\ndef load():\n    return spare(2)").wait(60)
+        assert run.wait(60) == {"load": 142}
+
+
+class TestARunOfAnEarlierRelease:
+    @pytest.fixture
+    def run(self, lab, project, monkeypatch):
+        with monkeypatch.context() as patch:
+            patch.setattr("hexdag_lab.runtime.artifacts.shipping.source_of_node", lambda spec: None)
+            pipeline = project()
+            stored = lab._connection.shipping.dag(hx.Dag.of(pipeline.load, pipeline.fit))
+        run = lab.start(hx.Dag.from_json(stored.to_json()))
+        run.wait(30)
+        return run
+
+    def test_its_code_has_the_functions_and_says_what_it_lacks(self, run):
+        assert "    return scaled(sum(load))" in run.code()
+        assert "An earlier release stored only this function" in run.code().split('"""')[1]
+
+    def test_a_diff_starts_from_the_stored_function(self, run):
+        proposal = run.rewrite("fit", "def fit(load):\n    return scaled(1)\n", by="claude")
+        assert "-    return scaled(sum(load)) + depth + config.depth + mode.value" in changed(proposal.diff)
+        assert proposal.diff == run.view.proposals[proposal.id].diff
+        approved(proposal)
+        assert run.wait(30)["fit"] == 3
 
 
 class TestAVersionAsAModule:

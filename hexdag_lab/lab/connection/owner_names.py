@@ -21,7 +21,7 @@ from ...core.dag.code.reached_names import as_written
 from ...core.dag.node import Node, NodeSpec
 from ...core.dag.source.capture import definitions_of
 from ...core.dag.source.definitions import Definition, NodeSource, Place, SourceTable, sources_in
-from ...core.dag.source.literals import Literals
+from ...core.dag.source.literals import Literals, literal
 from ...ports import Store
 from ...runtime.journal import store_schema
 from ...runtime.leader.store_retry import Asked
@@ -45,13 +45,17 @@ class OwnerNames:
         self._in_store, self._apart = in_store, apart
         self._live: dict[str, Namespaces] = {}
         self._stored: dict[str, bytes] = {}  # by run, the text that was stored last
+        self._contents: dict[str, list[tuple[str, object]]] = {}  # and the values that it was made of
 
     def share(self, run: str, namespaces: Namespaces) -> None:
         """Offer the names of some modules to code that is proposed for a run."""
         live = self._live[run] = self._live.get(run, {}) | namespaces
         if self._apart is None or not live:
             return
-        table = SourceTable()
+        now = _contents(live)
+        if run in self._stored and _is_same(self._contents.get(run, []), now):
+            return
+        self._contents[run], table = now, SourceTable()
         table.index(NodeSource("", "", tuple(_definitions(live))))
         data = zlib.compress(json.dumps(table.to_data()).encode(), 1)
         if self._stored.get(run) != data:
@@ -87,25 +91,48 @@ def namespaces_of(specs: Iterable[NodeSpec]) -> Namespaces:
     return {name: names for name, names in named if name == "__main__" or is_own(name, sys.modules.get(name))}
 
 
-def _definitions(namespaces: Namespaces) -> Iterator[Definition]:
+def _offered(namespaces: Namespaces) -> Iterator[tuple[str, dict[str, Any]]]:
+    """Yield the names that proposed code can use, for each module and for the user's modules that it imports."""
     todo = list(namespaces.items())
     for module, names in todo:  # grows during the loop
-        offered = dict(
-            islice(((name, value) for name, value in list(names.items()) if _is_offered(name, value)), MOST_NAMES)
-        )
-        yield from definitions_of(module, offered, most=MOST_ITEMS)
+        offered = dict(islice((pair for pair in list(names.items()) if _is_offered(*pair)), MOST_NAMES))
+        yield module, offered
         for value in offered.values():
             own = isinstance(value, ModuleType) and is_own(value.__name__, value)
             if own and all(value.__name__ != seen for seen, _ in todo):
                 todo.append((value.__name__, vars(value)))
 
 
+def _definitions(namespaces: Namespaces) -> Iterator[Definition]:
+    for module, offered in _offered(namespaces):
+        with suppress(Exception):  # it looks into any object; the names that nodes use remain
+            yield from definitions_of(module, offered, most=MOST_ITEMS)
+
+
+def _contents(namespaces: Namespaces) -> list[tuple[str, object]]:
+    """Return code by identity and constants as text, which is quicker to get than the definitions."""
+    return [
+        (name, value) if callable(value) or isinstance(value, ModuleType) else (f"{name} = {literal(value)}", None)
+        for _, offered in _offered(namespaces)
+        for name, value in offered.items()
+    ]
+
+
+def _is_same(old: list[tuple[str, object]], new: list[tuple[str, object]]) -> bool:
+    return len(old) == len(new) and all(a[0] == b[0] and a[1] is b[1] for a, b in zip(old, new, strict=True))
+
+
 def _is_offered(name: str, value: object) -> bool:
     if name.startswith("__") or name in _OF_THE_SHELL or isinstance(value, Node | NodeSpec):
         return False  # the graph has the text of its nodes
-    if isinstance(value, ModuleType | type) or inspect.isroutine(value) or (callable(value) and name[0] != "_"):
+    if isinstance(value, ModuleType | type) or inspect.isroutine(value) or _is_named_callable(value):
         return True
     return (name[0] != "_" or name.isupper()) and _is_constant(name, value)  # IPython keeps inputs and outputs as _1
+
+
+def _is_named_callable(value: object) -> bool:
+    """Whether a value is a function that is an object, such as a ufunc or a cached function."""
+    return callable(value) and inspect.getattr_static(value, "__name__", None) is not None
 
 
 def _is_constant(name: str, value: object) -> bool:

@@ -137,7 +137,7 @@ def _values(view: RunView, name: str, *, defaults: bool) -> dict[str, Any]:
     if name not in view.dag:
         return {}
     spec = view.dag.nodes[name]
-    text = TEXT_PARAMS if is_text(spec) and not defaults else ()  # screens show `settings`, not `params`
+    text = TEXT_PARAMS if is_text(spec) and spec.source is None and not defaults else ()  # as earlier releases did
     return settings_of(view, name, defaults=defaults) | {key: spec.params[key] for key in text if key in spec.params}
 
 

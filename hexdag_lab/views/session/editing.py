@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 from ...core.base.errors import DagError
 from ...core.base.frozen import FrozenDict
 from ...core.dag.changeset import Changeset
+from ...core.dag.code_text import own_params
 from ...core.dag.dag import Dag
 
 
@@ -33,7 +34,7 @@ def parts(change: Changeset) -> list[NodeEdit]:
 
 def _params(change: Changeset, name: str) -> dict[str, str]:
     spec = change.nodes[name].new
-    return {key: repr(value) for key, value in spec.params.items()} if spec is not None else {}
+    return {key: repr(value) for key, value in own_params(spec).items()} if spec is not None else {}
 
 
 def edited(change: Changeset, dag: Dag, kept: Collection[str], values: Mapping[tuple[str, str], str]) -> Changeset:

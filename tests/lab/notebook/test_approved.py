@@ -83,3 +83,24 @@ def test_an_agents_lambda_is_outdated_while_a_constant_that_it_uses_differs(book
     assert "OFFSET changed since it was added" in book.read("run.result('extra')")[1]
     book.cell("OFFSET = 0")
     assert book.get("run.result('extra')") == 0
+
+
+@pytest.mark.parametrize("node", ["features", "extra"])
+def test_text_can_use_a_helper_that_no_node_uses_and_follows_its_edits(book, node):
+    book.cells("STEP = 5", "def bump(x):\n    return x + STEP")
+    approve(book, f"run.rewrite('{node}', 'def {node}():\\n    return bump(1)', by='claude')")
+    assert book.get(f"run.result('{node}')") == 6
+    for cell, name, value in (("STEP = 6", "STEP", 7), ("def bump(x):\n    return x - STEP", "bump", -5)):
+        book.cell(cell)
+        assert book.get("run.stale") == {node: f"{name} changed"}
+        assert book.get(f"run.run_stale().wait(20), run.wait(20)['{node}']") == ("APPLIED", value)
+    versions = book.get("len(run.versions)")
+    book.cell("unrelated = 1")
+    assert book.get("len(run.versions)") == versions
+
+
+def test_a_class_without_methods_has_its_text(book):
+    settings = "import dataclasses\n@dataclasses.dataclass\nclass Settings:\n    depth: int = 2"
+    book.cells(settings, "@hx.node\ndef depth():\n    return Settings().depth", "run.wait(20)")
+    book.cell(settings.replace("2", "3"))
+    assert "-    depth: int = 2\n+    depth: int = 3\n" in book.get("list(run.proposals.values())[-1].diff")

@@ -17,7 +17,7 @@ from ..dag import Dag
 from ..node import NodeSpec
 from ..structure.entry import Entry
 from ..wiring import MANY, Wire
-from .capture import source_of_node
+from .capture import SECRET, source_of_node
 from .definitions import Definition, NodeSource, Place, file_text
 from .literals import Literals
 from .node_call import node_call
@@ -48,11 +48,18 @@ class Differ:
         labels: The names of the old and the new side, such as "v1" and "v2".
         is_owners: Whether the owner has given a parameter its value, which is then masked if it is a secret.
         earlier: Finds the functions of nodes that earlier releases have stored.
+        by_owner: Whether the change is the owner's. Somebody else could hide code in a text that is masked.
     """
 
     def __init__(
-        self, labels: tuple[str, str], is_owners: Callable[[str, Any], bool], earlier: FunctionText | None = None
+        self,
+        labels: tuple[str, str],
+        is_owners: Callable[[str, Any], bool],
+        earlier: FunctionText | None = None,
+        *,
+        by_owner: bool = True,
     ) -> None:
+        self._by_owner = by_owner
         self._labels, self._is_owners, self._earlier = labels, is_owners, earlier
         self._shown: set[tuple[str | None, str | None]] = set()
         self._sections: list[str] = []
@@ -120,6 +127,8 @@ class Differ:
 
     def _note_unseen(self, node: str, new: Iterable[Definition]) -> None:
         for part in new:
+            if part.lacks == SECRET and not self._by_owner:
+                self.unseen.append(f"{node} uses a secret that is not shown, in {part.name or part.module}")
             if part.kind == "unknown":
                 what = f"{node} runs code without source: {part.name or part.module}"
                 self.unseen.append(

@@ -32,7 +32,8 @@ def proposal_diff(
     original = proposal
     while original.renews:  # a renewal has the diff of the expired proposal, with its name
         original = state.proposals[original.renews]
-    differ = Differ((f"v{base.number}", original.id.rpartition("/")[2]), partial(_is_owners, state), earlier)
+    labels = f"v{base.number}", original.id.rpartition("/")[2]
+    differ = Differ(labels, partial(_is_owners, state), earlier, by_owner=proposal.by == state.owner)
     differ.graph(base.dag, change)
     _add_inputs(differ, base.inputs, change.inputs, values)
     for name, outcome in sorted(change.results.items()):
