@@ -13,7 +13,7 @@ from pydantic import BaseModel, ConfigDict, Field, model_validator
 from ..core.base.errors import SchemaError
 from ..core.base.limits import MOST_SOURCE
 from ..core.dag.catalog import HIGH, Operation
-from ..core.dag.source.proposed import parsed
+from ..core.dag.source.proposed import checked_tree
 from ..worker import source as worker
 
 
@@ -30,7 +30,7 @@ class Source(BaseModel):
     @model_validator(mode="after")
     def _checked(self) -> Source:
         try:
-            tree = parsed(self.source)
+            tree = checked_tree(self.source)
         except SchemaError as error:
             raise ValueError(str(error)) from error
         if not any(isinstance(node, ast.FunctionDef) and node.name == worker.ENTRY for node in tree.body):

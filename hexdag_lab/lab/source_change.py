@@ -22,7 +22,8 @@ from ..core.dag.node import CALLBACKS, MODELS, NodeSpec
 from ..core.dag.source.capture import definitions_of
 from ..core.dag.source.definitions import Definition, NodeSource, Place, needed
 from ..core.dag.source.names import check_bindings, resolved
-from ..core.dag.source.proposed import Function, names_in, parsed, without
+from ..core.dag.source.pieces import Function
+from ..core.dag.source.proposed import checked_tree, names_in, without
 from ..core.dag.source.text_diff import FunctionText
 from ..core.dag.structure.entry import Entry
 from ..core.dag.wiring import Wire, wire
@@ -127,7 +128,7 @@ class TextEditor:
         for name, source in code.items():
             if not isinstance(source, str):
                 raise SchemaError(f"the code of {name} must be text, not {type(source).__name__}")
-            functions = {part.name for part in parsed(source).body if isinstance(part, Function)}
+            functions = {part.name for part in checked_tree(source).body if isinstance(part, Function)}
             nodes = {other for other in functions if other in self._dag and other not in code}
             if name in functions and nodes and not self._by_owner:
                 spare = {*nodes, name} - names_in(source).loaded
@@ -241,7 +242,7 @@ def _text_params(source: str, replaced: str) -> dict[str, str]:
 
 def _function_in(source: str, names: list[str]) -> Function:
     """The function of one of these names that a text defines."""
-    found = {part.name: part for part in parsed(source).body if isinstance(part, Function)}
+    found = {part.name: part for part in checked_tree(source).body if isinstance(part, Function)}
     function = next((found[name] for name in names if name in found), None)
     if function is None:
         there = f"only {', '.join(found)}" if found else "no function"

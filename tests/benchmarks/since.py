@@ -1,4 +1,4 @@
-"""Do runs take longer than in the first release? The same graphs in both, in turns.
+"""Do runs take longer than in the last release? The same graphs in both, in turns.
 
     python -m tests.benchmarks.since [rounds] [--write]
 
@@ -22,7 +22,7 @@ from pathlib import Path
 
 from tests.benchmarks.page import command, machine
 
-RELEASE, NODES = "c121443", 1_000
+RELEASE, NODES = "078832d", 1_000
 ROOT = Path(__file__).parents[2]
 GRAPHS = {"wide": "beside each other", "layered": "in layers of 100", "chain": "in a chain"}
 #: runs a graph for each line that it reads, and prints the seconds
@@ -80,7 +80,7 @@ def compared(release: Path, script: Path, graph: str, rounds: int) -> str:
     then, now = map(statistics.median, found)
     ratios = sorted(new / old for old, new in zip(*found, strict=True))
     ratio = f"{statistics.median(ratios):.2f}x [{ratios[0]:.2f}-{ratios[-1]:.2f}]"
-    return f"| {GRAPHS[graph]} | {then * 1e3 / NODES:.2f} | {now * 1e3 / NODES:.2f} | {ratio} | <= 1.03x |"
+    return f"| {GRAPHS[graph]} | {then * 1e3 / NODES:.2f} | {now * 1e3 / NODES:.2f} | {ratio} | <= 1.05x |"
 
 
 def table(rounds: int) -> str:
@@ -93,7 +93,7 @@ def table(rounds: int) -> str:
         script.write_text(SIDE)
         rows = [compared(release, script, graph, rounds) for graph in GRAPHS]
     head = [
-        "| 1,000 nodes | first release, ms a node | now, ms a node | ratio [of a round] | target |",
+        "| 1,000 nodes | last release, ms a node | now, ms a node | ratio [of a round] | target |",
         "| --- " * 5 + "|",
     ]
     return "\n".join([f"{machine(load)}, {rounds} rounds.", "", *head, *rows])

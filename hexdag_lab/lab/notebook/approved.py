@@ -63,7 +63,7 @@ def _histories(state: RunState, name: str) -> Iterator[tuple[Version, History]]:
             continue
         before = spec
         if not _is_notebooks(state, version):
-            found = History(base, True, spec, (*found.since, spec) if spec else found.since)
+            found = History(base, True, spec, found.since if spec is None else (*found.since, spec))
         elif not _is_merged(found, spec):
             found, base = History(spec), spec
         elif base is not None and spec is not None and spec.code.own == base.code.own:

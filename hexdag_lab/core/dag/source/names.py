@@ -10,10 +10,10 @@ from difflib import get_close_matches
 from ...base.errors import SchemaError
 from ..changeset import Changeset
 from ..code.module_text import find_module
-from ..code.source_text import tree_bytes
 from ..code_text import full_source, is_text
 from ..dag import Dag
 from .definitions import Definition, Place, needed
+from .pieces import identity_of
 from .proposed import bindings, names_in, packages_in
 
 
@@ -109,13 +109,11 @@ def _is_same(statement: str, hers: Definition) -> bool:
     """Whether a statement repeats a definition. A package may offer one thing in several of its modules."""
     try:
         mine, other = ast.parse(statement).body[0], ast.parse(hers.text).body[0]
-        if isinstance(mine, ast.Import | ast.ImportFrom) and isinstance(other, ast.Import | ast.ImportFrom):
-            return _imported(mine) == _imported(other)
-        if isinstance(mine, ast.Assign | ast.AnnAssign) and isinstance(other, ast.Assign) and mine.value:
-            return ast.dump(mine.value) == ast.dump(other.value)
     except (SyntaxError, IndexError):
         return False
-    return tree_bytes(ast.Module([mine], [])) == tree_bytes(ast.Module([other], []))
+    if isinstance(mine, ast.Import | ast.ImportFrom) and isinstance(other, ast.Import | ast.ImportFrom):
+        return _imported(mine) == _imported(other)
+    return identity_of(mine, hers.name) == identity_of(other, hers.name)
 
 
 def _imported(statement: ast.Import | ast.ImportFrom) -> tuple[str, str]:

@@ -14,8 +14,7 @@ from ...base.limits import MOST_SOURCE
 from ...base.safe_text import python_lines
 from ..code.lookups import QUERIED
 from ..code.source_text import first_line
-
-Function = ast.FunctionDef | ast.AsyncFunctionDef
+from .pieces import Function
 
 #: What editors and screens take as a line end while Python does not, and marks that change the order of letters.
 _MISLEADING = re.compile(r"[\x0b\x0c\x1c-\x1e\x85\u2028\u2029\u202a-\u202e\u2066-\u2069]")
@@ -42,7 +41,7 @@ class TextNames(NamedTuple):
     loaded: frozenset[str]
 
 
-def parsed(source: str) -> ast.Module:
+def checked_tree(source: str) -> ast.Module:
     """Return the syntax tree of proposed text. Raises `SchemaError` if it is too long, misleading or invalid."""
     if len(source) > MOST_SOURCE:
         raise SchemaError(f"the text has {len(source)} characters; the limit is {MOST_SOURCE}")

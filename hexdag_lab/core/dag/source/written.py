@@ -15,8 +15,7 @@ from ...base.safe_text import python_lines
 from ..code.content_digest import cells_of, scope_of_class
 from ..code.secrets import masked_code
 from ..code.source_text import DefinitionSource, class_in, first_line, is_node, source_of, tree_bytes
-
-Function = ast.FunctionDef | ast.AsyncFunctionDef
+from .pieces import Function
 
 _TEXTS: WeakKeyDictionary[ast.AST, tuple[str, bool]] = WeakKeyDictionary()
 
