@@ -103,12 +103,33 @@ def split(load):
     return load[:1], load[1:]
 
 
+STEPS = {}
+
+
+def step(fn):
+    STEPS[fn.__name__] = fn
+    return fn
+
+
+@step
+def first(load):
+    return load[0]
+
+
+first_twice = twice(first)
+
+
+@hx.node
+def stepped(load):
+    return STEPS["first"](load) + first_twice(load)
+
+
 def power(load, exponent):
     return load[-1] ** exponent
 
 
 dag = hx.Dag.of(
-    load, fit, doubled, mixed, split,
+    load, fit, doubled, mixed, split, stepped,
     fit.as_node("other", config=Config(7), mode=Mode.SLOW),
     hx.NodeSpec("cube", functools.partial(power, exponent=3)),
     hx.NodeSpec("day", lambda when: when.year + RATE, params={"when": datetime.date(2020, 1, 2)}),
@@ -207,6 +228,7 @@ class TestDiffs:
             ("fit", "retries=2", "retries=4", [f"-{FIT}", f"+{FIT.replace('=2', '=4')}"]),
             ("fit", "len(load) >", "len(load) <", [f"-{FIT}", f"+{FIT.replace('>', '<')}"]),
             ("doubled", "2 * fn", "9 * fn", ["-        return 2 * fn(load)", "+        return 9 * fn(load)"]),
+            ("stepped", "2 * fn", "9 * fn", ["-    return 2 * fn(load)", "+    return 9 * fn(load)"]),
             ("mixed", "from b", "from c", ['-from b"""', '+from c"""']),
             ("mixed", "adder(10)", "adder(11)", ["-step = 10", "+step = 11"]),
             (

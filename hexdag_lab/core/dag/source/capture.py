@@ -23,7 +23,7 @@ from ..code.source_text import DefinitionSource
 from ..node import CALLBACKS, MODELS, NodeSpec
 from .definitions import Definition, DefinitionKind, NodeSource, Place, import_of, needed
 from .literals import Literals
-from .written import definition_of, header_values, module_file, scope_of, text_of
+from .written import definition_of, header_values, module_file, scope_of, text_of, without_decorators
 
 MOST_ITEMS = 2000  #: of a constant that is written out; a larger one is data, and shown by type and size
 SECRET = "a secret"
@@ -125,7 +125,7 @@ class Capture:
             return None
         if isinstance(value, MethodType):
             return f"{writer.write(value.__self__, 1)}.{value.__name__}"
-        if (source := self._source(value)) and value.__name__ == "<lambda>":
+        if _is_lambda(value) and (source := self._source(value)):
             scope, needs = self._scope_for(module, value, source)
             text, has_secret = text_of(source)
             if scope == module and not has_secret:
@@ -173,13 +173,15 @@ class Capture:
             home = module
         if (id(value), home) not in self._homes:
             scope, needs = self._scope_for(home, written, source)
-            if written.__name__ == "<lambda>":
+            if _is_lambda(written):
                 own_name = name if scope == module else self._free(scope, name, value)
             elif not _same(self._values.get((scope, own_name), value), value):
                 scope = self._new_scope(home)
             self._homes[id(value), home] = self._homes[id(value), scope] = scope, own_name
             self._values[scope, own_name] = value
-            self._found[scope, own_name] = self._code(scope, own_name, written, source, needs)
+            self._found[scope, own_name] = self._code(
+                scope, own_name, written, source, needs, bare=written is value and _is_unwrapped(value)
+            )
         scope, own_name = place = self._homes[id(value), home]
         if place == (module, name):
             return self._found[place]
@@ -196,10 +198,13 @@ class Capture:
         comment = f"  # {'; '.join(data)}" if data else ""
         return Definition(module, name, kind, f"{name} = {text}{comment}", tuple(uses), "; ".join(data or lacks[:1]))
 
-    def _code(self, scope: str, name: str, value: Any, source: DefinitionSource, needs: dict[str, Any]) -> Definition:
+    def _code(
+        self, scope: str, name: str, value: Any, source: DefinitionSource, needs: dict[str, Any], *, bare: bool
+    ) -> Definition:
         text, has_secret = text_of(source)
+        text = without_decorators(text) if bare else text
         uses = tuple(self._bind_all(scope, value, source, needs))
-        text = f"{name} = {text}" if value.__name__ == "<lambda>" else text
+        text = f"{name} = {text}" if _is_lambda(value) else text
         kind: DefinitionKind = "class" if isinstance(value, type) else "function"
         return Definition(scope, name, kind, text, uses, SECRET if has_secret else "")
 
@@ -272,7 +277,28 @@ def _is_decorated(value: Any) -> bool:
         return False
     written = as_written(value)
     source = definition_of(written) if written is not value and isinstance(written, FunctionType) else None
-    return source is not None and bool(source.decorators)
+    if source is None or not source.decorators:
+        return False
+    bound = _bound_to(written)
+    if bound is not None and bound is not value:  # as after `faster = cached(fit)`
+        return False
+    own_wrapper = isinstance(value, FunctionType) and value.__globals__ is written.__globals__
+    return not own_wrapper or value.__code__.co_qualname.partition(".")[0].encode() in source.decorators
+
+
+def _bound_to(written: FunctionType) -> Any:
+    """What the `def` of a function has bound its name to; None if that is not known."""
+    bound = plain_function(written.__globals__.get(written.__code__.co_qualname))
+    return bound if callable(bound) and as_written(bound) is written else None
+
+
+def _is_unwrapped(value: Any) -> bool:
+    """Whether a value is a function that its decorators have replaced, as their wrapper holds it."""
+    return isinstance(value, FunctionType) and _bound_to(value) not in (None, value)
+
+
+def _is_lambda(value: Any) -> bool:
+    return isinstance(value, FunctionType) and value.__code__.co_name == "<lambda>" and not _is_decorated(value)
 
 
 def _is_code(value: Any) -> bool:

@@ -125,6 +125,8 @@ def _constructed(value: Any) -> tuple[Any, Sequence[Any], Iterable[tuple[str, An
         return cls, (known.write(value),), ()
     if known is not None and known.name == "numpy":
         return None if value.dtype.kind == "m" else (cls, known.write(value)[1:], ())
+    if cls.__module__.startswith("pandas") and cls.__name__ in ("Timestamp", "Timedelta"):
+        return None if getattr(value, "tz", None) else (cls, (str(value),), ())
     if (cls.__module__, cls.__name__) == ("functools", "partial"):
         return cls, (value.func, *value.args), value.keywords.items()
     if cls.__module__ == "collections" and isinstance(value, dict):

@@ -24,7 +24,7 @@ from ..code_text import own_data
 from ..dag import Dag
 from ..structure.entry import Entry
 from ..wiring import wire
-from .definitions import Definition, NodeSource, file_text, import_of
+from .definitions import Definition, NodeSource, file_text, import_of, needed
 from .literals import Literals, bracketed, quoted
 from .node_call import node_call
 from .proposed import bindings, packages_in
@@ -105,7 +105,7 @@ class _Project:
 
     def __init__(self, top: str) -> None:
         self._top = top
-        self._modules: dict[str, dict[Definition, None]] = {top: {}}
+        self._modules: dict[str, dict[str, Definition]] = {top: {}}  # definitions by their text
         self._bound: dict[tuple[str, str], str] = {}
         self.lacks: list[str] = []
 
@@ -135,7 +135,7 @@ class _Project:
         return next(name for number in count(2) if (name := f"{module.strip('_')}_{number}") not in used)
 
     def _define(self, part: Definition) -> None:
-        self._modules.setdefault(part.module, {})[part._replace(uses=())] = None
+        self._modules.setdefault(part.module, {}).setdefault(part.text, part)
         self._bound |= {(part.module, name): text for name, text in _bound_by(part).items()}
         if part.lacks:
             self.lacks.append(f"{part.name or part.module}: {part.lacks}")
@@ -190,7 +190,7 @@ class _Project:
 
     def packages(self) -> list[str]:
         """The installed packages that the modules import."""
-        texts = (part.text for parts in self._modules.values() for part in parts if "import" in part.text)
+        texts = (part.text for parts in self._modules.values() for part in parts.values() if "import" in part.text)
         found = set[str]()
         for text in texts:
             with suppress(SyntaxError):  # the function of an earlier release may be part of a line
@@ -200,7 +200,9 @@ class _Project:
 
     def blocks(self) -> Iterator[str]:
         """The other modules as texts that the file unpacks, and then its own definitions."""
-        others = {module: parts for module, parts in sorted(self._modules.items()) if module != self._top}
+        others = {
+            module: list(parts.values()) for module, parts in sorted(self._modules.items()) if module != self._top
+        }
         parents = {module.rsplit(".", up)[0] for module in others for up in range(1, module.count(".") + 1)}
         files = [
             f"{quoted(module.replace('.', '/') + ('/__init__.py' if module in parents else '.py'))}: "
@@ -210,15 +212,28 @@ class _Project:
         if files:
             yield _UNPACK
             yield bracketed("_folder = _unpack({", files, "})", 0)
-        yield _text(self._modules[self._top])
+        yield _text(self._modules[self._top].values())
 
 
 def _text(parts: Iterable[Definition]) -> str:
     """The text of a module. Its whole file has all but the constants, which may have been changed since its import."""
     listed = list(parts)
     whole = [part for part in listed if part.kind == "module"]
-    shown = whole + [part for part in listed if part.kind == "constant"] if whole else listed
+    shown = whole + [part for part in listed if part.kind == "constant"] if whole else _with_registries(listed)
     return _FUTURE.sub("", file_text(shown))
+
+
+def _with_registries(parts: list[Definition]) -> list[Definition]:
+    """Let a container that decorators fill begin empty, and have its value when its functions are defined."""
+    known = {part.name: part for part in parts}
+    by_place = {place: known[place[1]] for part in parts for place in part.uses if place[1] in known}
+    empty, late = [], []
+    for part in parts:
+        bracket = part.text.removeprefix(f"{part.name} = ")[:1]
+        if part.kind == "constant" and bracket in ("{", "[") and part in needed(part.uses, by_place):
+            empty.append(part._replace(text=f"{part.name} = {'{}' if bracket == '{' else '[]'}"))
+            late.append(part)
+    return [*empty, *(part for part in parts if part not in late), *late]
 
 
 def _bound_by(part: Definition) -> Mapping[str, str]:

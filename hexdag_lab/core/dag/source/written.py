@@ -45,6 +45,11 @@ def text_of(source: DefinitionSource) -> tuple[str, bool]:
     return _TEXTS[node]
 
 
+def without_decorators(text: str) -> str:
+    """Return the text of a function from its `def` on."""
+    return "\n".join(text.split("\n")[ast.parse(text).body[0].lineno - 1 :])
+
+
 def _lambda_text(node: ast.Lambda, lines: Sequence[str]) -> str:
     if node.lineno != node.end_lineno:
         return ast.unparse(node)
