@@ -438,14 +438,16 @@ class TestARunOfAnEarlierRelease:
         with monkeypatch.context() as patch:
             patch.setattr("hexdag_lab.runtime.artifacts.shipping.source_of_node", lambda spec: None)
             pipeline = project()
-            stored = lab._connection.shipping.dag(hx.Dag.of(pipeline.load, pipeline.fit))
+            one = hx.NodeSpec("one", lambda: 1)
+            stored = lab._connection.shipping.dag(hx.Dag.of(pipeline.load, pipeline.fit, one))
         run = lab.start(hx.Dag.from_json(stored.to_json()))
         run.wait(30)
         return run
 
     def test_its_code_has_the_functions_and_says_what_it_lacks(self, run):
         assert "    return scaled(sum(load))" in run.code()
-        assert "An earlier release stored only this function" in run.code().split('"""')[1]
+        assert "- the helpers, constants and imports of load, one, fit, which an earlier release" in run.code()
+        assert "= lambda: 1\n" in run.code()
 
     def test_a_diff_starts_from_the_stored_function(self, run):
         proposal = run.rewrite("fit", "def fit(load):\n    return scaled(1)\n", by="claude")
@@ -453,6 +455,7 @@ class TestARunOfAnEarlierRelease:
         assert proposal.diff == run.view.proposals[proposal.id].diff
         approved(proposal)
         assert run.wait(30)["fit"] == 3
+        assert "- scaled: its text, which an earlier release did not store" in run.code()
 
 
 class TestAVersionAsAModule:

@@ -28,7 +28,7 @@ from .definitions import Definition, NodeSource, file_text, import_of, needed
 from .literals import Literals, bracketed, quoted
 from .node_call import node_call
 from .proposed import bindings, packages_in
-from .text_diff import FunctionText, source_or_note
+from .text_diff import NO_SOURCE, ONLY_FUNCTION, FunctionText, source_or_note
 
 _FUTURE = re.compile(r"^from __future__ import .*\n?", re.MULTILINE)
 _LAZY = "from __future__ import annotations"  # so that a name in an annotation need not be defined
@@ -76,6 +76,10 @@ def module_text(
     calls = [project.call(entry, source, placed[source]) for entry, source in zip(entries, sources, strict=True)]
     graph = _graph(dag, entries, calls, project)
     given = bracketed("inputs = {", [f"{quoted(name)}: {text}" for name, text in sorted(inputs.items())], "}", 0)
+    for note, what in ((NO_SOURCE, "the code"), (ONLY_FUNCTION, "the helpers, constants and imports")):
+        noted = {source for source in placed if any(part.text == note for part in source.definitions)}
+        if names := [entry.spec.name for entry, source in zip(entries, sources, strict=True) if source in noted]:
+            project.lacks.append(f"{what} of {', '.join(names)}, which an earlier release did not store")
     head = _head(title, [*project.lacks, *lacks], project.packages(), sorted(set(files)), bool(inputs))
     return "\n\n\n".join([f"{head}\n\n{_LAZY}", *project.blocks(), graph, *[given] * bool(inputs)]) + "\n"
 
@@ -137,7 +141,7 @@ class _Project:
     def _define(self, part: Definition) -> None:
         self._modules.setdefault(part.module, {}).setdefault(part.text, part)
         self._bound |= {(part.module, name): text for name, text in _bound_by(part).items()}
-        if part.lacks:
+        if part.lacks and part.text not in (NO_SOURCE, ONLY_FUNCTION):
             self.lacks.append(f"{part.name or part.module}: {part.lacks}")
         if part.kind == "function" and not _compiles(part.text):
             self.lacks.append(f"{part.name}: the function around it, whose variables it changes")

@@ -60,7 +60,10 @@ def resolved(
                 f"{node}: the text needs {part.name}, which cannot be given to it ({part.lacks}); proposed code "
                 "can use the owner's functions, imports and plain constants, and gets data through its parameters"
             )
-    return tuple(needed(places, known)), tuple(prelude)
+    lacks = "its text, which an earlier release did not store"
+    untold = [name for name in sorted(names.required) if (module, name) not in known]
+    stubs = [Definition(module, name, "data", f"{name} = ...  # as before", lacks=lacks) for name in untold]
+    return (*stubs, *needed(places, known)), tuple(prelude)
 
 
 def _members(

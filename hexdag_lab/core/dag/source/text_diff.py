@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 from collections.abc import Callable, Iterable
 from difflib import unified_diff
 from functools import lru_cache
@@ -93,13 +94,14 @@ class Differ:
         if old and new and old.spec.code.digest == new.spec.code.digest and not is_text(new.spec):
             one, two = (one, two) if old.spec.source and new.spec.source else (two, two)
         elif (
-            new
+            old
+            and new
             and one
             and _note(one, NO_SOURCE) in one.definitions
             and is_text(new.spec)
             and new.spec.params.get(REPLACED)
         ):
-            one = one._replace(definitions=(_note(one, ONLY_FUNCTION), _function(one, new.spec.params[REPLACED])))
+            one = source_or_note(old.spec, lambda _: new.spec.params[REPLACED])
         before, after = _by_place(one), _by_place(two)
         changed = changed_names(old.spec.code, new.spec.code) if old and new else ()
         after = {place: _marked(part, before.get(place), changed) for place, part in after.items()}
@@ -129,7 +131,7 @@ class Differ:
         for part in new:
             if part.lacks == SECRET and not self._by_owner:
                 self.unseen.append(f"{node} uses a secret that is not shown, in {part.name or part.module}")
-            if part.kind == "unknown":
+            if part.kind == "unknown" and part.text != ONLY_FUNCTION:
                 what = f"{node} runs code without source: {part.name or part.module}"
                 self.unseen.append(
                     f"the code of {node} was stored without its text" if part.text == NO_SOURCE else what
@@ -153,14 +155,30 @@ class Differ:
 
 def source_or_note(spec: NodeSpec, earlier: FunctionText | None) -> NodeSource:
     """Return the source of a node. If it was stored without one, return what there is, with a note."""
-    if (source := full_source(spec)) is not None:
+    source = full_source(spec)
+    if source is not None and spec.source is None and spec.params.get(REPLACED):
+        return source._replace(definitions=(_note(source, ONLY_FUNCTION), *source.definitions))
+    if source is not None:
         return source
     if spec.fn is not None:  # a graph that no lab has stored
         return source_of_node(spec)
-    source = NodeSource(spec.code.module, spec.code.name.rpartition(".")[2])
+    name = spec.code.name.rpartition(".")[2]
+    source = NodeSource(spec.code.module, name if name.isidentifier() else "...")
     text = undecorated(earlier(spec)) if earlier is not None else ""
-    parts = (_note(source, ONLY_FUNCTION), _function(source, text)) if text else (_note(source, NO_SOURCE),)
-    return source._replace(definitions=parts)
+    if name == "<lambda>" and (expression := _only_lambda(text)):
+        return source._replace(call=expression, definitions=(_note(source, ONLY_FUNCTION),))
+    if text and name.isidentifier():
+        return source._replace(definitions=(_note(source, ONLY_FUNCTION), _function(source, text)))
+    return source._replace(call="...", definitions=(_note(source, NO_SOURCE),))
+
+
+def _only_lambda(line: str) -> str:
+    """Earlier releases stored the whole line that has a lambda."""
+    try:
+        found = [node for node in ast.walk(ast.parse(line.strip())) if isinstance(node, ast.Lambda)]
+    except (SyntaxError, ValueError):
+        return ""
+    return masked_code(ast.unparse(found[0])) if len(found) == 1 else ""
 
 
 def _note(source: NodeSource, text: str) -> Definition:
