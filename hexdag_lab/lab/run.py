@@ -927,12 +927,14 @@ class Run:
             node: The node's name or function.
 
         Returns:
-            The text; empty if it is not known. A comment at its end names the values of its parameters. `code` also has
-            the helpers and constants.
+            The text; empty if it is not known. If the node overrides defaults, a comment at the end has its values.
+            `code` also has the helpers and constants.
         """
         spec = self.dag.nodes.get(node_name(node))
         text = source_of(spec, self._connection.shipping) if spec is not None else ""
-        if spec is None or spec.source is None or not text or not own_params(spec):
+        if spec is None or spec.source is None or not text:
+            return text
+        if not any(param.name in spec.params and not param.required for param in spec.code.params):
             return text
         values = literal(masked("", own_params(spec))).replace("\n", "\n# ")
         return f"{text.rstrip()}\n# The node has params={values}\n"

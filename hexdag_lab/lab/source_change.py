@@ -20,7 +20,7 @@ from ..core.dag.code_text import DIGEST, REPLACED, SOURCE, TEXT_PARAMS, is_text,
 from ..core.dag.dag import Dag
 from ..core.dag.node import CALLBACKS, MODELS, NodeSpec
 from ..core.dag.source.capture import definitions_of
-from ..core.dag.source.definitions import Definition, NodeSource, Place, needed
+from ..core.dag.source.definitions import Definition, GlobalName, NodeSource, needed
 from ..core.dag.source.names import check_bindings, resolved
 from ..core.dag.source.pieces import Function
 from ..core.dag.source.proposed import checked_tree, names_in, without
@@ -67,7 +67,7 @@ class TextEditor:
         self,
         state: RunState,
         shipping: Shipping,
-        offered: Mapping[Place, Definition],
+        offered: Mapping[GlobalName, Definition],
         *,
         by_owner: bool,
         dag: Dag | None = None,

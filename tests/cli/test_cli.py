@@ -123,9 +123,8 @@ def test_proposals_are_seen_and_decided_from_other_processes(pipeline: Shell) ->
     assert "ask = 'APPLIED'" in out
     assert re.search(rf'{ME} .*approve "go on"', out)
     assert "no open proposals" in pipeline("inbox")
-    summary, _, text = pipeline("diff", "run-1", "1", "2").partition("\n\n")
-    assert summary == "+ more\n+ ask -> more"
-    assert "+++ v2/more\n" in text
+    assert pipeline("diff", "run-1", "1", "2") == "+ more\n+ ask -> more\n"
+    assert "+++ v2/more\n" in pipeline("diff", "run-1", "1", "2", "--full")
     assert '    hx.NodeSpec("more", ' in pipeline("code", "run-1")
     assert '"more"' not in pipeline("code", "run-1", "1")
     assert "more succeeded" in pipeline("story", "run-1", "more")

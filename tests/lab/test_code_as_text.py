@@ -373,6 +373,10 @@ class TestProposedText:
             run.rewrite("fit", text, by="claude")
         assert not run.proposals
 
+    def test_a_function_may_be_called_top(self, run):
+        approved(run.rewrite("top", "def top(load):\n    return max(load)\n", by="claude"))
+        assert run.wait(30)["top"] == 3
+
     def test_it_may_repeat_her_definitions_and_add_its_own(self, run):
         text = textwrap.dedent("""
             import math

@@ -30,7 +30,7 @@ def test_all_pages_and_panes_are_sent_as_declared_and_every_declared_part_is_sen
             until(lambda: screen.graph and run.nodes["held"].state == "RUNNING")
             for pane in PANES:
                 screen.go(pane=pane, node="fit", tab="Code", group=["fit", "held"])
-                until(lambda pane=pane: screen.parts["pane"]["name"] == pane)
+                until(lambda pane=pane: screen.parts.get("pane", {}).get("name") == pane)
             assert screen.act("steer", verb="cancel") == ""
             until(lambda: any(message["t"] == "delta" for message in screen.graph))
             for page in PAGES:

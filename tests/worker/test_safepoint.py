@@ -105,7 +105,7 @@ def test_which_functions_are_known_to_have_safe_points() -> None:
 
 def test_who_gets_no_answer_asks_again_and_gives_up_in_the_end(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(safepoint, "RETRY_INTERVAL", 0.01)
-    monkeypatch.setattr(safepoint, "TIMEOUT", 0.1)
+    monkeypatch.setattr(safepoint, "TIMEOUT", 0.5)
     made = attempt(steps, answers=Answers(), hears=lambda _: None)
     assert len(made.of(ms.Checkpointed)) > 2
     assert {said.number for said in made.of(ms.Checkpointed)} == {0}

@@ -50,6 +50,7 @@ def add(commands: Commands) -> None:
     diff = commands.add("diff", _diff, "show the diff between two versions of a run", "run")
     diff.add_argument("old", type=version, help="the number of a version")
     diff.add_argument("new", type=version, help="the number of another version")
+    diff.add_argument("--full", action="store_true", help="in a pipe, also print the code of added and removed nodes")
     code = commands.add("code", _code, "print a version of a run as a Python module", "run")
     code.add_argument("version", type=version, nargs="?", help="the number of a version; default: the latest")
     replay = commands.add("replay", _replay, "list the events of a run, or show its state after one of them", "run")
@@ -154,7 +155,9 @@ def _inbox(options: argparse.Namespace) -> int:
 def _diff(options: argparse.Namespace) -> int:
     with watched(options.store) as lab:
         found = lab.open_run(options.run).diff(options.old, options.new)
-        print(f"{found}\n\n{found.text}".rstrip())
+        only_names = not found.changed and (found.added or found.removed)  # scripts read this list
+        text = "" if only_names and not (options.full or sys.stdout.isatty()) else found.text
+        print(f"{found}\n\n{text}".rstrip())
     return 0
 
 

@@ -24,7 +24,6 @@ class Diff:
         edges_added: The new edges, as (upstream, downstream).
         edges_removed: The edges that are gone.
         graphs: The old and the new graph, for drawing.
-        text: The unified diff of code, parameters, options and values that were set by hand.
     """
 
     added: tuple[str, ...] = ()
@@ -37,6 +36,7 @@ class Diff:
 
     @property
     def text(self) -> str:
+        """The unified diff of code, parameters, options, and values that were set by hand."""
         if self._text is not None:
             return self._text()
         if self.graphs is None:

@@ -20,7 +20,7 @@ from ...core.base.errors import StoreUnavailable
 from ...core.dag.code.reached_names import as_written
 from ...core.dag.node import Node, NodeSpec
 from ...core.dag.source.capture import definitions_of
-from ...core.dag.source.definitions import Definition, NodeSource, Place, SourceTable, sources_in
+from ...core.dag.source.definitions import Definition, GlobalName, NodeSource, SourceTable, sources_in
 from ...core.dag.source.literals import Literals, literal
 from ...ports import Store
 from ...runtime.journal import store_schema
@@ -72,7 +72,7 @@ class OwnerNames:
         except StoreUnavailable:
             self._stored.pop(run, None)  # the next change tries again
 
-    def of(self, run: str) -> dict[Place, Definition]:
+    def of(self, run: str) -> dict[GlobalName, Definition]:
         """Return the definitions that are offered for a run."""
         if self._live.get(run):
             return {part.place: part for part in _definitions(self._live[run])}

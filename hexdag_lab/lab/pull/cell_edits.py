@@ -9,7 +9,7 @@ from typing import NamedTuple
 from ...core.base.errors import Refused
 from ...core.dag.source.text_diff import FunctionText
 from ...core.machine.state import RunState
-from .cells import Cell
+from .cells import SourceCell
 from .history import histories
 from .merge import merge
 from .project import Project
@@ -35,6 +35,6 @@ def cell_edits(state: RunState, node: str, executed: Sequence[str], earlier: Fun
 
 
 @lru_cache(maxsize=2000)
-def _cell(index: int, text: str) -> Cell:
+def _cell(index: int, text: str) -> SourceCell:
     """Cached, so that a cell is parsed once."""
-    return Cell("the notebook", index, text, in_notebook=True)
+    return SourceCell("the notebook", index, text, in_notebook=True)

@@ -19,7 +19,7 @@ N = TypeVar("N", bound=ast.AST)
 
 
 @dataclass(frozen=True, eq=False)
-class Cell:
+class SourceCell:
     """A Python file, or a code cell of a notebook. `index` counts all cells of the notebook; a new cell has none."""
 
     file: str
@@ -61,13 +61,13 @@ class Cell:
         return self._parsed if isinstance(self._parsed, ast.Module) else ast.Module([], [])
 
     @cached_property
-    def bindings(self) -> dict[str, list[Place]]:
+    def bindings(self) -> dict[str, list[Position]]:
         """The statements that bind each global name, also those in `if`, `try` and `with`."""
-        found: dict[str, list[Place]] = {}
+        found: dict[str, list[Position]] = {}
         for top in self.tree.body:
             for statement in _global_statements(top):
                 for name in bound_by(statement):
-                    found.setdefault(name, []).append(Place(self, statement, top))
+                    found.setdefault(name, []).append(Position(self, statement, top))
         return found
 
     @cached_property
@@ -99,11 +99,11 @@ class Cell:
             found.append(self.parents[found[-1]])
         return found
 
-    def place(self, node: ast.stmt | ast.expr) -> Place:
+    def place(self, node: ast.stmt | ast.expr) -> Position:
         """Return the place of a part of the tree."""
         top = self.around(node)[-1]
         assert isinstance(top, ast.stmt)
-        return Place(self, node, top)
+        return Position(self, node, top)
 
     def where(self, line: int) -> str:
         """Name a line, for messages."""
@@ -119,15 +119,15 @@ class Cell:
         before = self.lines[line - 1].encode()[:column].decode() if column else ""
         return sum(map(len, self.lines[: line - 1])) + len(before)
 
-    def spliced(self, start: int, end: int, text: str) -> Cell:
+    def spliced(self, start: int, end: int, text: str) -> SourceCell:
         """Return the cell with a part of its text replaced."""
         return replace(self, text=self.text[:start] + text + self.text[end:])
 
 
-class Place(NamedTuple):
+class Position(NamedTuple):
     """A statement or an expression of a cell, with the top-level statement that contains it."""
 
-    cell: Cell
+    cell: SourceCell
     node: ast.stmt | ast.expr
     top: ast.stmt
 

@@ -10,12 +10,12 @@ from contextlib import suppress
 
 from ...core.dag.code.source_text import first_line, is_node, tree_bytes
 from ...core.dag.source.pieces import Function, Piece, assigned, identity_of, last_line, lines_of, parsed
-from .cells import Cell, Place
+from .cells import Position, SourceCell
 from .problems import MergeConflict
 from .project import Project
 
 
-def overwritten(project: Project, place: Place, text: str) -> Project:
+def overwritten(project: Project, place: Position, text: str) -> Project:
     """Return a project with another definition at a place. A function keeps its `@node`, and what stands above that."""
     cell, old, [new], lines = place.cell, place.node, parsed(text).body, lines_of(text)
     assert isinstance(old, ast.stmt)
@@ -37,7 +37,7 @@ def overwritten(project: Project, place: Place, text: str) -> Project:
 
 def renamed(text: str, name: str) -> str:
     """Return a function under another name, which it also uses to call itself."""
-    cell = Cell("", None, text)
+    cell = SourceCell("", None, text)
     [function] = cell.tree.body
     assert isinstance(function, Function)
     start = text.index(function.name, text.index("def", cell.offset(function.lineno)) + 3)
@@ -74,7 +74,7 @@ def remarks_in(text: str) -> list[str]:
     return found
 
 
-def check_order(project: Project, place: Place) -> None:
+def check_order(project: Project, place: Position) -> None:
     """Raise `MergeConflict` if a statement needs a name at once that its file only defines further down."""
     cell = place.cell
     future = any("annotations" in one.bindings for one in project.files[cell.file])

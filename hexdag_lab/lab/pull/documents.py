@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from ...core.base.errors import Refused
-from .cells import Cell
+from .cells import SourceCell
 from .notebook_json import source_of, with_cells
 
 _BOM = b"\xef\xbb\xbf"
@@ -22,9 +22,9 @@ class Document(NamedTuple):
     name: str
     data: bytes
     encoding: str
-    cells: tuple[Cell, ...]
+    cells: tuple[SourceCell, ...]
 
-    def with_cells(self, cells: Sequence[Cell]) -> bytes:
+    def with_cells(self, cells: Sequence[SourceCell]) -> bytes:
         """Return the bytes of the file with other cells. Raises `Refused` if its encoding lacks a character."""
         if self.cells[0].in_notebook:
             old = self.data.decode(self.encoding)
@@ -50,7 +50,7 @@ def document_of(name: str, data: bytes) -> Document:
     except (SyntaxError, UnicodeError):
         what = f"{name} is neither UTF-8 nor in an encoding that it declares"
         raise _unreadable(what, "save it as UTF-8, or begin it with a line such as # coding: latin-1") from None
-    return Document(name, data, encoding, (Cell(name, 0, text),))
+    return Document(name, data, encoding, (SourceCell(name, 0, text),))
 
 
 def _notebook(name: str, data: bytes) -> Document:
@@ -60,7 +60,7 @@ def _notebook(name: str, data: bytes) -> Document:
         if notebook["nbformat"] != 4 or not isinstance(notebook["nbformat_minor"], int):
             raise ValueError(f"it has format {notebook['nbformat']}, not 4")
         code = [(index, cell) for index, cell in enumerate(notebook["cells"]) if cell["cell_type"] == "code"]
-        cells = tuple(Cell(name, index, source_of(cell), in_notebook=True) for index, cell in code)
+        cells = tuple(SourceCell(name, index, source_of(cell), in_notebook=True) for index, cell in code)
     except (ValueError, LookupError, TypeError, RecursionError) as error:
         why = f"it lacks {error}" if isinstance(error, KeyError) else str(error)
         raise _unreadable(f"{name} is not a notebook: {why}", "repair it, or save it again in Jupyter") from None

@@ -7,17 +7,17 @@ from collections.abc import Iterator
 
 from ...core.dag.code.source_text import tree_bytes
 from ...core.dag.source.pieces import Function, Piece, parsed
-from .cells import Place
+from .cells import Position
 from .definitions import check_order, decorated, decorators_of, overwritten, remarks_in, renamed
 from .helpers import Helpers
-from .history import NodeHistory, NodeState
+from .history import NodeHistory, NodeRevision
 from .problems import MergeConflict, Unwritable
 from .project import only
 from .settings import editable, respecify, settings_of
 from .workspace import Workspace, has_change
 
 
-def function_changes(history: NodeHistory) -> Iterator[tuple[NodeState, Piece]]:
+def function_changes(history: NodeHistory) -> Iterator[tuple[NodeRevision, Piece]]:
     """Yield each state with a new function, and that function as the file gets it: with the owner's decorators."""
     decorators: list[str] = []
     for state in history.changes(lambda state: state.code.function.text):
@@ -28,12 +28,12 @@ def function_changes(history: NodeHistory) -> Iterator[tuple[NodeState, Piece]]:
         yield state, decorated(function, decorators) if keeps else function
 
 
-def latest_function(history: NodeHistory) -> tuple[NodeState, Piece]:
+def latest_function(history: NodeHistory) -> tuple[NodeRevision, Piece]:
     """Return the function that the file should have, with the state that brought it."""
     return list(function_changes(history))[-1]
 
 
-class Functions:
+class FunctionMerge:
     """Decides for each node whose function counts, and writes the run's."""
 
     def __init__(self, space: Workspace, helpers: Helpers) -> None:
@@ -97,7 +97,7 @@ class Functions:
         return True
 
     @staticmethod
-    def _has_older_remarks(place: Place, changes: list[tuple[NodeState, Piece]]) -> bool:
+    def _has_older_remarks(place: Position, changes: list[tuple[NodeRevision, Piece]]) -> bool:
         """Whether only the comments differ, and the run has changed them."""
         if len(changes) < 2 or changes[-1][0].own_code or changes[-2][1].identity != changes[-1][1].identity:
             return False
@@ -105,11 +105,11 @@ class Functions:
         return mine == old != new
 
     @staticmethod
-    def _own_remarks(place: Place, history: NodeHistory) -> list[str]:
+    def _own_remarks(place: Position, history: NodeHistory) -> list[str]:
         known = "\n".join(remark for function in history.functions() for remark in remarks_in(function.text))
         return [remark for remark in remarks_in(place.text) if remark not in known and remark.startswith("#")]
 
-    def _write(self, history: NodeHistory, state: NodeState, theirs: Piece) -> None:
+    def _write(self, history: NodeHistory, state: NodeRevision, theirs: Piece) -> None:
         space, name = self._space, history.name
         check_writable(theirs)
         space.taken.add(state.version.number)

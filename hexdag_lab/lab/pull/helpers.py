@@ -9,7 +9,7 @@ from typing import NamedTuple
 from ...core.dag.code.source_text import tree_bytes
 from ...core.dag.code_text import is_text
 from ...core.dag.source.pieces import Function, Piece, assigned, bound_by, global_names, is_plain_value
-from .cells import Place
+from .cells import Position
 from .definitions import check_order, overwritten
 from .history import NodeHistory
 from .problems import MergeConflict, Unwritable
@@ -50,7 +50,7 @@ class Helpers:
         found = [] if piece.kind == "import" else self._space.before.project.defined(file, piece.name)
         return found[-1].cell.file if found else file or piece.module, piece.name
 
-    def caller(self, function: Place, identities: set[bytes]) -> str:
+    def caller(self, function: Position, identities: set[bytes]) -> str:
         """Return a node that calls a function as a helper, and needs it as it is; "" if there is none."""
         wanted = self._wanted.get((function.cell.file, bound_by(function.node)[0]), {})
         return next((node for identity, node in wanted.items() if identity in identities), "")
@@ -68,7 +68,7 @@ class Helpers:
             if piece not in future or self._is_behind(history.name, piece, is_needed=True):
                 self._write(history, piece)
 
-    def _found(self, file: str, piece: Piece) -> list[Place]:
+    def _found(self, file: str, piece: Piece) -> list[Position]:
         project = self._space.project
         if piece.kind == "statement":
             cells = project.files.get(file, [])
@@ -112,7 +112,7 @@ class Helpers:
         identities = [self._space.project.identities(places[-1], piece.name) for places in found if places]
         return any(piece.identity in one for one in identities)
 
-    def _replaces_unknown(self, theirs: Use, mine: Place, uses: Iterable[Use]) -> bool:
+    def _replaces_unknown(self, theirs: Use, mine: Position, uses: Iterable[Use]) -> bool:
         """Whether the run's definition replaces one that the run has never seen."""
         piece, earlier = theirs.piece, [use for use in uses if use.version < theirs.version]
         is_plain = all(map(is_plain_value, self._space.project.identities(mine, piece.name)))
@@ -186,6 +186,6 @@ class Helpers:
                 space.project = space.project.without(found[0])
 
 
-def _shared(name: str, node: str, other: str, place: Place) -> MergeConflict:
+def _shared(name: str, node: str, other: str, place: Position) -> MergeConflict:
     text = f"{node} and {other} use different versions of {name} in the run, but {place.where} can hold only one"
     return MergeConflict(f"{text}; give both nodes the same {name}, or rewrite one with a helper of another name")

@@ -32,7 +32,7 @@ class Setting(NamedTuple):
     is_param: bool
 
 
-class Value(NamedTuple):
+class SettingValue(NamedTuple):
     """The value of a setting as an expression, with the imports that it needs."""
 
     text: str
@@ -41,7 +41,7 @@ class Value(NamedTuple):
     lacks: str = ""
 
 
-class NodeState(NamedTuple):
+class NodeRevision(NamedTuple):
     """A node in one version.
 
     Attributes:
@@ -55,7 +55,7 @@ class NodeState(NamedTuple):
     spec: NodeSpec
     module: str
     code: NodeCode
-    settings: Mapping[Setting, Value]
+    settings: Mapping[Setting, SettingValue]
     deps: frozenset[str]
     in_file: bool
     own_code: bool
@@ -65,14 +65,14 @@ class NodeHistory(NamedTuple):
     """The states of a node, first to last. `removed`: the version that removed it, if the run no longer has it."""
 
     name: str
-    states: list[NodeState]
+    states: list[NodeRevision]
     removed: Version | None = None
 
     @property
-    def last(self) -> NodeState:
+    def last(self) -> NodeRevision:
         return self.states[-1]
 
-    def changes(self, part: Callable[[NodeState], Hashable]) -> Iterator[NodeState]:
+    def changes(self, part: Callable[[NodeRevision], Hashable]) -> Iterator[NodeRevision]:
         """Yield the first state, and those in which a part of the node became different."""
         for index, state in enumerate(self.states):
             if index == 0 or part(state) != part(self.states[index - 1]):
@@ -113,14 +113,14 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText) -> dict
             own_code = (in_file or reloaded) and not is_text(spec)
             forked = version.number == 1 and is_text(spec)  # it was proposed in the run that this one is a fork of
             settings = _settings(spec, source, dag)
-            now = NodeState(version, spec, module, code, settings, deps, in_file and not forked, own_code)
+            now = NodeRevision(version, spec, module, code, settings, deps, in_file and not forked, own_code)
             found[name] = NodeHistory(name, [*states, now])
         found |= {name: found[name]._replace(removed=version) for name in change.removed if name in found}
         before = dag
     return found
 
 
-def option_value(name: str, value: Any) -> Value | None:
+def option_value(name: str, value: Any) -> SettingValue | None:
     """Return an option in one spelling, whichever way it was given; None for its default."""
     if name in ("requires", "retry_on", "files") and value:
         value = [value] if isinstance(value, str) else sorted(value)
@@ -133,7 +133,7 @@ def option_value(name: str, value: Any) -> Value | None:
     return None if value == DEFAULTS[name] or value == [] else param_value("", value)
 
 
-def param_value(name: str, value: Any) -> Value:
+def param_value(name: str, value: Any) -> SettingValue:
     """Return the value of a parameter as an expression."""
     imports: list[Piece] = []
 
@@ -153,13 +153,13 @@ def param_value(name: str, value: Any) -> Value:
     return expression_value(text)._replace(imports=tuple(imports), lacks=lacks)
 
 
-def expression_value(text: str) -> Value:
+def expression_value(text: str) -> SettingValue:
     """Return an expression as a value."""
     statement: Any = parsed(text).body[0]
-    return Value(text, value_identity(statement.value))
+    return SettingValue(text, value_identity(statement.value))
 
 
-def _settings(spec: NodeSpec, source: NodeSource | None, dag: Dag) -> dict[Setting, Value]:
+def _settings(spec: NodeSpec, source: NodeSource | None, dag: Dag) -> dict[Setting, SettingValue]:
     found = {Setting(name, True): param_value(name, spec.data[name]) for name in own_params(spec)}
     options = {name: getattr(spec, name) for name in PLAIN_OPTIONS}
     parts = (dag.nodes[down] for down in dag.dependents(spec.name))
@@ -168,7 +168,7 @@ def _settings(spec: NodeSpec, source: NodeSource | None, dag: Dag) -> dict[Setti
     written = dict(source.options) if source else {}
     for name in (*CALLBACKS, *MODELS):
         if getattr(spec, name) is not None:
-            unknown = Value("...", b"...", lacks="its source")
+            unknown = SettingValue("...", b"...", lacks="its source")
             found[Setting(name, False)] = expression_value(written[name]) if name in written else unknown
     return found
 

@@ -10,14 +10,14 @@ from ...core.dag.code_text import is_text
 from ...core.dag.source.literals import quoted
 from ...core.dag.source.pieces import Function, Piece, bound_by
 from . import syntax
-from .cells import Place
+from .cells import Position
 from .definitions import decorated, renamed
 from .functions import check_writable
 from .history import NodeHistory
 from .problems import MergeConflict, Unwritable
 from .project import node_decorator, only
 from .settings import editable
-from .sites import Site, whole_node
+from .sites import NodeSite, whole_node
 from .workspace import Workspace
 
 
@@ -85,7 +85,7 @@ def enlist(space: Workspace, name: str) -> bool:
     return True
 
 
-def _imported(space: Workspace, graph: Place, file: str, name: str) -> str:
+def _imported(space: Workspace, graph: Position, file: str, name: str) -> str:
     """Return how the graph's file refers to a name of another file, which it imports like that file's other names."""
     project, here = space.project, graph.cell.file
     for cell in project.files[here]:
@@ -101,7 +101,7 @@ def _imported(space: Workspace, graph: Place, file: str, name: str) -> str:
     raise Unwritable(f"{here} does not import {file}, where its helpers are; import it")
 
 
-def _mentions(space: Workspace, site: Site) -> list[Place]:
+def _mentions(space: Workspace, site: NodeSite) -> list[Position]:
     """Return the expressions that use a node as a node: not to call it, nor to make others of it."""
     if site.variable is None:
         return [whole_node(site.place)]
@@ -116,13 +116,13 @@ def _mentions(space: Workspace, site: Site) -> list[Place]:
     return found
 
 
-def _is_elsewhere(space: Workspace, place: Place, site: Site) -> bool:
+def _is_elsewhere(space: Workspace, place: Position, site: NodeSite) -> bool:
     """Whether a mention has nothing to do with the graph, such as one in a test."""
     graph = space.sites.graph
     return place.cell.file not in (site.place.cell.file, graph and graph.cell.file)
 
 
-def is_listed(space: Workspace, site: Site) -> bool:
+def is_listed(space: Workspace, site: NodeSite) -> bool:
     """Whether running the file would make a node part of the graph."""
     if space.sites.graph is None and site.kind != "plain":
         return True
@@ -146,7 +146,7 @@ def remove(space: Workspace, name: str) -> None:
     space.project = space.project.without(only(space.project.bound(file, variable), variable))
 
 
-def _unlist(space: Workspace, mention: Place) -> None:
+def _unlist(space: Workspace, mention: Position) -> None:
     cell, parent = mention.cell, mention.cell.parents[mention.node]
     is_graph = isinstance(parent, ast.Call) and ast.unparse(parent.func).endswith("Dag.of")
     if isinstance(parent, ast.Expr):
@@ -170,7 +170,7 @@ def _unimport(space: Workspace, file: str, name: str, home: str) -> None:
             return
 
 
-def renamed_to(space: Workspace, functions: list[Piece]) -> Place | None:
+def renamed_to(space: Workspace, functions: list[Piece]) -> Position | None:
     """Return a function of the files that is one of these under another name."""
     project, known = space.before.project, {function.identity for function in functions}
     places = (place for cell in project.cells for found in cell.bindings.values() for place in found)

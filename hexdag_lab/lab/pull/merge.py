@@ -14,12 +14,12 @@ from typing import NamedTuple
 from ...core.base.errors import Refused
 from ...core.dag.source.pieces import bound_by, global_names
 from . import membership
-from .functions import Functions, function_changes, latest_function
+from .functions import FunctionMerge, function_changes, latest_function
 from .helpers import Helpers
 from .history import NodeHistory
 from .problems import MergeConflict, Unwritable
 from .project import Project
-from .settings import Settings, changes_of, merge_edges, merged_settings, settings_of, write_settings
+from .settings import NodeSettings, changes_of, merge_edges, merged_settings, settings_of, write_settings
 from .workspace import Workspace
 
 
@@ -58,7 +58,7 @@ class _Merge:
         self._homes |= {name: places[-1].cell.file for name, places in found.items() if places}
         self._present = set(self._homes)
         self._helpers = Helpers(space, self._home)
-        self._functions = Functions(space, self._helpers)
+        self._functions = FunctionMerge(space, self._helpers)
 
     def _home(self, name: str) -> str:
         """Return the file that has a node's function, or that a new one belongs in."""
@@ -174,7 +174,7 @@ class _Merge:
         if not any(state.in_file for state in history.states) and membership.enlist(space, name):
             space.taken.add(history.states[0].version.number)
 
-    def _check_inherited(self, history: NodeHistory, mine: Settings, wanted: Settings) -> None:
+    def _check_inherited(self, history: NodeHistory, mine: NodeSettings, wanted: NodeSettings) -> None:
         """Raise `Unwritable` if a change of a decorator would also change a node that cannot be given its own value."""
         for other in self._functions.sharing(history.name):
             theirs = self._space.nodes[other].last.settings
@@ -194,7 +194,7 @@ class _Merge:
         if space.sites.graph is None and not space.anchor(name).cell.in_notebook:
             space.notes.append(f"{name} is defined in {self._home(name)} now; add it to the graph there")
 
-    def _write(self, history: NodeHistory, new: Settings, wanted: Settings, needed: set[str]) -> None:
+    def _write(self, history: NodeHistory, new: NodeSettings, wanted: NodeSettings, needed: set[str]) -> None:
         write_settings(self._space, history.name, wanted)
         needed = needed.union(*(global_names(value.text) for value in new.values()))
         self._helpers.merge(history, needed, [piece for value in new.values() for piece in value.imports])

@@ -15,7 +15,7 @@ from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.source_text import first_line, is_node
 from ...core.dag.source.pieces import Constants, Function, assigned, bound_by, identity_of, last_line, parsed
 from . import syntax
-from .cells import Cell, Place
+from .cells import Position, SourceCell
 from .problems import MergeConflict
 
 PACKAGE = "hexdag_lab"
@@ -27,13 +27,13 @@ _MOST_IMPORTS = 20  #: that a name is followed through
 class Project:
     """Cells in order. `executed`: they are a kernel's history, in which a later definition replaces an earlier one."""
 
-    cells: tuple[Cell, ...]
+    cells: tuple[SourceCell, ...]
     executed: bool = False
 
     @cached_property
-    def files(self) -> dict[str, list[Cell]]:
+    def files(self) -> dict[str, list[SourceCell]]:
         """The cells of each file."""
-        found: dict[str, list[Cell]] = {}
+        found: dict[str, list[SourceCell]] = {}
         for cell in self.cells:
             found.setdefault(cell.file, []).append(cell)
         return found
@@ -53,14 +53,14 @@ class Project:
         found = [file for file, path in paths.items() if path[-len(parts) :] == parts or parts[-len(path) :] == path]
         return min(found, key=len, default=None)
 
-    def bound(self, file: str, name: str) -> list[Place]:
+    def bound(self, file: str, name: str) -> list[Position]:
         """Return the statements of a file that bind a name, or else the nodes of that name inside its functions."""
         cells = self.files.get(file, [])
         found = [place for cell in cells for place in cell.bindings.get(name, ())]
         found = found or [cell.place(one) for cell in cells for one in cell.decorated if one.name == name]
         return found[-1:] if self.executed else found
 
-    def defined(self, file: str, name: str) -> list[Place]:
+    def defined(self, file: str, name: str) -> list[Position]:
         """Return the statements that define a name, following imports from the project's own files."""
         for _ in range(_MOST_IMPORTS):
             found = self.bound(file, name)
@@ -74,7 +74,7 @@ class Project:
             file, name = other, original
         return found
 
-    def meaning(self, file: str, expression: ast.AST) -> list[Place]:
+    def meaning(self, file: str, expression: ast.AST) -> list[Position]:
         """Return the statements that define `name` or `module.name`."""
         if isinstance(expression, ast.Name):
             return self.defined(file, expression.id)
@@ -99,7 +99,7 @@ class Project:
 
         return expression
 
-    def identities(self, place: Place, name: str) -> set[bytes]:
+    def identities(self, place: Position, name: str) -> set[bytes]:
         """Return the identity of a statement, also as a run stores it: with its secrets masked."""
         assert isinstance(place.node, ast.stmt)
         names, constants = bound_by(place.node), self.constants(place.cell.file)
@@ -107,7 +107,7 @@ class Project:
         statements = [place.node, *(parsed(safe).body if (safe := masked_code(text)) != text else ())]
         return {identity_of(statement, name, constants) for statement in statements}
 
-    def uses(self, definition: Place) -> Iterator[Place]:
+    def uses(self, definition: Position) -> Iterator[Position]:
         """Yield the expressions that refer to a definition, except those inside it."""
         [name, *_] = bound_by(definition.node)
         for cell in (cell for cell in self.cells if name in cell.text):
@@ -137,12 +137,12 @@ class Project:
 
     # -- edits
 
-    def replaced(self, place: Place, text: str) -> Project:
+    def replaced(self, place: Position, text: str) -> Project:
         """Return the project with other text for an expression or a simple statement."""
         text = re.sub(r"\r\n?|\n", place.cell.newline, text)
         return self._with(place.cell, place.cell.spliced(*place.cell.span(place.node), text))
 
-    def with_lines(self, cell: Cell, first: int, last: int, text: str, indent: str = "") -> Project:
+    def with_lines(self, cell: SourceCell, first: int, last: int, text: str, indent: str = "") -> Project:
         """Return the project with statements in place of some lines, counted from 1."""
         new = self._fitted(cell, text, indent)
         if first <= len(cell.lines) and (end := re.search(r"\r\n?|\n", cell.lines[first - 1])):
@@ -151,13 +151,13 @@ class Project:
             new = new.rstrip("\r\n")
         return self._with(cell, cell.spliced(cell.offset(first), cell.offset(last + 1), new))
 
-    def with_decorator(self, function: Place, decorator: str) -> Project:
+    def with_decorator(self, function: Position, decorator: str) -> Project:
         """Return the project with an outermost decorator on a function."""
         assert isinstance(function.node, ast.stmt)
         cell, start = function.cell, function.cell.offset(first_line(function.node))
         return self._with(cell, cell.spliced(start, start, f"{function.indent}@{decorator}{cell.newline}"))
 
-    def inserted(self, before: Place, text: str) -> Project:
+    def inserted(self, before: Position, text: str) -> Project:
         """Return the project with a top-level statement above the one that contains a place."""
         cell, line = before.cell, _first_with_comments(before.cell, before.top)
         gap = next((count for count in range(2) if line - count < 2 or cell.lines[line - count - 2].strip()), 2)
@@ -165,13 +165,13 @@ class Project:
         new = above + self._fitted(cell, text) + cell.newline * 2
         return self._with(cell, cell.spliced(cell.offset(line), cell.offset(line), new))
 
-    def inserted_below(self, above: Place, text: str) -> Project:
+    def inserted_below(self, above: Position, text: str) -> Project:
         """Return the project with a statement on the line after a top-level one."""
         cell = above.cell
         end = cell.offset(last_line(above.top, cell.lines) + 1)
         return self._with(cell, cell.spliced(end, end, self._fitted(cell, text)))
 
-    def with_import(self, before: Place, text: str) -> Project:
+    def with_import(self, before: Position, text: str) -> Project:
         """Return the project with an import above a place in its cell, after the last import of its kind."""
         body = before.cell.tree.body
         imports = [one for one in body[: body.index(before.top)] if isinstance(one, ast.Import | ast.ImportFrom)]
@@ -184,14 +184,14 @@ class Project:
             return self.with_lines(first.cell, line, line - 1, text)
         return self.inserted_below(before.cell.place(imports[-1]), text) if imports else self.inserted(before, text)
 
-    def appended(self, cell: Cell, text: str) -> Project:
+    def appended(self, cell: SourceCell, text: str) -> Project:
         """Return the project with a statement at the end of a file, or in a new cell after one of a notebook."""
         if not cell.in_notebook:
             gap = "" if not cell.text else cell.newline * (2 if cell.text.endswith(("\n", "\r")) else 3)
             return self._with(cell, replace(cell, text=cell.text + gap + self._fitted(cell, text)))
         return self._with(cell, cell, replace(cell, index=None, text=self._fitted(cell, text).rstrip("\r\n")))
 
-    def without(self, place: Place) -> Project:
+    def without(self, place: Position) -> Project:
         """Return the project without a statement and the comment above it. A notebook's emptied cell goes, too."""
         cell, node = place.cell, place.node
         assert isinstance(node, ast.stmt)
@@ -217,18 +217,18 @@ class Project:
             text = text.rstrip("\r\n")
         return self._with(cell) if cell.in_notebook and not text else self._with(cell, replace(cell, text=text))
 
-    def _with(self, old: Cell, *new: Cell) -> Project:
+    def _with(self, old: SourceCell, *new: SourceCell) -> Project:
         index = self.cells.index(old)
         return replace(self, cells=(*self.cells[:index], *new, *self.cells[index + 1 :]))
 
-    def _fitted(self, cell: Cell, text: str, prefix: str = "") -> str:
+    def _fitted(self, cell: SourceCell, text: str, prefix: str = "") -> str:
         functions = ((one, node) for one in (cell, *self.files[cell.file]) for node in one.tree.body)
         bodies = (one.place(node.body[0]) for one, node in functions if isinstance(node, Function))
         unit = next(filter(None, (place.indent for place in bodies)), "    ")
         return syntax.indented(text, prefix=prefix, unit=unit, newline=cell.newline)
 
 
-def only(places: list[Place], name: str) -> Place:
+def only(places: list[Position], name: str) -> Position:
     """Return the one definition of a name. Raises `MergeConflict` if there are several."""
     if len(places) > 1:
         raise MergeConflict(f"{name} is defined twice, in {places[0].where} and {places[1].where}; remove one")
@@ -264,7 +264,7 @@ def _is_local(node: ast.expr, around: list[ast.AST]) -> bool:
     return False
 
 
-def _first_with_comments(cell: Cell, statement: ast.stmt) -> int:
+def _first_with_comments(cell: SourceCell, statement: ast.stmt) -> int:
     line = first_line(statement)
     end = max((one.end_lineno or 0 for one in cell.tree.body if (one.end_lineno or 0) < line), default=0)
     while line - 1 > end and _OWN_COMMENT.match(cell.lines[line - 2]):

@@ -17,7 +17,7 @@ from ..connection.connection import Connection
 from ..notebook.follower import following_notebook
 from ..source_change import stored_functions
 from . import files
-from .cells import Cell
+from .cells import SourceCell
 from .documents import Document
 from .history import NodeHistory, histories
 from .merge import merge
@@ -72,7 +72,7 @@ def pull(connection: Connection, state: RunState, target: Path, *, check: bool) 
     )
 
 
-def _texts(cells: Sequence[Cell]) -> list[str]:
+def _texts(cells: Sequence[SourceCell]) -> list[str]:
     return [cell.text for cell in cells]
 
 
@@ -86,7 +86,7 @@ def _check_syntax(documents: Sequence[Document], nodes: Mapping[str, NodeHistory
             raise Refused(cell.error, rule="pull-file", fix="fix it first")
 
 
-def _check_result(changed: Sequence[Document], cells: Mapping[str, list[Cell]]) -> None:
+def _check_result(changed: Sequence[Document], cells: Mapping[str, list[SourceCell]]) -> None:
     for document in changed:
         for cell in cells[document.name]:
             if cell.error and cell not in document.cells:
@@ -105,7 +105,7 @@ def _check_not_followed(connection: Connection, run_id: str, target: Path) -> No
         raise Refused(f"a running kernel follows run {run_id} from {target}", rule="followed", fix=fix)
 
 
-def _diff(old: Sequence[Cell], new: Sequence[Cell]) -> Iterator[str]:
+def _diff(old: Sequence[SourceCell], new: Sequence[SourceCell]) -> Iterator[str]:
     before, after = {cell.index: cell for cell in old}, {cell.index for cell in new}
     pairs = [(before[cell.index].text if cell.index is not None else "", cell.text, cell) for cell in new]
     for was, now, cell in (*pairs, *((cell.text, "", cell) for cell in old if cell.index not in after)):

@@ -10,18 +10,18 @@ from typing import Any
 from ...core.dag.source.literals import literal, quoted
 from ...core.dag.source.pieces import is_plain_value, parsed, value_identity, value_of
 from . import syntax
-from .cells import Place
-from .history import OPTIONS, NodeHistory, NodeState, Setting, Value, option_value, param_value
+from .cells import Position
+from .history import OPTIONS, NodeHistory, NodeRevision, Setting, SettingValue, option_value, param_value
 from .problems import MergeConflict, Unwritable
-from .sites import UNWRAPPED, Site, Sites, keywords
+from .sites import UNWRAPPED, NodeSite, NodeSites, keywords
 from .workspace import Workspace
 
-Settings = dict[Setting, Value]
+NodeSettings = dict[Setting, SettingValue]
 _COMPUTED = Setting("", True)  #: stands for parameters whose names are not written out, as in `**more`
 _COMPUTED_OPTIONS = Setting("", False)
 
 
-def settings_of(sites: Sites, site: Site) -> Settings:
+def settings_of(sites: NodeSites, site: NodeSite) -> NodeSettings:
     """Return the parameters and options that the file gives a node."""
     inherited = _inherited(sites, site)
     if site.kind == "sweep":
@@ -31,18 +31,18 @@ def settings_of(sites: Sites, site: Site) -> Settings:
     return inherited | own
 
 
-def _inherited(sites: Sites, site: Site) -> Settings:
+def _inherited(sites: NodeSites, site: NodeSite) -> NodeSettings:
     found = dict(_written(sites, site.inherits, as_node=False)) if site.inherits else {}
     if site.kind != "NodeSpec" and site.name != getattr(site.functions and site.functions[-1].node, "name", ""):
         found.pop(Setting("outputs", False), None)
     return found
 
 
-def _written(sites: Sites, call: Place, *, as_node: bool) -> Iterator[tuple[Setting, Value]]:
+def _written(sites: NodeSites, call: Position, *, as_node: bool) -> Iterator[tuple[Setting, SettingValue]]:
     constants, given = sites.project.constants(call.cell.file), keywords(call.node)
 
-    def value(expression: ast.expr) -> Value:
-        return Value(call.cell.place(expression).text, value_identity(expression, constants))
+    def value(expression: ast.expr) -> SettingValue:
+        return SettingValue(call.cell.place(expression).text, value_identity(expression, constants))
 
     params = {key: one for key, one in given.items() if key != "after"} if as_node else {}
     if not as_node and "params" in given:
@@ -53,7 +53,7 @@ def _written(sites: Sites, call: Place, *, as_node: bool) -> Iterator[tuple[Sett
             params.pop("", None)
     yield from ((Setting(key, True), value(one)) for key, one in params.items())
     for key, one in () if as_node else given.items():
-        found: Value | None = value(one)
+        found: SettingValue | None = value(one)
         if key in OPTIONS:
             with suppress(ValueError, TypeError):
                 found = option_value(key, value_of(one, constants))
@@ -69,7 +69,7 @@ def _entries(mapping: ast.expr) -> dict[str, ast.expr]:
     return keywords(mapping) if is_dict else {"": mapping}
 
 
-def merged_settings(space: Workspace, history: NodeHistory, mine: Settings | None) -> Settings:
+def merged_settings(space: Workspace, history: NodeHistory, mine: NodeSettings | None) -> NodeSettings:
     """Return the settings that the file should give a node. `mine`: those that it gives, or None for a new node."""
     theirs = history.last.settings
     found = dict(mine or {})
@@ -83,13 +83,13 @@ def merged_settings(space: Workspace, history: NodeHistory, mine: Settings | Non
     return found
 
 
-def changes_of(history: NodeHistory, key: Setting) -> tuple[list[NodeState], NodeState | None]:
+def changes_of(history: NodeHistory, key: Setting) -> tuple[list[NodeRevision], NodeRevision | None]:
     """Return the states in which a setting changed, and the last of them that came from the file."""
     changes = list(history.changes(lambda state: _identity(state.settings, key)))
     return changes, next((state for state in reversed(changes) if state.in_file or state.own_code), None)
 
 
-def _is_behind(space: Workspace, history: NodeHistory, key: Setting, mine: Settings) -> bool:
+def _is_behind(space: Workspace, history: NodeHistory, key: Setting, mine: NodeSettings) -> bool:
     own, theirs = _identity(mine, key), _identity(history.last.settings, key)
     if own == theirs:
         return False
@@ -108,11 +108,11 @@ def _is_behind(space: Workspace, history: NodeHistory, key: Setting, mine: Setti
     return True
 
 
-def _identity(settings: Mapping[Setting, Value], key: Setting) -> bytes | None:
+def _identity(settings: Mapping[Setting, SettingValue], key: Setting) -> bytes | None:
     return settings[key].identity if key in settings else None
 
 
-def write_settings(space: Workspace, name: str, wanted: Settings) -> None:
+def write_settings(space: Workspace, name: str, wanted: NodeSettings) -> None:
     """Make the file give a node these settings."""
     site = space.sites.get(name)
     assert site is not None
@@ -139,7 +139,7 @@ def write_settings(space: Workspace, name: str, wanted: Settings) -> None:
         space.project = space.project.replaced(site.place, _without_empty_call(text, site))
 
 
-def _without_empty_call(text: str, site: Site) -> str:
+def _without_empty_call(text: str, site: NodeSite) -> str:
     return text.removesuffix("()") if site.kind == "decorator" else text
 
 
@@ -153,7 +153,7 @@ def _with_param(call: str, name: str, value: str | None) -> str:
     return syntax.with_keyword(call, "params", None if "".join(new.split()) in ("{}", "dict()") else new)
 
 
-def editable(space: Workspace, name: str) -> Site:
+def editable(space: Workspace, name: str) -> NodeSite:
     """Return the site of a node, after giving it a decorator or a call of its own if it has none."""
     site = space.sites.one(name)
     if site.kind == "plain":
@@ -170,7 +170,7 @@ def editable(space: Workspace, name: str) -> Site:
     return space.sites.one(name)
 
 
-def respecify(space: Workspace, name: str, function: str, settings: Settings) -> None:
+def respecify(space: Workspace, name: str, function: str, settings: NodeSettings) -> None:
     """Replace the call that makes a node with a `NodeSpec` of a function."""
     site = editable(space, name)
     if _COMPUTED in settings or _COMPUTED_OPTIONS in settings:
@@ -190,12 +190,12 @@ def respecify(space: Workspace, name: str, function: str, settings: Settings) ->
 # -- edges
 
 
-def _own_deps(site: Site) -> Place | None:
+def _own_deps(site: NodeSite) -> Position | None:
     given = keywords(site.place.node).get("after" if site.kind == "as_node" else "deps")
     return None if given is None or site.kind == "sweep" else site.place.cell.place(given)
 
 
-def _deps(site: Site) -> list[Place]:
+def _deps(site: NodeSite) -> list[Position]:
     own, decorator = _own_deps(site), site.inherits
     inherited = keywords(decorator.node).get("deps") if decorator and not (own and site.kind == "NodeSpec") else None
     return [*filter(None, [own]), *([decorator.cell.place(inherited)] if decorator and inherited else [])]
@@ -223,7 +223,7 @@ def merge_edges(space: Workspace, history: NodeHistory, *, is_new: bool) -> None
         space.taken.add(change.version.number)
 
 
-def _last_change(history: NodeHistory, up: str) -> NodeState:
+def _last_change(history: NodeHistory, up: str) -> NodeRevision:
     return list(history.changes(lambda state: up in state.deps))[-1]
 
 
@@ -241,7 +241,7 @@ def _link(space: Workspace, name: str, up: str) -> None:
     space.project = space.project.replaced(site.place, text)
 
 
-def _unlink(space: Workspace, name: str, up: str, place: Place) -> None:
+def _unlink(space: Workspace, name: str, up: str, place: Position) -> None:
     cell, site = place.cell, space.sites.one(name)
     items = getattr(place.node, "elts", [place.node])
     item = next((one for one in items if space.sites.names_in(cell.file, one) == {up}), None)

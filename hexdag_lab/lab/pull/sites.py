@@ -11,13 +11,13 @@ from typing import Any, Literal, NamedTuple
 from ...core.base.errors import DagError
 from ...core.dag.source.pieces import Function, assigned, value_of
 from ...core.dag.sweep import grid
-from .cells import Cell, Place
+from .cells import Position, SourceCell
 from .project import Project, node_decorator, only
 
 UNWRAPPED = "__wrapped__"  #: of a `@node`: its function, without its options
 
 
-class Site(NamedTuple):
+class NodeSite(NamedTuple):
     """Where a node is made.
 
     Attributes:
@@ -29,16 +29,16 @@ class Site(NamedTuple):
 
     name: str
     kind: Literal["decorator", "plain", "as_node", "sweep", "NodeSpec"]
-    place: Place
-    functions: list[Place]
-    given: Place | None = None
+    place: Position
+    functions: list[Position]
+    given: Position | None = None
 
     @property
     def is_call(self) -> bool:
         return self.given is not None
 
     @property
-    def variable(self) -> Place | None:
+    def variable(self) -> Position | None:
         """The statement that gives the node, or its sweep, a name."""
         if not self.is_call:
             return self.functions[-1]
@@ -46,7 +46,7 @@ class Site(NamedTuple):
         return self.place.cell.place(statement) if isinstance(statement, ast.stmt) and assigned(statement) else None
 
     @property
-    def inherits(self) -> Place | None:
+    def inherits(self) -> Position | None:
         """For a call, the decorator whose parameters and options it takes over."""
         if self.given is None or not self.functions or getattr(self.given.node, "attr", "") == UNWRAPPED:
             return None
@@ -54,13 +54,13 @@ class Site(NamedTuple):
         return None if decorator is None else self.functions[-1].cell.place(decorator)
 
 
-class Sites:
+class NodeSites:
     """The nodes of a project. `modules` has the name of each node of the run, with the module of its function."""
 
     def __init__(self, project: Project, modules: dict[str, str]) -> None:
         self.project, self._modules = project, modules
 
-    def all(self, name: str) -> list[Site]:
+    def all(self, name: str) -> list[NodeSite]:
         """Return the sites of a node. A call comes before a decorator, and the node's own module before others."""
         found = self._by_name.get(name) or list(self._plain(name))
         own = {self.project.file_of(self._modules.get(name, "")), self.graph and self.graph.cell.file}
@@ -68,44 +68,44 @@ class Sites:
         found = [site for site in found if site.is_call] or found
         return found[-1:] if self.project.executed else found
 
-    def get(self, name: str) -> Site | None:
+    def get(self, name: str) -> NodeSite | None:
         """Return the site of a node that counts when the file is run."""
         return next(reversed(self.all(name)), None)
 
-    def one(self, name: str) -> Site:
+    def one(self, name: str) -> NodeSite:
         """Return the site of a node that is to be edited. Raises `MergeConflict` if it has several."""
         found = self.all(name)
         only([site.place for site in found], name)
         return found[0]
 
     @cached_property
-    def graph(self) -> Place | None:
+    def graph(self) -> Position | None:
         """The `Dag.of(…)` that lists most of the run's nodes. An empty one, for a followed notebook, lists none."""
         if self.project.executed:
             return None
         calls = [cell.place(call) for cell in self.project.cells for call in cell.calls.get("of", ()) if _is_dag(call)]
 
-        def size(place: Place) -> tuple[int, bool]:
+        def size(place: Position) -> tuple[int, bool]:
             words = {getattr(node, "id", getattr(node, "attr", "")) for node in ast.walk(place.node)}
             return len(words & self._modules.keys()), isinstance(place.top, ast.Assign | ast.AnnAssign)
 
         return max(calls, key=size, default=None)
 
     @cached_property
-    def _by_name(self) -> dict[str, list[Site]]:
-        found: dict[str, list[Site]] = {}
+    def _by_name(self) -> dict[str, list[NodeSite]]:
+        found: dict[str, list[NodeSite]] = {}
         for cell in self.project.cells:
             for site in self._in(cell):
                 found.setdefault(site.name, []).append(site)
         return found
 
-    def _in(self, cell: Cell) -> Iterator[Site]:
+    def _in(self, cell: SourceCell) -> Iterator[NodeSite]:
         for function in cell.decorated:
             decorator = node_decorator(function)
             assert decorator is not None
             given = keywords(decorator).get("name")
             name = function.name if given is None else self.value(cell.file, given)
-            yield Site(str(name), "decorator", cell.place(decorator), [cell.place(function)])
+            yield NodeSite(str(name), "decorator", cell.place(decorator), [cell.place(function)])
         for call in cell.calls.get("NodeSpec", ()):
             arguments = dict(zip(("name", "fn"), call.args, strict=False)) | keywords(call)
             if arguments.keys() >= {"name", "fn"}:
@@ -118,18 +118,18 @@ class Sites:
                 for name in self.swept(cell.place(call)):
                     yield self._call(name, "sweep", cell, call, call.func.value)
 
-    def _call(self, name: Any, kind: Any, cell: Cell, call: ast.Call, given: ast.expr) -> Site:
+    def _call(self, name: Any, kind: Any, cell: SourceCell, call: ast.Call, given: ast.expr) -> NodeSite:
         named = given.value if isinstance(given, ast.Attribute) and given.attr == UNWRAPPED else given
         functions = [place for place in self.project.meaning(cell.file, named) if isinstance(place.node, Function)]
-        return Site(str(name), kind, cell.place(call), functions, cell.place(given))
+        return NodeSite(str(name), kind, cell.place(call), functions, cell.place(given))
 
-    def _plain(self, name: str) -> Iterator[Site]:
+    def _plain(self, name: str) -> Iterator[NodeSite]:
         for file in self.project.files:
             for place in self.project.bound(file, name):
                 if isinstance(place.node, Function) and node_decorator(place.node) is None:
-                    yield Site(name, "plain", place, [place])
+                    yield NodeSite(name, "plain", place, [place])
 
-    def swept(self, call: Place) -> dict[str, dict[str, Any]]:
+    def swept(self, call: Position) -> dict[str, dict[str, Any]]:
         """Return the parameters of the nodes of a sweep by name; nothing if its values are computed."""
         assert isinstance(call.node, ast.Call)
         assert isinstance(call.node.func, ast.Attribute)
@@ -173,9 +173,9 @@ class Sites:
         return found
 
     @cached_property
-    def links(self) -> dict[str, list[Place]]:
+    def links(self) -> dict[str, list[Position]]:
         """For each node, the upstreams that `after`, `>>` and `add_edge` give it."""
-        found: dict[str, list[Place]] = {}
+        found: dict[str, list[Position]] = {}
         for cell in self.project.cells:
             pairs = [(up, call) for call in cell.calls.get("after", ()) for up in call.args]
             edges = [(call.args[0], call.args[1]) for call in cell.calls.get("add_edge", ()) if len(call.args) == 2]
@@ -191,7 +191,7 @@ def keywords(call: ast.AST) -> dict[str, ast.expr]:
     return {one.arg or "": one.value for one in getattr(call, "keywords", ())}
 
 
-def whole_node(place: Place) -> Place:
+def whole_node(place: Position) -> Position:
     """Return an expression for a node with what only adds edges to it: `up >> node.after(…)`."""
     node, parents = place.node, place.cell.parents
     while True:

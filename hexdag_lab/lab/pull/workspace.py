@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ...core.dag.source.pieces import Function
-from .cells import Place
+from .cells import Position
 from .history import NodeHistory
 from .problems import Unwritable
 from .project import PACKAGE, Project
-from .sites import Sites
+from .sites import NodeSites
 
 
 class Workspace:
@@ -26,7 +26,7 @@ class Workspace:
     def __init__(self, project: Project, nodes: Mapping[str, NodeHistory]) -> None:
         self.nodes = nodes
         self._modules = {name: history.states[0].module for name, history in nodes.items()}
-        self.before = self.sites = Sites(project, self._modules)
+        self.before = self.sites = NodeSites(project, self._modules)
         self.notes: list[str] = []
         self.kept: list[str] = []
         self.taken: set[int] = set()
@@ -37,9 +37,9 @@ class Workspace:
 
     @project.setter
     def project(self, project: Project) -> None:
-        self.sites = Sites(project, self._modules)
+        self.sites = NodeSites(project, self._modules)
 
-    def functions(self, name: str, sites: Sites) -> list[Place]:
+    def functions(self, name: str, sites: NodeSites) -> list[Position]:
         """Return the definitions of a node's function, also if a loop makes the node."""
         if found := sites.all(name):
             return [place for site in found for place in site.functions]
@@ -51,7 +51,7 @@ class Workspace:
         places = [place for one in ([file] if file else project.files) for place in project.bound(one, function)]
         return [place for place in places if isinstance(place.node, Function)]
 
-    def anchor(self, name: str) -> Place:
+    def anchor(self, name: str) -> Position:
         """Return the statement above which the names that a node uses are defined."""
         return next(iter(self.functions(name, self.sites)), None) or self.sites.one(name).place
 

@@ -309,9 +309,9 @@ def _asked(run: Run, change: Changeset, by: str | None, at_once: bool) -> Any:
         raise UsageError(f"%%propose: the graph has moved on meanwhile, and the change no longer fits: {fits}")
     if fits.target is not None:
         display(diff(head, fits.target))
-    _show_diff(run, fits)
     if at_once:
         return run.propose(change, by=by)
+    _show_diff(run, fits)
     how = f"run {run.id}: nothing is proposed yet"
     if not in_kernel():
         print(f"{how}; {CHANGE} has it: lab.open_run({run.id!r}).propose({CHANGE})")

@@ -45,13 +45,13 @@ class _Area:
 
     names: list[str]
     since: float
-    cell: _Cell
+    cell: _CellOutputs
     shown: list[Bundle] = field(default_factory=list)
     outputs: tuple[object, list[Bundle]] = (None, [])
 
 
 @dataclass(eq=False)
-class _Cell:
+class _CellOutputs:
     """The outputs that one execution of a cell has for its nodes.
 
     Attributes:
@@ -96,7 +96,7 @@ class NodeDisplays:
             self._unsynced.update(nodes)
             # The nodes of a sweep stay at its cell when their function is edited.
             names = [name for name in nodes if name not in self._areas or self._areas[name][0] is not nodes[name]]
-            cell = _Cell(self._request())
+            cell = _CellOutputs(self._request())
             for group in [names] if len(names) > MOST_NODES else [[name] for name in names]:
                 area = _Area(group, self._cell_began, cell)
                 self._areas.update({name: (nodes[name], area) for name in group})
@@ -172,7 +172,7 @@ class NodeDisplays:
                 self._add(cell, bundle)
             cell.unsure = set() if in_cell else cell.unsure | changed
 
-    def _add(self, cell: _Cell, bundle: Bundle) -> None:
+    def _add(self, cell: _CellOutputs, bundle: Bundle) -> None:
         """Add an output to a cell that has ended. `display` would add it to the cell that runs now."""
         cell.handles.append(handle := DisplayHandle())
         content = {"data": dict(bundle.data), "metadata": dict(bundle.metadata)}

@@ -160,12 +160,13 @@ def state_of(lab: Lab, agent: str, renewals: Renewals | None = None) -> dict[str
     """All runs, the open proposals and questions, and the expired proposals that still fit, as an agent sees them."""
     rows, waiting = lab.runs(), lab.inbox()
     renewable = (renewals or Renewals()).of_lab(lab, rows)
+    renewals_shown = [{**expired(state, new, agent), "live": True} for state, new in renewable]
     asked = [handle for handle in waiting if handle.kind == "question"]
     states = [(handle.run_state, handle.id) for handle in asked]
     cards = [question_card(state, state.questions[id_], agent)._asdict() for state, id_ in states]
     return {
         "agent": agent, "runs": [row._asdict() for row in rows],
-        "expired": [{**expired(state, new, agent), "live": True} for state, new in renewable],
+        **({"expired": renewals_shown} if renewals_shown else {}),
         "inbox": [card_of(lab, proposal, agent) for proposal in waiting if isinstance(proposal, ProposalHandle)],
         "questions": cards,
     }  # fmt: skip

@@ -21,7 +21,7 @@ from ..code.reading import Reading, is_plain
 from ..code.secrets import masked
 from ..code.source_text import DefinitionSource
 from ..node import CALLBACKS, MODELS, NodeSpec
-from .definitions import Definition, DefinitionKind, NodeSource, Place, import_of, needed
+from .definitions import Definition, DefinitionKind, GlobalName, NodeSource, import_of, needed
 from .literals import Literals
 from .written import definition_of, header_values, module_file, scope_of, text_of, without_decorators
 
@@ -78,13 +78,13 @@ class Capture:
 
     def __init__(self, root: Any, given: Any, most: int = MOST_ITEMS) -> None:
         self._walk, self._most = FullDigest(root, Reading(), given), most
-        self._values: dict[Place, Any] = {}
-        self._found: dict[Place, Definition] = {}
-        self._homes: dict[tuple[int, str], Place] = {}  # where a function or class is defined, for a module
+        self._values: dict[GlobalName, Any] = {}
+        self._found: dict[GlobalName, Definition] = {}
+        self._homes: dict[tuple[int, str], GlobalName] = {}  # where a function or class is defined, for a module
         self._copies: dict[str, str] = {}  # the modules that were made for closures, with those that they stand for
         self._todo: list[Callable[[], Definition]] = []  # instead of recursion, since chains of helpers can be long
 
-    def definitions(self, places: Iterable[Place]) -> list[Definition]:
+    def definitions(self, places: Iterable[GlobalName]) -> list[Definition]:
         """Return the definitions at some places and all that they need, each after what it needs."""
         while self._todo:
             made = self._todo.pop()()
@@ -94,7 +94,7 @@ class Capture:
     def is_users(self, value: Any) -> bool:
         return self._walk.is_users(module_of(value))
 
-    def bind(self, module: str, name: str, value: Any) -> Place:
+    def bind(self, module: str, name: str, value: Any) -> GlobalName:
         """Give a name of a module a value, unless it has one."""
         place, value = (module, name), plain_function(value)
         if place not in self._values:
@@ -102,7 +102,7 @@ class Capture:
             self._todo.append(partial(self._definition, module, name, value))
         return place
 
-    def expression(self, module: str, value: Any, name: str = "") -> tuple[str, list[Place]]:
+    def expression(self, module: str, value: Any, name: str = "") -> tuple[str, list[GlobalName]]:
         """Return an expression for a value in a module, and the definitions that it needs."""
         text, uses, lacks = self._expression(module, value, name)
         if not lacks:
@@ -110,15 +110,15 @@ class Capture:
         place = self.bind(module, self._free(module, "function", value), value)
         return place[1], [place]
 
-    def _expression(self, module: str, value: Any, name: str) -> tuple[str, list[Place], list[str]]:
-        uses: list[Place] = []
+    def _expression(self, module: str, value: Any, name: str) -> tuple[str, list[GlobalName], list[str]]:
+        uses: list[GlobalName] = []
         writer = Literals(lambda part: self._reference(module, part, uses, writer), self._most)
         small = not isinstance(value, dict | list | tuple | set | frozenset) or len(value) <= self._most
         safe = masked(name, value) if small else value
         text = writer.write(safe)
         return text, uses, writer.hidden or [SECRET] * (safe is not value)
 
-    def _reference(self, module: str, value: Any, uses: list[Place], writer: Literals) -> str | None:
+    def _reference(self, module: str, value: Any, uses: list[GlobalName], writer: Literals) -> str | None:
         """Return an expression for a module, for code, or for an object of one of the user's classes."""
         value = plain_function(value)
         if isinstance(value, Typed):
@@ -226,7 +226,9 @@ class Capture:
         self._copies[name] = original
         return name
 
-    def _bind_all(self, scope: str, value: Any, source: DefinitionSource, needs: dict[str, Any]) -> Iterator[Place]:
+    def _bind_all(
+        self, scope: str, value: Any, source: DefinitionSource, needs: dict[str, Any]
+    ) -> Iterator[GlobalName]:
         """Bind the names that a definition uses, and what it uses of the user's own modules."""
         names = scope_of(value)
         inside = {name for name, *_ in source.imports}
@@ -244,14 +246,14 @@ class Capture:
         if source.lookups.imports:
             yield from self._imported(source, str(names.get("__package__") or ""))
 
-    def _member(self, scope: str, value: Any, dotted: str) -> Iterator[Place]:
+    def _member(self, scope: str, value: Any, dotted: str) -> Iterator[GlobalName]:
         for name in dotted.split(".")[1:]:
             if not self._walk.is_own_module(value) or name not in vars(value):
                 return
             yield self.bind(value.__name__, name, vars(value)[name])
             value = vars(value)[name]
 
-    def _imported(self, source: DefinitionSource, package: str) -> Iterator[Place]:
+    def _imported(self, source: DefinitionSource, package: str) -> Iterator[GlobalName]:
         """A worker runs the files that a function imports in its body, so these count as a whole."""
         files: dict[str, Module] = {}
 
@@ -321,7 +323,7 @@ def _same(one: Any, two: Any) -> bool:
     return one is two or (type(one) is type(two) and type(one) in (int, float, str, bytes) and one == two)
 
 
-def _import_of(value: Any, name: str) -> Place | None:
+def _import_of(value: Any, name: str) -> GlobalName | None:
     """The shortest module of an installed package that has a value, with the value's name there."""
     with suppress(Exception):  # it looks into any object
         names = [one for one in (name, getattr(value, "__name__", None)) if isinstance(one, str) and one]

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Literal, NamedTuple
 
 DefinitionKind = Literal["import", "constant", "function", "class", "module", "proposed", "data", "unknown"]
-Place = tuple[str, str]
+GlobalName = tuple[str, str]
 """A module and a name in it."""
 
 _SHORT = ("import", "constant", "data", "unknown")
@@ -32,12 +32,12 @@ class Definition(NamedTuple):
     name: str
     kind: DefinitionKind
     text: str
-    uses: tuple[Place, ...] = ()
+    uses: tuple[GlobalName, ...] = ()
     lacks: str = ""
-    origin: Place | None = None
+    origin: GlobalName | None = None
 
     @property
-    def place(self) -> Place:
+    def place(self) -> GlobalName:
         return self.module, self.name
 
 
@@ -57,10 +57,10 @@ class NodeSource(NamedTuple):
     call: str
     definitions: tuple[Definition, ...] = ()
     options: tuple[tuple[str, str], ...] = ()
-    uses: tuple[Place, ...] = ()
+    uses: tuple[GlobalName, ...] = ()
 
 
-def import_of(module: str, name: str, origin: Place) -> Definition:
+def import_of(module: str, name: str, origin: GlobalName) -> Definition:
     """Return the import of one of the user's own modules, or of a name in it."""
     source, member = origin
     text = f"from {source} import {member}" if member else f"import {source}"
@@ -68,11 +68,11 @@ def import_of(module: str, name: str, origin: Place) -> Definition:
     return Definition(module, name, "import", text + alias, (origin,) if member else (), origin=origin)
 
 
-def needed(places: Iterable[Place], known: Mapping[Place, Definition]) -> list[Definition]:
+def needed(places: Iterable[GlobalName], known: Mapping[GlobalName, Definition]) -> list[Definition]:
     """Return the known definitions at some places and all that they need, each after what it needs."""
     found: list[Definition] = []
-    seen: set[Place] = set()
-    stack: list[tuple[Definition | None, Iterator[Place]]] = [(None, iter(places))]
+    seen: set[GlobalName] = set()
+    stack: list[tuple[Definition | None, Iterator[GlobalName]]] = [(None, iter(places))]
     while stack:
         place = next(stack[-1][1], None)
         if place is None:

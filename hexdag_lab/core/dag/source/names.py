@@ -12,7 +12,7 @@ from ..changeset import Changeset
 from ..code.module_text import find_module
 from ..code_text import full_source, is_text
 from ..dag import Dag
-from .definitions import Definition, Place, needed
+from .definitions import Definition, GlobalName, needed
 from .pieces import identity_of
 from .proposed import bindings, names_in, packages_in
 
@@ -21,7 +21,7 @@ def resolved(
     node: str,
     source: str,
     module: str,
-    known: Mapping[Place, Definition],
+    known: Mapping[GlobalName, Definition],
     loaded: Container[str],
     nodes: Container[str],
 ) -> tuple[tuple[Definition, ...], tuple[Definition, ...]]:
@@ -67,8 +67,8 @@ def resolved(
 
 
 def _members(
-    node: str, tree: ast.AST, module: str, known: Mapping[Place, Definition], used: Container[str]
-) -> Iterator[Place]:
+    node: str, tree: ast.AST, module: str, known: Mapping[GlobalName, Definition], used: Container[str]
+) -> Iterator[GlobalName]:
     """What a text uses of the owner's other modules, as in `helpers.clean`."""
     for part in ast.walk(tree):
         root, *path = ast.unparse(part).split(".") if isinstance(part, ast.Attribute) else ("",)

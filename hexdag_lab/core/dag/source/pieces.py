@@ -218,9 +218,18 @@ def global_names(text: str) -> frozenset[str]:
     with suppress(SyntaxError), warnings.catch_warnings(action="ignore"):
         tables = [symtable.symtable(text, "<text>", "exec")]
         for table in tables:  # grows during the loop
-            found |= {one.get_name() for one in table.get_symbols() if one.is_global() and one.is_referenced()}
+            found |= {
+                one.get_name()
+                for one in table.get_symbols()
+                if one.is_referenced() and (table is tables[0] or is_global(one))
+            }
             tables += table.get_children()
     return frozenset(found)
+
+
+def is_global(symbol: symtable.Symbol) -> bool:
+    """Whether a name in a function is global. Python 3.11 says so of all names in a function that is called "top"."""
+    return symbol.is_declared_global() or (symbol.is_global() and not symbol.is_local())
 
 
 def parsed(text: str) -> ast.Module:

@@ -14,7 +14,7 @@ from ...base.limits import MOST_SOURCE
 from ...base.safe_text import python_lines
 from ..code.lookups import QUERIED
 from ..code.source_text import first_line
-from .pieces import Function
+from .pieces import Function, is_global
 
 #: What editors and screens take as a line end while Python does not, and marks that change the order of letters.
 _MISLEADING = re.compile(r"[\x0b\x0c\x1c-\x1e\x85\u2028\u2029\u202a-\u202e\u2066-\u2069]")
@@ -69,7 +69,7 @@ def names_in(source: str) -> TextNames:
     tables = [top]
     for table in tables:  # grows during the loop
         tables += table.get_children()
-    inner = [symbol for table in tables[1:] for symbol in table.get_symbols() if symbol.is_global()]
+    inner = [symbol for table in tables[1:] for symbol in table.get_symbols() if is_global(symbol)]
     assigned = {symbol.get_name() for symbol in inner if symbol.is_assigned() or symbol.is_imported()}
     bound = {symbol.get_name() for symbol in top.get_symbols() if symbol.is_assigned() or symbol.is_imported()}
     loaded = {symbol.get_name() for symbol in (*top.get_symbols(), *inner) if symbol.is_referenced()}

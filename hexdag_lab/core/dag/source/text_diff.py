@@ -19,7 +19,7 @@ from ..node import NodeSpec
 from ..structure.entry import Entry
 from ..wiring import MANY, Wire
 from .capture import SECRET, source_of_node
-from .definitions import Definition, NodeSource, Place, file_text
+from .definitions import Definition, GlobalName, NodeSource, file_text
 from .literals import Literals
 from .node_call import node_call
 
@@ -119,7 +119,7 @@ class Differ:
             else:
                 self.section(name, *("\n\n\n".join(filter(None, parts)) for parts in zip(texts, calls, strict=True)))
 
-    def _drop_shown(self, before: dict[Place, Definition], after: dict[Place, Definition]) -> None:
+    def _drop_shown(self, before: dict[GlobalName, Definition], after: dict[GlobalName, Definition]) -> None:
         for place in {*before, *after}:
             old, new = (side[place].text if place in side else None for side in (before, after))
             if old != new and (old, new) in self._shown:
@@ -189,7 +189,7 @@ def _function(source: NodeSource, text: str) -> Definition:
     return Definition(source.module, source.call, "function", masked_code(text).rstrip())
 
 
-def _by_place(source: NodeSource | None) -> dict[Place, Definition]:
+def _by_place(source: NodeSource | None) -> dict[GlobalName, Definition]:
     """A node's definitions. Its own module has no name here, so that a function can move between modules."""
     if source is None:
         return {}
