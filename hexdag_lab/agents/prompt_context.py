@@ -15,10 +15,12 @@ from collections.abc import Callable, Iterable, Iterator
 from fractions import Fraction
 from typing import Any
 
+from ..core.dag.catalog import operation_of
 from ..core.dag.changeset import Changeset
-from ..core.dag.code_text import own_params
+from ..core.dag.code_text import is_text, own_params
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
+from ..core.dag.source.text_diff import TextDiff
 from ..core.machine.explain.diffs import proposal_diff
 from ..core.machine.explain.review import objective_note
 from ..core.machine.state import RunState
@@ -272,7 +274,7 @@ def proposal_text(proposal: Proposal, state: RunState, tokens: int = TOKENS, *, 
             )
     if (note := objective_note(state, proposal)) is not None:
         lines.append(note.text)
-    diff = proposal_diff(state, proposal, values=values)
+    diff = _diff(state, proposal, values)
     if diff.unseen:
         lines.append(f"Not in the diff: {framed('; '.join(diff.unseen), proposal.by)}")
     if proposal.checks:
@@ -285,6 +287,16 @@ def proposal_text(proposal: Proposal, state: RunState, tokens: int = TOKENS, *, 
         left = tokens - tokens_of("\n".join([*facts, _DIFF, reason]))
         facts.append(f"{_DIFF}\n{framed_lines(diff.text, proposal.by, left)}")
     return "\n".join([*facts, reason])
+
+
+def _diff(state: RunState, proposal: Proposal, values: bool) -> TextDiff:
+    """The diff of a proposal. The code of the catalog's operations is the owner's, and is left out."""
+    change = proposal.changeset
+    added = [node.new for node in change.nodes.values() if node.new is not None and node.old is None]
+    listed = all(not is_text(spec) and operation_of(state.operations, spec) is not None for spec in added)
+    if listed and not (change.changed or change.results or change.inputs):
+        return TextDiff("\n".join(change.source_diff(state.dag)))
+    return proposal_diff(state, proposal, values=values)
 
 
 def _cut(lines: list[str], tokens: int) -> list[str]:

@@ -188,6 +188,17 @@ def answers(lab: hx.Lab, *requests: tuple[str, str, str]) -> list[httpx.Response
     return asyncio.run(ask())
 
 
+def test_an_expired_proposal_is_listed_with_its_diff_and_renewed(lab: hx.Lab) -> None:
+    lab.add_agent(hx.Agent("critic"))
+    run = lab.start(hx.Dag.of(load), policy=hx.HumanApproval() & hx.Deadline(0.05))
+    proposal = proposed(run)
+    assert proposal.wait(10) == "EXPIRED"
+    ballot = json.dumps({"proposal": proposal.id, "choice": "approve", "renew": True})
+    before, vote, after = answers(lab, ("dana", "state", ""), ("dana", "vote", ballot), ("dana", "state", ""))
+    assert [card["source"] for card in before.json()["expired"]] == [proposal.diff.splitlines()]
+    assert (vote.json()["state"], "expired" in after.json()) == ("APPLIED", False)
+
+
 def test_a_program_that_polls_too_often_waits_and_blocks_neither_votes_nor_others(
     lab: hx.Lab, run: hx.Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
