@@ -21,7 +21,7 @@ from ..core.dag.dag import Dag
 from ..core.dag.node import CALLBACKS, MODELS, NodeSpec
 from ..core.dag.source.capture import definitions_of
 from ..core.dag.source.definitions import Definition, GlobalName, NodeSource, needed
-from ..core.dag.source.names import check_bindings, resolved
+from ..core.dag.source.names import check_bindings, check_imports, resolved
 from ..core.dag.source.pieces import Function
 from ..core.dag.source.proposed import checked_tree, names_in, without
 from ..core.dag.source.text_diff import FunctionText
@@ -147,6 +147,7 @@ class TextEditor:
         if not self._by_owner:
             nodes = {function.name, *(other for other in self._dag if other in names_in(source).bound)}
             check_bindings(name, source, {key: part for (where, key), part in known.items() if where == module}, nodes)
+        check_imports(name, source, known, by_owner=self._by_owner)
         used, prelude = resolved(name, source, module, known, loaded, self._dag)
         code.prelude, code.module = prelude, module
         if old is None:

@@ -9,13 +9,14 @@ written as text; it can also take the place of one.
 
 from __future__ import annotations
 
+import builtins
 import inspect
 import linecache
 import sys
 from collections.abc import Callable, Iterable
 from hashlib import sha256
 from inspect import Parameter, Signature
-from types import ModuleType
+from types import ModuleType, SimpleNamespace
 from typing import Any, NamedTuple
 
 from ..core.base.errors import SchemaError
@@ -76,7 +77,7 @@ class SourceText:
 
     def __reduce__(self) -> Any:
         more: tuple[Any, ...] = () if self.scope is None else (self.scope,)  # so released digests stay the same
-        if self.prelude:
+        if self.prelude or self.module:
             more = (self.scope, [tuple(part) for part in self.prelude], self.module)
         return SourceText, (self.entry, [tuple(p) for p in self.parameters], self.replaced, *more)
 
@@ -119,9 +120,20 @@ def _run(source: str, file: str, space: dict[str, Any]) -> None:
 
 
 def _define(prelude: Iterable[Definition], home: str, space: dict[str, Any]) -> None:
-    """Run the definitions of names that a text lacks. The owner's other modules are made from their text, too."""
+    """Run the definitions of names that a text lacks. The owner's other modules are made from their text, too,
+    and the text imports these in place of their files."""
     modules = {module: ModuleType(_TEXT.__name__) for part in prelude for module in (part.module, *(part.origin or ()))}
     spaces = {name: vars(module) for name, module in modules.items()} | {home: space}
+
+    def import_(name: str, *args: Any, **options: Any) -> Any:
+        fromlist = args[2] if len(args) > 2 else options.get("fromlist")
+        if name == home and fromlist:
+            return SimpleNamespace(**space)
+        return modules[name] if name in pinned and (fromlist or "." not in name) else __import__(name, *args, **options)
+
+    pinned = {part.module for part in prelude} - {home}
+    if home:
+        space["__builtins__"] = {**vars(builtins), "__import__": import_}
     for part in prelude:
         names = spaces[part.module]
         if part.origin is None and part.name not in names:

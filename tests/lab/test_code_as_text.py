@@ -156,6 +156,7 @@ def project(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
     (tmp_path / "tools_of_text.py").write_text(TOOLS)
+    (tmp_path / "unused_of_text.py").write_text("")
 
     def imported(*edits):
         text = PIPELINE
@@ -363,6 +364,12 @@ class TestProposedText:
             ("RATE = 9\ndef fit(load):\n    return RATE", "gives RATE another meaning"),
             ("def scaled(v): return 0\ndef fit(load):\n    return scaled(1)", "gives scaled another meaning"),
             ("import cmath as math\ndef fit(load):\n    return math.pi", "gives math another meaning"),
+            ("tools_of_text.BASE = 0\ndef fit(load):\n    return 1", "gives tools_of_text.BASE another meaning"),
+            ("LIMITS.update(low=0)\ndef fit(load):\n    return 1", "gives LIMITS another meaning"),
+            ("LIMITS['low'] = 0\ndef fit(load):\n    return 1", r"gives LIMITS\['low'\] another meaning"),
+            ("from tools_of_text import lat\ndef fit(load):\n    return 1", "did you mean tools_of_text.late"),
+            ("from fractions import Fractio\ndef fit(load):\n    return 1", "did you mean Fraction"),
+            ("import unused_of_text\ndef fit(load):\n    return 1", "module unused_of_text, whose code no diff shows"),
             ("def fit(load):\n    global RATE\n    RATE = 0", "gives RATE another meaning"),
             ("def fit(load):\n    # a\u2028    return 1\n    return 2", "line 2 has the invisible character U\\+2028"),
             ("def fit(load):\n    from no_such_package.a import b", "no worker has the package no_such_package"),
@@ -372,6 +379,23 @@ class TestProposedText:
         with pytest.raises(hx.HexdagError, match=said):
             run.rewrite("fit", text, by="claude")
         assert not run.proposals
+
+    @pytest.mark.parametrize(
+        "text",
+        [
+            "from tools_of_text import late\ndef extra():\n    return late()",
+            "def extra():\n    import tools_of_text as tools\n    return tools.late()",
+        ],
+    )
+    def test_what_it_imports_from_her_modules_is_shown_and_stays_as_shown(self, run, text, monkeypatch):
+        proposal = run.rewrite("extra", text, by="claude")
+        assert '+    return "late"' in changed(proposal.diff)
+        monkeypatch.setattr(sys.modules["tools_of_text"], "late", lambda: "edited")
+        approved(proposal)
+        assert run.wait(30)["extra"] == "late"
+
+    def test_a_helper_that_other_nodes_use_is_not_shown_as_removed(self, run):
+        assert "-RATE = 3" not in run.rewrite("fit", "def fit(load):\n    return 1\n", by="claude").diff
 
     def test_a_function_may_be_called_top(self, run):
         approved(run.rewrite("top", "def top(load):\n    return max(load)\n", by="claude"))
@@ -415,7 +439,9 @@ class TestProposedText:
 
     def test_its_source_names_the_tuned_values(self, run):
         approved(run.rewrite("load", "def load(n=3):\n    return [1] * n\n", by="claude"))
+        run.wait(30)
         approved(run.set_params("load", {"n": 25}, by="claude"))
+        run.wait(30)
         assert run.inputs("load") == {"n": 25}
         assert run.debug("load", call=lambda fn, **values: fn(**values)) == [1] * 25
         assert [change.name for change in run.compare(1, 3).params] == ["n"]
@@ -466,7 +492,9 @@ class TestAVersionAsAModule:
     @pytest.mark.slow
     def test_it_gives_the_results_without_the_store_and_the_project(self, run, project, tmp_path):
         run.reload(project(("RATE = 3", "RATE = 4")).fit, rerun=True).wait(30)  # other nodes keep the old constant
-        text = "def half(value):\n    return value / 2\n\ndef load(n=1):\n    return [half(spare(n)), RATE, 3]\n"
+        run.wait(30)
+        text = "from tools_of_text import BASE\n\ndef half(value):\n    return value / BASE\n\n"
+        text += "def load(n=1):\n    return [half(spare(n)), RATE, 3]\n"
         approved(run.rewrite("load", text, by="claude", params={"n": 9}))
         results = json.loads(json.dumps(run.wait(30)))
         assert "It lacks" not in run.code()

@@ -17,6 +17,7 @@ from types import ModuleType
 from typing import Any
 
 from ...core.base.errors import StoreUnavailable
+from ...core.dag.code.content_digest import module_of
 from ...core.dag.code.reached_names import as_written
 from ...core.dag.node import Node, NodeSpec
 from ...core.dag.source.capture import definitions_of
@@ -98,9 +99,9 @@ def _offered(namespaces: Namespaces) -> Iterator[tuple[str, dict[str, Any]]]:
         offered = dict(islice((pair for pair in list(names.items()) if _is_offered(*pair)), MOST_NAMES))
         yield module, offered
         for value in offered.values():
-            own = isinstance(value, ModuleType) and is_own(value.__name__, value)
-            if own and all(value.__name__ != seen for seen, _ in todo):
-                todo.append((value.__name__, vars(value)))
+            name = module_of(value) if isinstance(value, ModuleType | type) or inspect.isfunction(value) else ""
+            if all(name != seen for seen, _ in todo) and is_own(name, sys.modules.get(name)):
+                todo.append((name, vars(sys.modules[name])))
 
 
 def _definitions(namespaces: Namespaces) -> Iterator[Definition]:

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from IPython.display import display
 
 from ...core.base.safe_text import safe
+from ...core.dag.code_text import SOURCE, is_text, own_params
+from ...core.dag.node import NodeSpec
+from ...core.dag.source.literals import literal
 from ...lab.kernel import in_kernel
 from ...lab.notebook.live_graph import LiveGraph
 from ...lab.results import listed
@@ -48,6 +52,9 @@ class LiveCells:
                 yield f"{name} waits: nothing fills its parameter {param!r}"
         for name in sync.undefined:
             yield f"no cell defines {name}; it stays in the graph, and run.remove({name!r}) removes it"
+        for name, spec in sorted(view.dag.nodes.items()):
+            if is_text(spec) and name not in defined and name not in sync.undefined:
+                yield f"{name} is in the run, and no cell defines it. To keep it here, copy this:\n{_as_cell(spec)}"
         for text in sync.dropped:
             yield f"{text} changes nothing, because it returns a new node; keep that, as in wired = {text}"
         for name in sync.rewritten:
@@ -88,3 +95,14 @@ class LiveCells:
         what = f"{listed(old)}: {sum(view.state.nodes[name].seconds for name in old):.0f} s of work"
         kept = "the results stay as they are, marked as outdated"
         display(AskWidget(what, self._graph.run_stale, "Run again", "Keep results", kept))
+
+
+def _as_cell(spec: NodeSpec) -> str:
+    """Return the text of a node that was proposed as text, with its decorator."""
+    text, params = str(spec.params[SOURCE]), own_params(spec)
+    options = [f"name={literal(spec.name)}"] * (spec.code.name != spec.name) + [f"params={literal(params)}"] * bool(
+        params
+    )
+    decorator = f"@hx.node({', '.join(options)})" if options else "@hx.node"
+    head = rf"^(?:@.*\n)*(?:async )?def {re.escape(spec.code.name)}\("
+    return re.sub(head, lambda found: f"{decorator}\n{found[0]}", text, count=1, flags=re.MULTILINE).rstrip()

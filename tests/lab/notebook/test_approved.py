@@ -15,7 +15,7 @@ def book(notebook):
 
 
 def approve(book, proposal):
-    book.cell(f"p = {proposal}\np.vote('dana', 'approve')\np.wait(20)\nrun.wait(20)")
+    return book.cell(f"p = {proposal}\np.vote('dana', 'approve')\np.wait(20)\nrun.wait(20)")
 
 
 def test_an_edit_of_a_helper_is_applied_to_approved_code(book):
@@ -104,3 +104,13 @@ def test_a_class_without_methods_has_its_text(book):
     book.cells(settings, "@hx.node\ndef depth():\n    return Settings().depth", "run.wait(20)")
     book.cell(settings.replace("2", "3"))
     assert "-    depth: int = 2\n+    depth: int = 3\n" in book.get("list(run.proposals.values())[-1].diff")
+
+
+def test_a_node_that_was_added_as_text_is_offered_as_a_cell(book):
+    said = approve(book, "run.rewrite('extra', 'def extra(n=1):\\n    return n', by='claude', params={'n': 4})")
+    said += book.cell("unrelated = 1")
+    cell = '@hx.node(params={"n": 4})\ndef extra(n=1):\n    return n'
+    assert said.count(cell) == 1
+    before = book.attempts()
+    book.cell(cell)
+    assert (book.get("extra.result(20)"), book.attempts()) == (4, before)

@@ -70,6 +70,8 @@ def module_text(
     home = next((module for module, _ in Counter(source.module for source in sources).most_common(1)), "__main__")
     imported = {part.origin[0] for source in sources for part in source.definitions if part.origin}
     imported |= {part.module for source in sources for part in source.definitions if part.kind == "module"}
+    texts = (part.text for source in sources for part in source.definitions if part.kind == "proposed")
+    imported |= {name for text in texts for name in packages_in(ast.parse(text))}
     project = _Project("" if home in imported else home)
     placed = {source: project.add(source) for source in dict.fromkeys(sources)}
     project.import_package("hx", "import hexdag_lab as hx")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 import sys
 from collections.abc import Container, Iterable, Iterator, Mapping
 from difflib import get_close_matches
@@ -10,11 +11,12 @@ from difflib import get_close_matches
 from ...base.errors import SchemaError
 from ..changeset import Changeset
 from ..code.module_text import find_module
+from ..code.packages import spec_of_module
 from ..code_text import full_source, is_text
 from ..dag import Dag
 from .definitions import Definition, GlobalName, needed
-from .pieces import identity_of
-from .proposed import bindings, names_in, packages_in
+from .pieces import Function, identity_of
+from .proposed import bindings, names_in, packages_in, required_imports
 
 
 def resolved(
@@ -44,14 +46,15 @@ def resolved(
         if name not in loaded and name in nodes and name not in called:
             raise SchemaError(f"{node}: {name} is a node; add a parameter named {name} to get its result")
         if name not in loaded and (module, name) not in known:
-            close = get_close_matches(name, [key for where, key in known if where == module], 1)
-            fix = f"did you mean {close[0]}?" if close else "import or define it in the text"
-            raise SchemaError(f"{node}: the name {name} is not defined; {fix}")
+            raise _undefined(node, name, module, known)
     places = [(module, name) for name in sorted(names.used | names.mentioned)]
     places += [
         place for place in known if place[0] == module and "." in place[1] and place[1].split(".")[0] in names.used
     ]
-    places += sorted(set(_members(node, tree, module, known, names.used)))
+    imported, aliases = _own_imports(node, tree, module, known)
+    origins = {name: part.origin for name in names.used if (part := known.get((module, name))) is not None}
+    aliases |= {name: origin[0] for name, origin in origins.items() if origin and not origin[1]}
+    places += sorted({*imported, *_members(node, tree, known, aliases)})
     to_run = {place: part for place, part in known.items() if place[0] != module or place[1] not in loaded}
     prelude = [part for part in needed(places, to_run) if part.kind != "module"]
     for part in prelude:
@@ -66,31 +69,102 @@ def resolved(
     return (*stubs, *needed(places, known)), tuple(prelude)
 
 
+def _undefined(
+    node: str, name: str, module: str, known: Mapping[GlobalName, Definition], prefix: str = ""
+) -> SchemaError:
+    close = get_close_matches(name, [key for where, key in known if where == module], 1)
+    fix = f"did you mean {prefix}{close[0]}?" if close else "import or define it in the text"
+    return SchemaError(f"{node}: the name {prefix}{name} is not defined; {fix}")
+
+
+def _is_module(part: Definition) -> bool:
+    return part.origin is not None and not part.origin[1]
+
+
+def _own_imports(
+    node: str, tree: ast.AST, home: str, known: Mapping[GlobalName, Definition]
+) -> tuple[list[GlobalName], dict[str, str]]:
+    """What a text imports from the owner's modules, and its names for those modules.
+
+    It gets their definitions as they are shown, and not what their files say when it runs."""
+    modules, places, aliases = {where for where, name in known if name}, [], {}
+    for part in ast.walk(tree):
+        if isinstance(part, ast.ImportFrom) and part.module in modules:
+            for one in part.names:
+                if (part.module, one.name) not in known:
+                    raise _undefined(node, one.name, part.module, known, f"{part.module}.")
+                places.append((part.module, one.name))
+        elif isinstance(part, ast.Import):
+            aliases |= {one.asname or one.name: one.name for one in part.names if one.name in modules - {home}}
+    return places, {name: module for name, module in aliases.items() if "." not in module}
+
+
 def _members(
-    node: str, tree: ast.AST, module: str, known: Mapping[GlobalName, Definition], used: Container[str]
+    node: str, tree: ast.AST, known: Mapping[GlobalName, Definition], aliases: Mapping[str, str]
 ) -> Iterator[GlobalName]:
     """What a text uses of the owner's other modules, as in `helpers.clean`."""
     for part in ast.walk(tree):
-        root, *path = ast.unparse(part).split(".") if isinstance(part, ast.Attribute) else ("",)
-        found = known.get((module, root)) if root in used else None
+        if not isinstance(part, ast.Attribute):
+            continue
+        root, *path = ast.unparse(part).split(".")
+        module = aliases.get(root)
         for name in path:
-            if found is None or found.origin is None or found.origin[1] or not name.isidentifier():
+            if module is None or not name.isidentifier():
                 break
-            if (place := (found.origin[0], name)) not in known:
-                raise SchemaError(f"{node}: the name {'.'.join(place)} is not defined; import or define it in the text")
-            yield place
-            found = known[place]
+            if (module, name) not in known:
+                raise _undefined(node, name, module, known, f"{module}.")
+            yield module, name
+            found = known[module, name]
+            module = found.origin[0] if found.origin and _is_module(found) else None
+
+
+def check_imports(node: str, source: str, known: Mapping[GlobalName, Definition], *, by_owner: bool) -> None:
+    """Raise `SchemaError` for an import that is known to fail, or that would run code which no diff shows."""
+    shown = {where for where, name in known if name}
+    tree = ast.parse(source)
+    required = set(required_imports(tree))
+    for part in (part for part in ast.walk(tree) if isinstance(part, ast.Import | ast.ImportFrom)):
+        for one in part.names:
+            module = part.module or "" if isinstance(part, ast.ImportFrom) else one.name
+            found = find_module(module, "")
+            pinned = module in shown and (isinstance(part, ast.ImportFrom) or "." not in module)
+            if found is not None and found.text is not None and not (pinned or by_owner):
+                fix = f"write `from {module} import NAME`" if module in shown else "copy what it needs into the text"
+                raise SchemaError(
+                    f"{node}: the text imports the project's module {module}, whose code no diff shows; {fix}"
+                )
+            loaded = sys.modules.get(module) if isinstance(part, ast.ImportFrom) and part in required else None
+            loaded = None if module in shown else loaded
+            if loaded and one.name != "*" and not (hasattr(loaded, one.name) or spec_of_module(f"{module}.{one.name}")):
+                close = get_close_matches(one.name, dir(loaded), 1)
+                fix = f"did you mean {close[0]}?" if close else "check its name"
+                raise SchemaError(f"{node}: the name {module}.{one.name} is not defined; {fix}")
 
 
 def check_bindings(node: str, source: str, hers: Mapping[str, Definition], functions: Container[str]) -> None:
     """Raise `SchemaError` if a text gives one of the owner's names another meaning, except for `functions`."""
     rebound = [name for name, text in bindings(source).items() if name in hers and not _is_same(text, hers[name])]
-    for name in (*rebound, *sorted(names_in(source).assigned & hers.keys())):
+    for name in (*rebound, *sorted(names_in(source).assigned & hers.keys()), *_modified(source, hers)):
         if name not in functions:
             raise SchemaError(
                 f"{node}: the text gives {name} another meaning, but it is a name of the owner's; use {name} as it is, "
                 "or choose another name"
             )
+
+
+def _modified(source: str, hers: Mapping[str, Definition]) -> Iterator[str]:
+    """The owner's objects that a text changes in place at its top level, and members of her modules that it assigns."""
+    tree, own = ast.parse(source), bindings(source)
+    mine = {name for name in own if name not in hers}
+    top = [part for one in tree.body if not isinstance(one, Function | ast.ClassDef) for part in ast.walk(one)]
+    calls = [part.value.func for part in top if isinstance(part, ast.Expr) and isinstance(part.value, ast.Call)]
+    for part in ast.walk(tree):
+        stored = isinstance(part, ast.Attribute | ast.Subscript) and not isinstance(part.ctx, ast.Load)
+        if stored or (isinstance(part, ast.Attribute) and part in calls):
+            root = re.split(r"[.\[(]", ast.unparse(part))[0]
+            found = None if root in mine else hers.get(root)
+            if found and ((stored and _is_module(found)) or (part in top and (found.kind != "import" or found.origin))):
+                yield ast.unparse(part) if stored else root
 
 
 def new_packages(dag: Dag, change: Changeset) -> set[str]:

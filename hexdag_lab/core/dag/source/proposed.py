@@ -102,18 +102,24 @@ def _bindings(body: list[ast.stmt]) -> Iterator[tuple[str, str]]:
             yield from ((one.get_name(), text) for one in symbols if one.is_assigned() or one.is_imported())
 
 
-def packages_in(tree: ast.AST) -> set[str]:
-    """Return the packages that a text imports, except inside `try`, where it may do without them."""
-    found, stack = set(), [tree]
+def required_imports(tree: ast.AST) -> Iterator[ast.Import | ast.ImportFrom]:
+    """Yield the absolute imports of a text, except those inside `try`, which it may do without."""
+    stack = [tree]
     while stack:
         node = stack.pop()
-        if isinstance(node, ast.Import):
-            found |= {one.name.partition(".")[0] for one in node.names}
-        elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
-            found.add(node.module.partition(".")[0])
+        if isinstance(node, ast.Import) or (isinstance(node, ast.ImportFrom) and not node.level):
+            yield node
         elif not (isinstance(node, ast.Try) and node.handlers):
             stack += ast.iter_child_nodes(node)
-    return found
+
+
+def packages_in(tree: ast.AST) -> set[str]:
+    """Return the packages of the `required_imports`."""
+    return {
+        str(node.module if isinstance(node, ast.ImportFrom) else one.name).partition(".")[0]
+        for node in required_imports(tree)
+        for one in node.names
+    }
 
 
 def without(source: str, functions: set[str]) -> str:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from difflib import unified_diff
-from functools import lru_cache
+from functools import cache, lru_cache, partial
+from itertools import chain
 from typing import Any, NamedTuple
 
 from ...base.natural_order import natural
@@ -64,21 +65,26 @@ class Differ:
         self._labels, self._is_owners, self._earlier = labels, is_owners, earlier
         self._shown: set[tuple[str | None, str | None]] = set()
         self._sections: list[str] = []
+        self._still_used: Callable[[], Container[str]] = frozenset
         self.unseen: list[str] = []
 
     def result(self) -> TextDiff:
         return TextDiff("".join(self._sections), tuple(dict.fromkeys(self.unseen)))
 
-    def section(self, name: str, old: str, new: str) -> None:
-        """Add the diff of two texts."""
+    def section(self, name: str, old: str, new: str, *, whole: bool = True) -> None:
+        """Add the diff of two texts. If they are `whole`, an empty one means that the thing does not exist."""
         if old != new:
             sides = zip(self._labels, (old, new), strict=True)
             self._sections.append(
-                _unified(old, new, *(f"{side}/{name}" if text else "/dev/null" for side, text in sides))
+                _unified(old, new, *(f"{side}/{name}" if text or not whole else "/dev/null" for side, text in sides))
             )
 
     def graph(self, dag: Dag, change: Changeset) -> None:
         """Add the diffs of all nodes that a change adds, removes, changes or rewires."""
+        others = (entry.spec for name, entry in dag.entries.items() if name not in change.nodes)
+        self._still_used = cache(
+            partial(_texts_of, chain(others, filter(None, (one.new for one in change.nodes.values()))))
+        )
         edges: dict[str, dict[str, Wire | None]] = {}
         for (up, down), edge in change.edges.items():
             edges.setdefault(down, {})[up] = edge.new
@@ -105,6 +111,10 @@ class Differ:
         before, after = _by_place(one), _by_place(two)
         changed = changed_names(old.spec.code, new.spec.code) if old and new else ()
         after = {place: _marked(part, before.get(place), changed) for place, part in after.items()}
+        dropped = [place for place in before if place not in after and one and place[1] != one.call]
+        before = {
+            place: part for place, part in before.items() if place not in dropped or part.text not in self._still_used()
+        }
         self._drop_shown(before, after)
         self._note_unseen(name, [part for place, part in after.items() if part != before.get(place)])
         calls = self._call(old, one, None), self._call(new, two, old)
@@ -115,7 +125,7 @@ class Differ:
                 file_text(part for (where, _), part in side.items() if where == module) for side in (before, after)
             ]
             if module:
-                self.section(f"{module.replace('.', '/')}.py", *texts)
+                self.section(f"{module.replace('.', '/')}.py", *texts, whole=False)
             else:
                 self.section(name, *("\n\n\n".join(filter(None, parts)) for parts in zip(texts, calls, strict=True)))
 
@@ -187,6 +197,11 @@ def _note(source: NodeSource, text: str) -> Definition:
 
 def _function(source: NodeSource, text: str) -> Definition:
     return Definition(source.module, source.call, "function", masked_code(text).rstrip())
+
+
+def _texts_of(specs: Iterable[NodeSpec]) -> set[str]:
+    sources = {id(spec.source): spec.source for spec in specs if spec.source}.values()
+    return {part.text for source in sources for part in source.definitions}
 
 
 def _by_place(source: NodeSource | None) -> dict[GlobalName, Definition]:

@@ -236,7 +236,9 @@ def cast_ballot(step: Step, m: ms.CastBallot) -> None:
     if proposal.state is not ProposalState.OPEN:
         when = f"{proposal.state} by {proposal.decided_by}" if proposal.decided_by else proposal.state
         text = f"proposal {proposal.id} is {when}: {proposal.why}"
-        return step.reply(AlreadyDecided(text, rule="decided", fix="propose it again"))
+        expired = proposal.state is ProposalState.EXPIRED
+        fix = "propose it again" + ", or renew it: p.renew(…), hexdag-lab vote --renew" * expired
+        return step.reply(AlreadyDecided(text, rule="decided", fix=fix))
     if (refused := _invalid(step.state, m, step.at)) is not None:
         return step.reply(refused)
     said = (m.choice, m.reason, m.nodes, m.most_lost, m.most_cost)
