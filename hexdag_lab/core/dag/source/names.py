@@ -87,7 +87,7 @@ def _own_imports(
     """What a text imports from the owner's modules, and its names for those modules.
 
     It gets their definitions as they are shown, and not what their files say when it runs."""
-    modules, places, aliases = {where for where, name in known if name}, [], {}
+    modules, places, aliases = {where for where, name in known if name}, [], dict[str, str]()
     for part in ast.walk(tree):
         if isinstance(part, ast.ImportFrom) and part.module in modules:
             for one in part.names:
