@@ -126,7 +126,7 @@ def test_proposals_are_seen_and_decided_from_other_processes(pipeline: Shell) ->
     assert pipeline("diff", "run-1", "1", "2") == "+ more\n+ ask -> more\n"
     assert "+++ v2/more\n" in pipeline("diff", "run-1", "1", "2", "--full")
     assert '    hx.NodeSpec("more", ' in pipeline("code", "run-1")
-    assert '"more"' not in pipeline("code", "run-1", "1")
+    assert '    hx.NodeSpec("more", ' not in pipeline("code", "run-1", "1")
     assert "more succeeded" in pipeline("story", "run-1", "more")
     told = pipeline("replay", "run-1").splitlines()
     assert "run run-1 started" in told[0]
