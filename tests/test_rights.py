@@ -184,6 +184,8 @@ OVER_MCP: dict[str, list[Any]] = {
 }
 IN_A_TERMINAL = {
     "diff": ["r 1 2"],
+    "code": ["r"],
+    "pull": ["r pipeline.py"],
     "compare": ["r 1 2"],
     "replay": ["r"],
     "story": ["r fit"],
@@ -251,6 +253,9 @@ def in_a_terminal(lab: hx.Lab, caller: str, name: str, arguments: Any) -> str:
     by = ["--by", caller] if "--by" in commands()[name]._option_string_actions else []
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(lab, "close", lambda: None)
+        if name == "pull":
+            patch.chdir(Path(lab.address.removeprefix("sqlite:///")).parent)
+            Path("pipeline.py").write_text(lab.open_run("r").code(1))
         done = Shell(Path.cwd()).run("--store", lab.address, name, *(arguments or "").split(), *by)
     return done.stdout + done.stderr if done.returncode else ""
 
