@@ -1,4 +1,4 @@
-"""What each node of a run has been, and which of its states came from the owner's own file."""
+"""The history of each node of a run, and which of its revisions came from the owner's own file."""
 
 from __future__ import annotations
 

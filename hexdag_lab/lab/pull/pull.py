@@ -26,7 +26,7 @@ from .project import Project
 
 
 class Pulled(NamedTuple):
-    """What a pull has written, or would write.
+    """The outcome of a pull, or of its check.
 
     Attributes:
         diff: The unified diff of the files; for a notebook, of its cells.
