@@ -1,4 +1,4 @@
-"""`Background`: a call on its own thread, timed by a clock that stands still while the thread waits for a processor."""
+"""`Background`: a call on its own thread, timed without the time that it waits for a processor."""
 
 from __future__ import annotations
 
