@@ -17,6 +17,7 @@ from ..runs.files import Files, Stamp
 from ..runs.region import Reach
 from ..runs.reuse import Found
 from ..runs.run import Bookmark, Failure, Outcome
+from ..runs.sandbox import Measure
 from ..runs.value import Kept
 from ..runs.worker import WorkerState
 from ..votes.agent import Seat
@@ -259,6 +260,7 @@ class Succeeded:
     sampled: bool = False
     files: Files | None = None
     output: Kept | None = None
+    measure: Measure | None = None
 
 
 @record
@@ -465,7 +467,7 @@ Message = (
     | VoterAbsent | AnswererAbsent | HooksReturned | Called | Tick | Dispatch
 )  # fmt: skip
 
-check_nested(Ask, Bookmark, Call, Failure, Files, Kept, Proof, Stamp)
+check_nested(Ask, Bookmark, Call, Failure, Files, Kept, Measure, Proof, Stamp)
 
 #: reports of processes that call agents, which may be another process than the leader
 ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Called)

@@ -9,6 +9,7 @@ from ..base.fast_replace import wide
 from ..dag.changeset import Changeset
 from .files import Site
 from .run import Bookmark, Failure
+from .sandbox import Confined
 from .value import Kept
 
 AttemptId = tuple[str, str, int]
@@ -73,6 +74,7 @@ class Task(NamedTuple):
     files: tuple[str, ...] = ()  # those that the node declares
     site: Site | None = None  # where the lab is; None: files are not watched
     in_notebook: bool = False  # its output is recorded for a cell
+    confined: Confined | None = None  # its code belongs to a study, and nobody has approved it
 
     @property
     def id(self) -> AttemptId:
