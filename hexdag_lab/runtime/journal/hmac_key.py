@@ -14,7 +14,7 @@ from hashlib import sha256
 from pathlib import Path
 
 from ...core.base.errors import NotAllowed, SchemaError
-from ...core.runs.value import Kept
+from ...core.runs.value import DATA_CODECS, Kept
 
 
 class Seal:
@@ -69,13 +69,13 @@ class Seal:
 
     def value(self, kept: Kept) -> Kept:
         """Sign a value if it is a pickle. A value that is only in the pool has no hash yet, and is not signed."""
-        if kept.codec == "json" or kept.where == "pool":
+        if kept.codec in DATA_CODECS or kept.where == "pool":
             return kept
         return kept._replace(mac=self.mac("value", kept.codec + kept.sha256))
 
     def check_value(self, kept: Kept, what: str = "this value") -> None:
         """Raises `NotAllowed` if this value is a pickle that is not signed with this key."""
-        if kept.codec != "json" and not self.good(kept.mac, "value", kept.codec + kept.sha256):
+        if kept.codec not in DATA_CODECS and not self.good(kept.mac, "value", kept.codec + kept.sha256):
             raise NotAllowed(
                 f"{what} is a pickle that is not signed with the lab's key, so it is not read",
                 rule="unsigned-value",

@@ -46,6 +46,10 @@ def written(value: Any, buffers: list[PickleBuffer] | None = None) -> tuple[str,
 
 def loaded(codec: str, data: bytes, buffers: Iterable[Any] = ()) -> Any:
     """The value that was written. Raises `SchemaError` if it cannot be read in this process."""
+    if codec == "plain":
+        from . import plain  # loads numpy, which is slow
+
+        return plain.loads(data)
     try:
         if codec == "json":
             return from_json(data)

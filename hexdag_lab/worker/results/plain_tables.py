@@ -1,0 +1,262 @@
+"""Takes the values of pandas and scipy apart for `plain`, and builds them again.
+
+A library is imported only to build one of its values. Builders get their parts from untrusted bytes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from datetime import tzinfo
+from itertools import groupby
+from typing import Any
+
+import numpy as np
+
+from ...core.base.field_types import brief
+from .plain_parts import Part, checked, refusal
+
+_SPARSE = {f"{form}_{kind}" for form in ("csr", "csc", "coo") for kind in ("array", "matrix")}
+_MOST_BLOCKS = 100  # pandas warns about a frame with more
+
+
+def parts(value: Any, place: str) -> tuple[Any, ...] | None:
+    """Return the tag of a value and the parts that its builder takes, or None if its class is not known here."""
+    library = _LIBRARIES.get(str(type(value).__module__).partition(".")[0])
+    return None if library is None else library(value, place)
+
+
+def _pandas() -> Any:
+    import pandas as pd  # slow to load, and optional
+
+    return pd
+
+
+def _pandas_parts(value: Any, place: str) -> tuple[Any, ...] | None:
+    pd, kind = _pandas(), type(value)
+    if kind is pd.DataFrame:
+        labels = Part("the index", value.index), Part("the column index", value.columns)
+        return "frame", *labels, *_extras(value), *_blocks(value)
+    if kind is pd.Series:
+        return "series", _values(value), Part("the index", value.index), Part("the name", value.name), *_extras(value)
+    if isinstance(value, pd.Index):
+        return _index_parts(value, place)
+    if isinstance(value, pd.api.extensions.ExtensionArray):
+        return _array_parts(value, place)
+    if value is pd.NA or value is pd.NaT:
+        return ("na" if value is pd.NA else "nat",)
+    if kind is pd.Timestamp:
+        return "timestamp", value.asm8, Part("the time zone", value.tz)
+    if kind is pd.Timedelta:
+        return "duration", value.asm8
+    if kind is pd.Period:
+        return "period", value.ordinal, value.freqstr
+    if kind is pd.Interval:
+        return "interval", value.left, value.right, value.closed
+    return None
+
+
+def _extras(table: Any) -> tuple[Part, bool]:
+    return Part("the attrs", table.attrs), table.flags.allows_duplicate_labels
+
+
+def _values(column: Any) -> Any:
+    """The numpy or pandas array of a series or an index."""
+    return np.asarray(column) if isinstance(column.dtype, np.dtype) else column.array
+
+
+def _blocks(frame: Any) -> Iterator[Any]:
+    """The columns of a frame. Neighbours of one numeric dtype form one array, which keeps wide frames quick."""
+    start = 0
+    for numeric, run in groupby(frame.dtypes, lambda d: d.str if isinstance(d, np.dtype) and d.kind != "O" else None):
+        stop = start + len(list(run))
+        if numeric:
+            yield frame.iloc[:, start:stop].to_numpy()
+        else:
+            for at in range(start, stop):
+                yield Part(f"the column {brief(frame.columns[at])}", _values(frame.iloc[:, at]))
+        start = stop
+
+
+def _index_parts(index: Any, place: str) -> tuple[Any, ...] | None:
+    pd, kind = _pandas(), type(index)
+    name = Part("the name", index.name)
+    if kind is pd.RangeIndex:
+        return "range-index", range(index.start, index.stop, index.step), name
+    if kind is pd.MultiIndex:
+        levels = (Part(f"level {number}", level) for number, level in enumerate(index.levels))
+        return "multi-index", Part("the names", list(index.names)), list(index.codes), *levels
+    if kind in (pd.DatetimeIndex, pd.TimedeltaIndex):
+        return "index", _values(index), name, _frequency(index, place)
+    if kind in (pd.Index, pd.CategoricalIndex, pd.IntervalIndex, pd.PeriodIndex):
+        return "index", _values(index), name, None
+    return None
+
+
+def _frequency(times: Any, place: str) -> str | None:
+    try:
+        if times.freq is None or _offset(times.freqstr) == times.freq:
+            return None if times.freq is None else str(times.freqstr)
+    except ValueError:
+        pass
+    raise refusal(place, f"has the frequency {times.freq!r}, which has no name such as 'D' or 'MS'")
+
+
+def _offset(name: str) -> Any:
+    return _pandas().tseries.frequencies.to_offset(checked(name, str))
+
+
+def _array_parts(array: Any, place: str) -> tuple[Any, ...]:
+    pd, kind, dtype = _pandas(), type(array), array.dtype
+    if kind is pd.Categorical:
+        return "categorical", array.codes, Part("the category index", array.categories), bool(array.ordered)
+    if kind in (pd.arrays.IntegerArray, pd.arrays.FloatingArray, pd.arrays.BooleanArray):
+        return "nullable", array.to_numpy(dtype.numpy_dtype, na_value=dtype.type(0)), array.isna()
+    if type(dtype) is pd.StringDtype and kind.__module__.startswith("pandas."):
+        return "strings", array.to_numpy(object, na_value=None).tolist(), dtype.storage, dtype.na_value is pd.NA
+    if kind is pd.arrays.DatetimeArray:
+        return "timestamps", array.asi8.view(f"M8[{array.unit}]"), Part("the time zone", array.tz)
+    if kind is pd.arrays.PeriodArray:
+        return "periods", array.asi8, array.freqstr
+    if kind is pd.arrays.IntervalArray:
+        return "intervals", array.left, array.right, array.closed
+    raise refusal(place, f"has the dtype {dtype}")
+
+
+def _column(values: Any) -> Any:
+    if checked(values, np.ndarray, _pandas().api.extensions.ExtensionArray).ndim != 1:
+        raise ValueError("a column has not one dimension")
+    return values
+
+
+def _numbers(array: Any, kinds: str) -> Any:
+    if checked(array, np.ndarray).dtype.kind not in kinds or array.ndim != 1:
+        raise ValueError("an array has the wrong dtype or shape")
+    return array
+
+
+def _with_extras(table: Any, attrs: Any, duplicates: bool) -> Any:
+    table.attrs = checked(attrs, dict)
+    table.flags.allows_duplicate_labels = checked(duplicates, bool)
+    return table
+
+
+def _frame(index: Any, columns: Any, attrs: Any, duplicates: bool, *blocks: Any) -> Any:
+    pd = _pandas()
+    rows = pd.RangeIndex(len(checked(index, pd.Index)))
+    pieces = []
+    for block in blocks:
+        if len(checked(block, np.ndarray, pd.api.extensions.ExtensionArray)) != len(rows):
+            raise ValueError("the columns of a frame differ in length")
+        pieces.append(pd.DataFrame(block, index=rows, dtype=block.dtype, copy=False))
+    frame = pd.concat(pieces, axis=1, ignore_index=True) if pieces else pd.DataFrame(index=rows)
+    if len(pieces) > _MOST_BLOCKS:
+        frame = frame.copy()  # joins the blocks
+    frame.index, frame.columns = index, checked(columns, pd.Index)
+    return _with_extras(frame, attrs, duplicates)
+
+
+def _series(values: Any, index: Any, name: Any, attrs: Any, duplicates: bool) -> Any:
+    pd = _pandas()
+    series = pd.Series(_column(values), checked(index, pd.Index), dtype=values.dtype, name=name, copy=False)
+    return _with_extras(series, attrs, duplicates)
+
+
+def _index(values: Any, name: Any, frequency: str | None) -> Any:
+    index = _pandas().Index(_column(values), dtype=values.dtype, name=name, tupleize_cols=False, copy=False)
+    if frequency is not None:
+        index.freq = _offset(frequency)
+    return index
+
+
+def _multi_index(names: Any, codes: Any, *levels: Any) -> Any:
+    pd = _pandas()
+    return pd.MultiIndex(
+        levels=[checked(level, pd.Index) for level in levels],
+        codes=[_numbers(level, "i") for level in checked(codes, list)],
+        names=checked(names, list),
+    )
+
+
+def _categorical(codes: Any, categories: Any, ordered: bool) -> Any:
+    pd = _pandas()
+    dtype = pd.CategoricalDtype(checked(categories, pd.Index), checked(ordered, bool))
+    return pd.Categorical.from_codes(_numbers(codes, "i"), dtype=dtype)
+
+
+def _nullable(values: Any, missing: Any) -> Any:
+    arrays = _pandas().arrays
+    kind = {"b": arrays.BooleanArray, "f": arrays.FloatingArray}.get(values.dtype.kind, arrays.IntegerArray)
+    return kind(_numbers(values, "biuf"), _numbers(missing, "b"))
+
+
+def _strings(texts: Any, storage: str, nullable: bool) -> Any:
+    pd = _pandas()
+    if not {str, np.str_, type(None)}.issuperset(map(type, checked(texts, list))):
+        raise ValueError("a column of text holds other values")
+    dtype = pd.StringDtype(checked(storage, str), **({} if nullable else {"na_value": np.nan}))
+    return pd.array(np.array(texts, object), dtype=dtype)
+
+
+def _in_zone(moments: Any, zone: tzinfo | None) -> Any:
+    return moments if zone is None else moments.tz_localize("UTC").tz_convert(checked(zone, tzinfo))
+
+
+def _periods(ordinals: Any, frequency: str) -> Any:
+    pd = _pandas()
+    return pd.arrays.PeriodArray(_numbers(ordinals, "i"), dtype=pd.PeriodDtype(checked(frequency, str)))
+
+
+def _intervals(left: Any, right: Any, closed: str) -> Any:
+    pd = _pandas()
+    return pd.arrays.IntervalArray.from_arrays(checked(left, pd.Index), checked(right, pd.Index), checked(closed, str))
+
+
+def _sparse_parts(matrix: Any, place: str) -> tuple[Any, ...] | None:
+    from scipy import sparse  # slow to load
+
+    name = type(matrix).__name__
+    if name not in _SPARSE or type(matrix) is not getattr(sparse, name):
+        return None
+    positions = matrix.coords if matrix.format == "coo" else (matrix.indices, matrix.indptr)
+    return "sparse", name, tuple(map(int, matrix.shape)), matrix.data, *positions
+
+
+def _sparse(name: str, shape: Any, data: Any, *positions: Any) -> Any:
+    from scipy import sparse  # slow to load
+
+    if name not in _SPARSE:
+        raise ValueError("a sparse format is unknown")
+    make, data, shape = getattr(sparse, name), _numbers(data, "biufc"), checked(shape, tuple)
+    positions = tuple(_numbers(axis, "i") for axis in positions)
+    if name.startswith("coo"):
+        return make((data, positions), shape=shape)
+    indices, starts = positions
+    if (starts[1:] < starts[:-1]).any():  # scipy's native code trusts the positions
+        raise ValueError("the rows of a sparse matrix overlap")
+    matrix = make((data, indices, starts), shape=shape)
+    matrix.check_format(full_check=True)
+    return matrix
+
+
+_LIBRARIES = {"pandas": _pandas_parts, "scipy": _sparse_parts}
+
+BUILDERS: dict[str, Callable[..., Any]] = {
+    "frame": _frame,
+    "series": _series,
+    "index": _index,
+    "range-index": lambda numbers, name: _pandas().RangeIndex(checked(numbers, range), name=name),
+    "multi-index": _multi_index,
+    "categorical": _categorical,
+    "nullable": _nullable,
+    "strings": _strings,
+    "timestamps": lambda moments, zone: _in_zone(_pandas().array(_numbers(moments, "M")), zone),
+    "periods": _periods,
+    "intervals": _intervals,
+    "na": lambda: _pandas().NA,
+    "nat": lambda: _pandas().NaT,
+    "timestamp": lambda moment, zone: _in_zone(_pandas().Timestamp(checked(moment, np.datetime64)), zone),
+    "duration": lambda length: _pandas().Timedelta(checked(length, np.timedelta64)),
+    "period": lambda ordinal, name: _pandas().Period(ordinal=checked(ordinal, int), freq=checked(name, str)),
+    "interval": lambda left, right, closed: _pandas().Interval(left, right, checked(closed, str)),
+    "sparse": _sparse,
+}
