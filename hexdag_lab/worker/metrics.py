@@ -1,26 +1,24 @@
-"""The metrics of a node: the numbers in its result, and those that it reports with `ctx.metric`."""
+"""The metrics of a node: those that it reports with `ctx.metric`, and all of them as JSON."""
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Iterator, Mapping
-from contextlib import suppress
-from decimal import Decimal
+from collections.abc import Mapping
 from itertools import groupby
 from math import isfinite
-from numbers import Real
 from operator import attrgetter
 from typing import Any, NamedTuple
 
 from ..core.base.errors import SchemaError
-from ..core.base.field_types import brief, encodable
+from ..core.base.field_types import brief
+from ..core.runs.result_metrics import LONGEST_NAME as LONGEST_NAME
+from ..core.runs.result_metrics import NAMES as NAMES
+from ..core.runs.result_metrics import VALUE as VALUE
+from ..core.runs.result_metrics import as_number as as_number
+from ..core.runs.result_metrics import metrics_of as metrics_of
+from ..core.runs.result_metrics import numbers_in as numbers_in
 
-VALUE = "value"  #: the name of the metric that a plain number is
-NAMES, CURVES = 10_000, 2_000  #: metrics of one attempt, and how many of them have a curve
+CURVES = 2_000  #: metrics of one attempt that have a curve
 POINTS, FEWEST_POINTS, ALL_POINTS = 200, 5, 15_000  #: of one curve at most and at least, and of all curves together
-DEPTH = 5  #: levels of dicts in which numbers count
-LAZY_ITEMS = 30  #: a mapping that is no dict may load each item, so only a small one is read
-LONGEST_NAME = 200  #: characters of the name of a metric
 
 Curves = dict[str, list[list[float]]]
 """Name of a metric -> its `[step, value]` pairs."""
@@ -32,53 +30,6 @@ def number_of(value: Any, what: str) -> float:
         return float(value)
     except (TypeError, ValueError, OverflowError) as error:
         raise SchemaError(f"{what} must be a number, not {brief(value)}") from error
-
-
-def as_number(value: Any) -> float | None:
-    """Return a real number of any type as a float, also an array or tensor without dimensions; else None."""
-    if type(value) is float:
-        return value
-    with suppress(Exception):  # a result can be any object
-        read = next((name for name in ("item", "numpy") if hasattr(type(value), name)), None)
-        if read is not None:
-            if value.shape != () or getattr(value.dtype, "kind", "f") not in "iuf":
-                return None
-            value = getattr(value, read)()
-        if type(value) is not bool and isinstance(value, Real | Decimal):
-            return float(value)
-    return None
-
-
-def metrics_of(value: Any) -> dict[str, float]:
-    """Return the numbers in a result: a plain one as "value", those of a dict by their keys, as in "test.accuracy"."""
-    if (number := as_number(value)) is not None:
-        return {VALUE: number}
-    found: dict[str, float] = {}
-    with suppress(Exception):  # a user's mapping must not make the node fail
-        if isinstance(value, dict) or (isinstance(value, Mapping) and len(value) <= LAZY_ITEMS):
-            for name, number in numbers_in(value):
-                found.setdefault(name, number)
-    return found
-
-
-def numbers_in(mapping: Mapping[Any, Any], prefix: str = "") -> Iterator[tuple[str, float]]:
-    """Yield the numbers in nested dicts, the outer ones first. A dict beyond `NAMES` items is data, and is skipped."""
-    todo, room = deque([(prefix, mapping, 1)]), NAMES
-    while todo:
-        path, level, depth = todo.popleft()
-        if len(level) > room:
-            continue
-        room -= len(level)
-        for key, item in level.items():
-            if not (isinstance(key, str) or (path and as_number(key) is not None)):  # such as the id of a class
-                continue
-            name = encodable(f"{path}{key}")
-            if len(name) > LONGEST_NAME:
-                continue
-            if isinstance(item, dict) and depth < DEPTH:
-                todo.append((f"{name}.", item, depth + 1))
-            elif (number := as_number(item)) is not None:
-                yield name, number
 
 
 def as_json(value: float) -> float | str:

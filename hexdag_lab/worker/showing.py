@@ -9,16 +9,18 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
+from itertools import accumulate
 from typing import Any, Literal
 
 from ..core.machine.messages import PreviewMade
+from ..core.runs.result_metrics import metrics_of
 from ..core.runs.value import Kept
 from .cell.capture import Cell, Keep, NoCell
 from .cell.figures import pyplot_state
 from .context import Say
-from .metrics import Metrics, metrics_of, numbers_to_json
+from .metrics import Metrics, numbers_to_json
 from .results import values
 from .results.background import Background
 from .results.original import Handle, Original
@@ -32,6 +34,13 @@ SMALL_PREVIEW = 4096  #: bytes; a larger one goes to the blob store
 _log = logging.getLogger(__name__)
 
 PreviewOption = Callable[[Any], Any] | Literal[False] | None
+
+
+def _first_metrics(metrics: Mapping[str, float | str]) -> bytes:
+    """A preview with nothing but the metrics that fit into the journal, as JSON; empty if there are none."""
+    sizes = accumulate(len(name) + len(str(value)) + 4 for name, value in metrics.items())
+    first = {name: metrics[name] for name, size in zip(metrics, sizes, strict=True) if size <= SMALL_PREVIEW}
+    return values.written({"metrics": first})[1] if first else b""
 
 
 class Showing:
@@ -101,7 +110,7 @@ class Showing:
         if kept.size <= SMALL_PREVIEW or self._keep is None:
             return kept
         self._keep(kept.inline or b"")
-        return kept._replace(inline=None, where="blob")
+        return kept._replace(inline=None, where="blob", metrics=_first_metrics(self._numbers["metrics"]))
 
     def output(self) -> Kept | None:
         """Store the cell's output, to report it with the result."""

@@ -45,6 +45,7 @@ class Version(NamedTuple):
         at: When it was made, in unix seconds.
         nodes: The outcomes of its nodes when the next version replaced it; empty for the latest version.
         remade: The first outcomes of nodes that ran again within this version, because their results were lost.
+        scored: Whether the voters on its change are judged by the objective.
     """
 
     number: int
@@ -56,6 +57,7 @@ class Version(NamedTuple):
     nodes: Overlay[NodeRecord] = Overlay({})
     inputs: FrozenDict[Kept] = FrozenDict()
     remade: Overlay[NodeRecord] = Overlay({})
+    scored: bool = False
 
     @property
     def digest(self) -> bytes:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from ..base.codec import namedtuple
+from ..base.codec import decode, encode, register
 
 DATA_CODECS = ("json", "plain")  #: reading these runs no code, so they need no signature
 
@@ -16,6 +16,7 @@ class Kept(NamedTuple):
     inline   the bytes themselves, if there are few
     mac      HMAC of codec and hash with the lab's key, hexadecimal; a pickle without a valid one is never loaded
     where    "inline", "blob" (stored under its hash) or "pool" (only in workers' memory, not saved yet)
+    metrics  of a preview that is a blob: its metrics as JSON, so that the core can read the objective
     """
 
     codec: str
@@ -24,6 +25,12 @@ class Kept(NamedTuple):
     inline: bytes | None = None
     mac: str = ""
     where: str = "inline"
+    metrics: bytes = b""
 
 
-namedtuple(Kept)
+def _to_data(kept: Kept) -> dict[str, Any]:
+    """Empty `metrics` are left out, because signatures cover the form that earlier releases wrote."""
+    return {"v": encode(tuple(kept) if kept.metrics else kept[:-1])}
+
+
+register(Kept, "Kept", _to_data, lambda data: Kept(*decode(data["v"])))

@@ -24,6 +24,7 @@ from ..step import Step
 from ..trials.trials import use_results
 from .checks import CHECKS, examine
 from .impact import busy
+from .objective_outcome import reaches_objective
 
 MOVED = "hexdag_lab"  #: who decided, if no person had to: the graph had changed, or a budget was raised
 
@@ -145,6 +146,7 @@ def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: 
     step.emit(
         ev.VersionCommitted, version=step.state.version + 1, changeset=rebased, proposal=proposal.id, by=proposal.by,
         reason=proposal.reason, restarted=effect.restart, rerun=effect.rerun,
+        scored=bool(proposal.ballots) and reaches_objective(step.state.dag, rebased, effect),
     )  # fmt: skip
     step.act(ef.Publish(step.state.version, rebased))
     use_results(step, proposal.id)

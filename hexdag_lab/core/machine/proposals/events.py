@@ -12,7 +12,11 @@ from ..event import Event
 
 @record
 class VersionCommitted(Event):
-    """The graph changed. `restarted` and `rerun` nodes lose their work."""
+    """The graph changed. `restarted` and `rerun` nodes lose their work.
+
+    Attributes:
+        scored: Whether its voters are judged by the objective. Earlier releases never set it.
+    """
 
     version: int
     changeset: Changeset
@@ -21,6 +25,7 @@ class VersionCommitted(Event):
     reason: str = ""
     restarted: tuple[str, ...] = ()
     rerun: tuple[str, ...] = ()
+    scored: bool = False
 
 
 @record

@@ -59,7 +59,7 @@ def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
         if nodes[name].state in (NodeState.RUNNING, NodeState.SUCCEEDED):
             nodes = nodes.set(name, nodes[name]._replace(stale=why))
     inputs = inputs_after(state.inputs, e.changeset)
-    version = Version(e.version, dag, e.by, e.reason, e.proposal, e.at, inputs=inputs)
+    version = Version(e.version, dag, e.by, e.reason, e.proposal, e.at, inputs=inputs, scored=e.scored)
     versions = (*state.versions[:-1], state.versions[-1]._replace(nodes=state.nodes), version)
     state = state._replace(dag=dag, nodes=nodes, gone=gone, outstanding=outstanding, left=left, versions=versions)
     replaced = [name for name in (*e.changeset.removed, *reopened, *e.changeset.results) if name in versions[-2].nodes]

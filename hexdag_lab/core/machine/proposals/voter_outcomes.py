@@ -19,6 +19,7 @@ from .. import events as ev
 from .. import messages as ms
 from ..state import RunState
 from ..step import Step
+from .objective_outcome import measured
 
 WATCHED = 5  #: a change that is undone within so many versions was none to approve
 COSTLY = Fraction(3, 2)  #: nor was one that cost more than this many times its estimate
@@ -60,6 +61,8 @@ def _turned_out(state: RunState, proposal: Proposal, applied: Mapping[int, Chang
     cost = sum((state.dag.entries[name].spec.cost * state.nodes[name].started for name in own), Fraction(0))
     if proposal.effect is not None and 0 < proposal.effect.cost * COSTLY < cost:
         return False, f"it cost {float(cost):g}, not {float(proposal.effect.cost):g}"
+    if (objective := measured(state, proposal)) is not None:
+        return None if objective.good is None else (objective.good, objective.why)
     if own and all(state.nodes[name].state is NodeState.SUCCEEDED for name in own):
         return True, "its nodes completed"
     lasted = state.version >= proposal.version + WATCHED or state.status is RunStatus.SUCCEEDED
