@@ -131,30 +131,34 @@ class Agent:
         found = self._lab().context(run)
         return found if proposal is None else found._replace(proposal=found.run.proposals[proposal.id])
 
-    def propose_node_addition(self, spec: Any, reason: str = "") -> Any:
+    def propose_node_addition(self, spec: Any, reason: str = "", *, in_reply_to: str = "") -> Any:
         """Propose to add a node to the lab's latest run.
 
         Args:
             spec: A node, spec or function.
             reason: The reason that voters read.
+            in_reply_to: The id of an earlier proposal of this agent that this one replaces.
 
         Returns:
             The `ProposalHandle`.
         """
-        return self._lab().propose(lambda dag: Changeset.on(dag).add_node(spec), reason)
+        return self._lab().propose(lambda dag: Changeset.on(dag).add_node(spec).because(reason, in_reply_to), reason)
 
-    def propose_subgraph(self, parent: str, sub: Any, reason: str = "") -> Any:
+    def propose_subgraph(self, parent: str, sub: Any, reason: str = "", *, in_reply_to: str = "") -> Any:
         """Propose to add a whole graph to the lab's latest run.
 
         Args:
             parent: The node that becomes the upstream of the graph's roots.
             sub: The graph.
             reason: The reason that voters read.
+            in_reply_to: The id of an earlier proposal of this agent that this one replaces.
 
         Returns:
             The `ProposalHandle`.
         """
-        return self._lab().propose(lambda dag: Changeset.on(dag).add_subgraph(parent, sub), reason)
+        return self._lab().propose(
+            lambda dag: Changeset.on(dag).add_subgraph(parent, sub).because(reason, in_reply_to), reason
+        )
 
     def wait_for_approval(self, proposal: Any, timeout: float | None = None) -> Any:
         """Wait for the final state of a proposal, as `ProposalHandle.wait` does."""

@@ -19,7 +19,7 @@ from ..core.machine.proposals.renewal import renewal_id
 from ..core.machine.state import RunState
 from ..core.votes.ballot import ChoiceLike, ceiling, choice_of, which_counts
 from ..core.votes.budget import Budget
-from ..core.votes.proposal import Proposal, ProposalState
+from ..core.votes.proposal import Proposal, ProposalState, Request
 from ..core.votes.steer import Steer
 from ..runtime.publish.receipts import receipt
 from ..runtime.publish.results_shown import Receipt
@@ -59,7 +59,6 @@ class ProposalOptions(TypedDict, total=False):
 
     priority: int
     apply_from: str
-    in_reply_to: str
     raises: Budget | None
     steers: Steer | None
 
@@ -336,6 +335,30 @@ class ProposalHandle(ProposalView):
         wait(self._connection.feed(self._run_id), self._decided, timeout, self._needed)
         return self.state
 
+    def wait_for_requests(self, timeout: float | None = None) -> tuple[Request, ...]:
+        """Wait until a voter asks for changes, or the proposal is decided.
+
+        Args:
+            timeout: The most seconds to wait.
+
+        Returns:
+            The requests for changes so far; none if it was decided without any.
+
+        Raises:
+            TimeoutError: After `timeout` seconds.
+            WouldBlock: In a cell, if only a click could end the wait.
+
+        Example:
+            >>> if p.wait_for_requests():
+            ...     p = run.set_params("fit", {"depth": 4}, by="scout", in_reply_to=p)
+        """
+
+        def reviewed(state: RunState) -> bool:
+            return self._decided(state) or bool(state.proposals[self._id].requests)
+
+        wait(self._connection.feed(self._run_id), reviewed, timeout, self._needed)
+        return self.requests
+
     def __await__(self) -> Generator[Any, None, ProposalState]:
         return self._awaited().__await__()
 
@@ -370,15 +393,18 @@ def submit(
     *,
     by: Agent | str | None,
     reason: str,
+    in_reply_to: ProposalHandle | str = "",
     **options: Unpack[ProposalOptions],
 ) -> ProposalHandle:
     """Propose a changeset whose code is already stored."""
     who, feed = name_of(by or connection.owner), connection.feed(run_id)
+    old = in_reply_to.id if isinstance(in_reply_to, ProposalHandle) else in_reply_to
     connection.surroundings.update(run_id)
     while True:
         known = feed.state.proposals
         with connection.proposal_ids.next(run_id, known, len(known)) as id_:
-            accepted = _accepted(connection, run_id, ms.Propose(time.time(), id_, changeset, who, reason, **options))
+            message = ms.Propose(time.time(), id_, changeset, who, reason, in_reply_to=old, **options)
+            accepted = _accepted(connection, run_id, message)
             feed.wait(lambda state: id_ in state.proposals, 30)  # ours, or that of a process that took the id
         if accepted:
             return ProposalHandle(connection, run_id, id_)

@@ -386,11 +386,17 @@ class Run:
             self._connection.names.share(
                 self.id, namespaces_of(filter(None, (one.new for one in changeset.nodes.values())))
             )
-        old = (in_reply_to.id if isinstance(in_reply_to, ProposalHandle) else in_reply_to) or changeset.in_reply_to
+        old = in_reply_to or changeset.in_reply_to
         return self.proposed(by, shipped, why, priority=priority, apply_from=apply_from, in_reply_to=old)
 
     def reload(
-        self, fn: NodeLike, by: Agent | str | None = None, reason: str = "", *, rerun: bool | None = None
+        self,
+        fn: NodeLike,
+        by: Agent | str | None = None,
+        reason: str = "",
+        *,
+        rerun: bool | None = None,
+        in_reply_to: ProposalHandle | str = "",
     ) -> ProposalHandle:
         """Propose new code for the node with the function's name, and for nodes made from it with `as_node`.
 
@@ -402,6 +408,7 @@ class Run:
             by: The proposer. Defaults to the lab's owner.
             reason: Why the change is wanted.
             rerun: Whether a finished node runs again, with all nodes that depend on it.
+            in_reply_to: An earlier proposal of the same proposer that this one replaces.
 
         Raises:
             UnknownNode: If no node has this function.
@@ -413,9 +420,16 @@ class Run:
         state = self.state
         change = reloaded(state.dag, fn, bool(rerun))
         if not change.empty:
-            return self.propose(change, by=by, reason=reason or f"new code for {', '.join(change.changed)}")
+            return self.propose(
+                change, by=by, reason=reason or f"new code for {', '.join(change.changed)}", in_reply_to=in_reply_to
+            )
         again = other_results.run_again(state, nodes_of(state.dag, fn), bool(rerun))
-        return self.proposed(by, self._connection.shipping.restoring(state.dag, fn, again), reason or "once more")
+        return self.proposed(
+            by,
+            self._connection.shipping.restoring(state.dag, fn, again),
+            reason or "once more",
+            in_reply_to=in_reply_to,
+        )
 
     def rewrite(
         self,
@@ -427,6 +441,8 @@ class Run:
         after: Iterable[NodeRef] = (),
         params: Mapping[str, Any] | None = None,
         rerun: bool = True,
+        in_reply_to: ProposalHandle | str = "",
+        base: int | None = None,
     ) -> ProposalHandle:
         """Propose code as text, for a node or a new node.
 
@@ -442,6 +458,9 @@ class Run:
             after: For a new node, upstream nodes besides those that its parameters name.
             params: Values for the function's parameters.
             rerun: Whether a finished node runs again, with all nodes that depend on it.
+            in_reply_to: An earlier proposal of the same proposer that this one replaces.
+            base: The version that the proposer has read. If a later one has changed the same node, the proposal is
+                CONFLICTED. Defaults to the latest version.
 
         Raises:
             SchemaError: If the text cannot be this node's function, uses a name that is not defined, or redefines one
@@ -449,9 +468,9 @@ class Run:
             Refused: If it imports a package that no worker has.
         """
         name, ups = composed(node_name(node)), [node_name(up) for up in after]
-        change = self._editor(by).rewrite(name, source, params=params or {}, after=ups, rerun=rerun)
-        self._connection.check_packages(self.id, new_packages(self.dag, change))
-        return self.propose(change, by=by, reason=reason or f"new code for {name}")
+        change = self._editor(by, base).rewrite(name, source, params=params or {}, after=ups, rerun=rerun)
+        self._connection.check_packages(self.id, new_packages(self._dag_of(base), change))
+        return self.propose(change, by=by, reason=reason or f"new code for {name}", in_reply_to=in_reply_to)
 
     def edit(
         self,
@@ -462,6 +481,7 @@ class Run:
         by: Agent | str | None = None,
         reason: str = "",
         in_reply_to: ProposalHandle | str = "",
+        base: int | None = None,
     ) -> ProposalHandle:
         """Propose to change, add and remove several nodes at once. Finished nodes run again.
 
@@ -472,6 +492,8 @@ class Run:
             by: The proposer. Defaults to the lab's owner.
             reason: Why the change is wanted.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
+            base: The version that the proposer has read. If a later one has changed the same node, the proposal is
+                CONFLICTED. Defaults to the latest version.
 
         Raises:
             SchemaError: If a text cannot be its node's function.
@@ -481,17 +503,29 @@ class Run:
         Example:
             >>> run.edit(code={"scaled": scaling, "fit": fitting}, params={"fit": {"depth": 6}}, remove=["baseline"])
         """
-        change = self._editor(by).edited(code or {}, params=params or {}, remove=names_of(remove))
-        self._connection.check_packages(self.id, new_packages(self.dag, change))
+        change = self._editor(by, base).edited(code or {}, params=params or {}, remove=names_of(remove))
+        self._connection.check_packages(self.id, new_packages(self._dag_of(base), change))
         return self.propose(change, by=by, reason=reason, in_reply_to=in_reply_to)
 
-    def _editor(self, by: Agent | str | None) -> TextEditor:
+    def _dag_of(self, base: int | None) -> Dag:
+        return self.dag if base is None else self.view.version(base).dag
+
+    def _editor(self, by: Agent | str | None, base: int | None = None) -> TextEditor:
         connection, state = self._connection, self.state
         by_owner = name_of(by or connection.owner) == state.owner
-        return TextEditor(state, connection.shipping, connection.names.of(self.id), by_owner=by_owner)
+        return TextEditor(
+            state, connection.shipping, connection.names.of(self.id), by_owner=by_owner, dag=self._dag_of(base)
+        )
 
     def set_params(
-        self, node: NodeRef, params: Mapping[str, Any], by: Agent | str | None = None, reason: str = ""
+        self,
+        node: NodeRef,
+        params: Mapping[str, Any],
+        by: Agent | str | None = None,
+        reason: str = "",
+        *,
+        in_reply_to: ProposalHandle | str = "",
+        base: int | None = None,
     ) -> ProposalHandle:
         """Propose other parameter values. A finished node runs again, with all nodes that depend on it.
 
@@ -500,6 +534,9 @@ class Run:
             params: The new values by parameter. Other parameters keep theirs.
             by: The proposer. Defaults to the lab's owner.
             reason: Why the change is wanted.
+            in_reply_to: An earlier proposal of the same proposer that this one replaces.
+            base: The version that the proposer has read. If a later one has changed the same node, the proposal is
+                CONFLICTED. Defaults to the latest version.
 
         Raises:
             UnboundParameter: If the node's function has no such parameter.
@@ -507,17 +544,29 @@ class Run:
         Example:
             >>> run.set_params("fit", {"depth": 6}).wait()
         """
-        name, dag = self._known(node), self.dag
+        dag = self._dag_of(base)
+        name = self._known(node, dag)
         change = Changeset.on(dag).replace_node(name, with_params(dag.nodes[name], params), finished="rerun")
-        return self.propose(change, by=by, reason=reason or f"{name} with other parameters")
+        return self.propose(change, by=by, reason=reason or f"{name} with other parameters", in_reply_to=in_reply_to)
 
-    def remove(self, node: NodeRef, *, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
+    def remove(
+        self,
+        node: NodeRef,
+        *,
+        by: Agent | str | None = None,
+        reason: str = "",
+        in_reply_to: ProposalHandle | str = "",
+        base: int | None = None,
+    ) -> ProposalHandle:
         """Propose to remove a node, also one that runs or has finished. Earlier versions keep it, with its result.
 
         Args:
             node: The node's name or function.
             by: The proposer. Defaults to the lab's owner.
             reason: Why it should go.
+            in_reply_to: An earlier proposal of the same proposer that this one replaces.
+            base: The version that the proposer has read. If a later one has changed the same node, the proposal is
+                CONFLICTED. Defaults to the latest version.
 
         Raises:
             UnknownNode: If the run has no such node.
@@ -525,34 +574,50 @@ class Run:
         Example:
             >>> run.remove("forest_8").wait()
         """
-        name = self._known(node)
-        change = Changeset.on(self.dag).remove_node(name)
+        dag = self._dag_of(base)
+        name = self._known(node, dag)
+        change = Changeset.on(dag).remove_node(name)
         handling = FrozenDict(dict.fromkeys(change.removed, Handling("restart", "keep")))
-        return self.propose(replace(change, handling=handling), by=by, reason=reason or f"without {name}")
+        return self.propose(
+            replace(change, handling=handling), by=by, reason=reason or f"without {name}", in_reply_to=in_reply_to
+        )
 
     # -- changing results
 
-    def retry(self, node: NodeRef | None = None, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
+    def retry(
+        self,
+        node: NodeRef | None = None,
+        by: Agent | str | None = None,
+        reason: str = "",
+        *,
+        in_reply_to: ProposalHandle | str = "",
+    ) -> ProposalHandle:
         """Propose to run a failed or cancelled node again.
 
         Args:
             node: The node's name or function. Defaults to all such nodes.
             by: The proposer. Defaults to the lab's owner.
             reason: Why it should run again.
+            in_reply_to: An earlier proposal of the same proposer that this one replaces.
 
         Raises:
             UnknownNode: If the run has no such node.
         """
         name = None if node is None else self._known(node)
-        return self.proposed(by, other_results.retried(self.state, name), reason or "once more")
+        return self.proposed(
+            by, other_results.retried(self.state, name), reason or "once more", in_reply_to=in_reply_to
+        )
 
-    def rerun(self, node: NodeRef, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
+    def rerun(
+        self, node: NodeRef, by: Agent | str | None = None, reason: str = "", *, in_reply_to: ProposalHandle | str = ""
+    ) -> ProposalHandle:
         """Propose to run a finished node again. Downstream results are kept and marked stale.
 
         Args:
             node: The node's name or function.
             by: The proposer. Defaults to the lab's owner.
             reason: Why it should run again.
+            in_reply_to: An earlier proposal of the same proposer that this one replaces.
 
         Raises:
             UnknownNode: If the run has no such node.
@@ -560,19 +625,30 @@ class Run:
         Example:
             >>> run.rerun("fit").wait()
         """
-        return self.proposed(by, other_results.rerun(self.state, [self._known(node)]), reason)
+        return self.proposed(by, other_results.rerun(self.state, [self._known(node)]), reason, in_reply_to=in_reply_to)
 
-    def run_stale(self, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
+    def run_stale(
+        self, by: Agent | str | None = None, reason: str = "", *, in_reply_to: ProposalHandle | str = ""
+    ) -> ProposalHandle:
         """Propose to run all `stale` nodes again, with the nodes that depend on them.
 
         Args:
             by: The proposer. Defaults to the lab's owner.
             reason: Why they should run again.
+            in_reply_to: An earlier proposal of the same proposer that this one replaces.
         """
         change = other_results.rerun_stale(self._checked())
-        return self.proposed(by, change, reason or "their results are stale")
+        return self.proposed(by, change, reason or "their results are stale", in_reply_to=in_reply_to)
 
-    def set_result(self, node: NodeRef, value: Any, reason: str = "", by: Agent | str | None = None) -> ProposalHandle:
+    def set_result(
+        self,
+        node: NodeRef,
+        value: Any,
+        reason: str = "",
+        by: Agent | str | None = None,
+        *,
+        in_reply_to: ProposalHandle | str = "",
+    ) -> ProposalHandle:
         """Propose a value as a node's result. It is marked as set by hand, and is never reused from the cache.
 
         Args:
@@ -580,6 +656,7 @@ class Run:
             value: The value that replaces what the function returns.
             reason: Why the value is right.
             by: The proposer. Defaults to the lab's owner.
+            in_reply_to: An earlier proposal of the same proposer that this one replaces.
 
         Raises:
             SchemaError: If the node's `out_model` refuses the value, or if it cannot be stored.
@@ -590,9 +667,13 @@ class Run:
             value = as_model(shipping.node_code(spec).out_model, value, f"{name}: the value to be set")
         kept = shipping.keep(value)
         text = "" if kept.codec == "json" and kept.inline is not None else whole_value(value)
-        return self.proposed(by, other_results.set_by_hand(self.state, name, kept, who, reason, text), reason)
+        return self.proposed(
+            by, other_results.set_by_hand(self.state, name, kept, who, reason, text), reason, in_reply_to=in_reply_to
+        )
 
-    def revert(self, to: int, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
+    def revert(
+        self, to: int, by: Agent | str | None = None, reason: str = "", *, in_reply_to: ProposalHandle | str = ""
+    ) -> ProposalHandle:
         """Propose to go back to a version: to its graph, and to the results that it had.
 
         No node runs again, except for results that were only in the memory of workers.
@@ -601,13 +682,16 @@ class Run:
             to: The number of the version.
             by: The proposer. Defaults to the lab's owner.
             reason: Why the run should go back.
+            in_reply_to: An earlier proposal of the same proposer that this one replaces.
 
         Example:
             >>> run.revert(to=2).wait()
         """
         with suppress(TimeoutError):  # for example if the disk is full: nodes whose results cannot be stored run again
             self.feed.wait(lambda state: not other_results.unstored(state, to), STORED_WITHIN)
-        return self.proposed(by, other_results.reverted(self.state, to), reason or f"back to v{to}")
+        return self.proposed(
+            by, other_results.reverted(self.state, to), reason or f"back to v{to}", in_reply_to=in_reply_to
+        )
 
     # -- where and whether it runs
 
@@ -619,6 +703,7 @@ class Run:
         nodes: int | None = None,
         by: Agent | str | None = None,
         reason: str = "",
+        in_reply_to: ProposalHandle | str = "",
     ) -> ProposalHandle:
         """Propose to raise the budget. If the budget has paused the run, approval lets it continue.
 
@@ -628,12 +713,13 @@ class Run:
             nodes: The number of nodes to add.
             by: The proposer. Defaults to the lab's owner.
             reason: Why more is needed.
+            in_reply_to: An earlier proposal of the same proposer that this one replaces.
 
         Raises:
             Refused: For an amount that the run's budget does not limit.
         """
         raises = Budget(seconds, None if cost is None else exact(cost, "cost"), nodes)
-        return self.proposed(by, Changeset.on(self.dag), reason, raises=raises)
+        return self.proposed(by, Changeset.on(self.dag), reason, raises=raises, in_reply_to=in_reply_to)
 
     def migrate(
         self,
@@ -644,6 +730,7 @@ class Run:
         *,
         grace: float = GRACE,
         restart: bool = False,
+        in_reply_to: ProposalHandle | str = "",
     ) -> ProposalHandle:
         """Propose to move a node to another worker.
 
@@ -656,13 +743,16 @@ class Run:
             reason: Why it should move.
             grace: If the node reaches no safe point within this many seconds, it continues elsewhere from the last one.
             restart: Whether the node may start over. A plain function has no safe points, so it needs this.
+            in_reply_to: An earlier proposal of the same proposer that this one replaces.
 
         Raises:
             Refused: If the worker does not exist, or cannot run the node.
         """
         name = node_name(node)
         place = checked_place(self._connection.client.workers(), to, self.dag.nodes.get(name))
-        return self.proposed(by, Changeset.on(self.dag), reason, steers=Move(name, place, float(grace), restart))
+        return self.proposed(
+            by, Changeset.on(self.dag), reason, steers=Move(name, place, float(grace), restart), in_reply_to=in_reply_to
+        )
 
     def pause(self, by: Agent | str | None = None) -> None:
         """Start no more nodes until `resume`. Running nodes finish.
@@ -680,14 +770,17 @@ class Run:
         """
         self._connection.command(self.id, ms.Resume(time.time(), name_of(by or self._connection.owner)))
 
-    def cancel(self, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
+    def cancel(
+        self, by: Agent | str | None = None, reason: str = "", *, in_reply_to: ProposalHandle | str = ""
+    ) -> ProposalHandle:
         """Propose to end the run now. Finished results stay.
 
         Args:
             by: The proposer. Defaults to the lab's owner.
             reason: Why the run should end.
+            in_reply_to: An earlier proposal of the same proposer that this one replaces.
         """
-        return self.proposed(by, Changeset.on(self.dag), reason, steers=End())
+        return self.proposed(by, Changeset.on(self.dag), reason, steers=End(), in_reply_to=in_reply_to)
 
     def finish(self, by: Agent | str | None = None) -> None:
         """Finish the run for good, so that it takes no further changes.
@@ -988,12 +1081,18 @@ class Run:
         return self.feed.state
 
     def proposed(
-        self, by: Agent | str | None, changeset: Changeset, reason: str, **how: Unpack[ProposalOptions]
+        self,
+        by: Agent | str | None,
+        changeset: Changeset,
+        reason: str,
+        *,
+        in_reply_to: ProposalHandle | str = "",
+        **how: Unpack[ProposalOptions],
     ) -> ProposalHandle:
         """Propose a changeset whose code is already stored.
 
         :meta private:"""
-        return submit(self._connection, self.id, changeset, by=by, reason=reason, **how)
+        return submit(self._connection, self.id, changeset, by=by, reason=reason, in_reply_to=in_reply_to, **how)
 
     def in_state(self, state: RunState) -> RunView:
         """Return the run in another state.
@@ -1024,8 +1123,8 @@ class Run:
         named = isinstance(what, str) and what[:1] == "v" and what[1:].isdecimal()
         return int(what[1:]) if named and what not in self.state.nodes else what
 
-    def _known(self, node: NodeRef) -> str:
-        name, nodes = node_name(node), self.state.nodes
+    def _known(self, node: NodeRef, dag: Dag | None = None) -> str:
+        name, nodes = node_name(node), (self.dag if dag is None else dag).entries
         if name not in nodes:
             raise UnknownNode(f"there is no node {name!r} in run {self.id}; there is {', '.join(sorted(nodes)[:5])}")
         return name

@@ -204,7 +204,13 @@ class RunContext:
         return self._dag(self.task.run, self.task.sees)
 
     def propose(
-        self, change: Changeset | Dag, reason: str = "", *, key: str | None = None, priority: int = 0
+        self,
+        change: Changeset | Dag,
+        reason: str = "",
+        *,
+        key: str | None = None,
+        priority: int = 0,
+        in_reply_to: Proposed | str = "",
     ) -> Proposed:
         """Propose a change of the graph.
 
@@ -214,6 +220,7 @@ class RunContext:
             key: Identifies the proposal within the node, also in later attempts. Without a key, the node's proposals
                 are numbered, and a later attempt that makes the same change finds the earlier proposal.
             priority: The order in queue and inbox, from -100 to 100, higher first.
+            in_reply_to: An earlier proposal of the node that this one replaces.
 
         Returns:
             The proposal, for `wait_for`.
@@ -233,6 +240,8 @@ class RunContext:
         if (refused := long_reason(why)) is not None:
             raise refused
         priority, name = checked_as(int, priority, "priority"), _key(key)
+        old = in_reply_to.id if isinstance(in_reply_to, Proposed) else in_reply_to or changeset.in_reply_to
+        old = encodable(checked_as(str, old, "in_reply_to"))
         check_printable(changeset)
         self._proposed += 1
         changeset = _with_current_code(changeset)
@@ -241,7 +250,8 @@ class RunContext:
         decided = (self.task.decisions or {}).get(id_)
         if decided is None:
             shipped, priority = self._shipped(changeset), max(-100, min(priority, 100))
-            self._say(Propose(time.time(), id_, shipped, self.task.proposer, why, priority, cause=self.task.node))
+            by, node = self.task.proposer, self.task.node
+            self._say(Propose(time.time(), id_, shipped, by, why, priority, in_reply_to=old, cause=node))
         return Proposed(id_, decided)
 
     def _shipped(self, changeset: Changeset) -> Changeset:

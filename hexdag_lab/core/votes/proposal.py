@@ -365,9 +365,14 @@ class Proposal:
 
     def seen_by(self, viewer: str | None, policy: Policy) -> tuple[Ballot, ...]:
         """The ballots as visible to `viewer`; None sees everything."""
-        if viewer is None or not self.sealed_to(viewer, policy):
+        if viewer is None:
             return self.ballots
-        return tuple(ballot.sealed for ballot in self.ballots)
+        return tuple(self.shown_to(viewer, ballot, policy) for ballot in self.ballots)
+
+    def shown_to(self, viewer: str, ballot: Ballot, policy: Policy) -> Ballot:
+        """A ballot as visible to `viewer`. A request for changes is meant for the proposer, who reads it at once."""
+        for_viewer = viewer == self.by and ballot.choice is Choice.REQUEST_CHANGES
+        return ballot.sealed if policy.seals() and not for_viewer and self.sealed_to(viewer, policy) else ballot
 
 
 def _span(names: Sequence[str]) -> str:

@@ -21,7 +21,8 @@ from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff, diff
 from ...core.dag.source.text_diff import FunctionText
-from ...core.machine.explain.diffs import proposal_diff, versions_diff
+from ...core.machine.explain.conversation import Remark, Rival, rivals, thread
+from ...core.machine.explain.diffs import proposal_diff, revision_diff, versions_diff
 from ...core.machine.explain.outdated import outdated, why_outdated
 from ...core.machine.explain.why import why
 from ...core.machine.proposals.apply_proposal import waiting
@@ -197,6 +198,21 @@ class ProposalView:
     def in_reply_to(self) -> str:
         """The id of the proposal that it replaces."""
         return self._proposal.in_reply_to
+
+    @property
+    def thread(self) -> tuple[Remark, ...]:
+        """Its review so far: the reason of each revision up to this one, followed by the requests for changes to it."""
+        return thread(self._state, self._proposal, self._viewer)
+
+    @property
+    def revision_diff(self) -> str:
+        """The unified diff against the proposal that it replaces; empty for a first proposal."""
+        return revision_diff(self._state, self._proposal).text
+
+    @property
+    def rivals(self) -> tuple[Rival, ...]:
+        """While it is undecided, the other undecided proposals for the same nodes: proposal, by, nodes."""
+        return rivals(self._state, self._proposal)
 
     @property
     def depth(self) -> int:

@@ -11,6 +11,7 @@ from ...core.dag.changeset import Changeset
 from ...core.dag.code_text import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
+from ...core.machine.explain.conversation import Remark, previous, requests_in, rivals, thread
 from ...core.machine.explain.review import ObjectiveNote
 from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.state import RunState
@@ -35,6 +36,8 @@ class Card(NamedTuple):
     standing  notes on its progress: what it waits for, how newer versions affect it, which changes voters request
     source    its whole diff, uncut;  unseen  a sentence for each part that the diff cannot show
     objective how it touches the run's objective, if it does
+    thread    one line for each earlier revision and each request for changes to it, the oldest first
+    since     its diff against the revision before;  rivals  one line for each open proposal for the same nodes
     """
 
     id: str
@@ -55,6 +58,9 @@ class Card(NamedTuple):
     source: tuple[str, ...] = ()
     unseen: tuple[str, ...] = ()
     objective: ObjectiveNote | None = None
+    thread: tuple[str, ...] = ()
+    since: tuple[str, ...] = ()
+    rivals: tuple[str, ...] = ()
 
     @property
     def countdown(self) -> str:
@@ -66,6 +72,7 @@ class Card(NamedTuple):
 
 MOST_CHANGES = 12  #: lines of changes on a card
 LONGEST_REASON, LONGEST_VOTE = 300, 120  #: characters of a proposal's reason, and of a ballot's, on a card
+MOST_RIVALS, MOST_REMARKS = 5, 8  #: on a card; the full text has all remarks
 #: short names of passed checks on a card; a failed check shows its whole message
 PASSED = {
     "acyclic": "acyclic",
@@ -100,10 +107,13 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
         settles,
         proposal.kind,
         _outlook(effect) if effect else "",
-        standing(state, proposal),
+        standing(state, proposal, viewer),
         reviewed.diff.lines,
         reviewed.diff.unseen,
         reviewed.objective,
+        _thread(state, proposal, viewer),
+        reviewed.since.lines,
+        tuple(_rivals(state, proposal)),
     )
 
 
@@ -112,7 +122,7 @@ def title(proposal: Proposal) -> str:
     return f"{wording.clean(proposal.by, 40)}: {wording.clean(proposal.action, 120)}"
 
 
-def standing(state: RunState, proposal: Proposal) -> tuple[str, ...]:
+def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str, ...]:
     """Notes on a proposal's progress: a repeated vote, what it waits for, how newer versions affect it, and which
     changes voters request."""
     notes = []
@@ -130,13 +140,43 @@ def standing(state: RunState, proposal: Proposal) -> tuple[str, ...]:
         notes.append(f"renews {proposal.renews}, which had expired")
     notes += _dropped(state, proposal)
     notes += _tried(state, proposal)
-    for request in proposal.requests:
-        where = f" on {', '.join(request.nodes[:5])}" if request.nodes else ""
-        notes.append(
-            f"{wording.clean(request.by, 40)} requests changes{where}: "
-            f"{wording.clean(request.text, 200) or 'no reason given'}"
-        )
+    notes += map(_request, requests_in(state, proposal, viewer))
     return tuple(notes)
+
+
+def _rivals(state: RunState, proposal: Proposal) -> list[str]:
+    found = rivals(state, proposal, MOST_RIVALS + 1)
+    notes = [
+        f"competes with {rival.proposal} by {wording.clean(rival.by, 40)} for {', '.join(rival.nodes[:5])}"
+        for rival in found[:MOST_RIVALS]
+    ]
+    return [wording.clean(note, 300) for note in notes] + ["competes with further proposals"] * (
+        len(found) > len(notes)
+    )
+
+
+def _request(request: Remark) -> str:
+    where = wording.clean(f"on {', '.join(request.nodes[:5])}", 200) if request.nodes else ""
+    head = f"{wording.clean(request.by, 40)} requests changes {where}".rstrip()
+    return f"{head}: {wording.clean(request.text, LONGEST_REASON) or 'no reason given'}"
+
+
+def _earlier(state: RunState, proposal: Proposal, viewer: str) -> tuple[Remark, ...]:
+    """The thread before this revision."""
+    old = previous(state, proposal)
+    return () if old is None else thread(state, old, viewer)
+
+
+def _thread(state: RunState, proposal: Proposal, viewer: str) -> tuple[str, ...]:
+    remarks = _earlier(state, proposal, viewer)
+    lines = [
+        _request(one)
+        if one.kind == "request"
+        else f"{wording.clean(one.by, 40)} proposed {wording.clean(one.proposal, 80)}: "
+        + (wording.clean(one.text, LONGEST_REASON) or "no reason given")
+        for one in remarks[-MOST_REMARKS:]
+    ]
+    return (f"… {len(remarks) - len(lines)} earlier", *lines) if len(remarks) > len(lines) else tuple(lines)
 
 
 def _dropped(state: RunState, proposal: Proposal) -> list[str]:
@@ -327,7 +367,10 @@ def _deadline(state: RunState, proposal: Proposal, now: float) -> tuple[float | 
 
 def whole(state: RunState, proposal: Proposal, viewer: str = "") -> str:
     """The full text of the reasons that a proposal's card had to shorten, line by line; empty if it shortened none."""
-    texts = [(proposal.by, proposal.reason, LONGEST_REASON)]
+    earlier = _earlier(state, proposal, viewer)
+    texts = [(one.by, one.text, 0) for one in earlier[:-MOST_REMARKS]]
+    texts += [(one.by, one.text, LONGEST_REASON) for one in earlier[-MOST_REMARKS:]]
+    texts += [(proposal.by, proposal.reason, LONGEST_REASON)]
     texts += [(ballot.voter, ballot.reason, LONGEST_VOTE) for ballot in proposal.seen_by(viewer, state.policy)]
     cut = [f"{by}: {text}" for by, text, most in texts if len(text) > most]
     return "\n".join(wording.plain(line) for text in cut for line in text.splitlines())

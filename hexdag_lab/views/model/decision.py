@@ -10,6 +10,7 @@ from fractions import Fraction
 from typing import Any
 
 from ...core.dag.code_text import own_params
+from ...core.machine.explain.conversation import rivals
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
 from ...core.votes.proposal import Effect, Proposal, ProposalState
@@ -41,7 +42,11 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
         "added": added(proposal) if open_ else None, "effect": shown.effect, "estimate": shown.estimate,
         "outlook": shown.outlook, "checks": [{"ok": ok, "text": text} for ok, text in shown.checks],
         "votes": shown.votes, "tally": shown.tally, "share": None if share is None else share._asdict(),
-        "standing": shown.standing, "whole": card_model.whole(state, proposal, viewer), "seen": proposal.seen or "",
+        "standing": shown.standing + shown.rivals, "whole": card_model.whole(state, proposal, viewer),
+        "seen": proposal.seen or "",
+        "in_reply_to": wording.clean(proposal.in_reply_to, 80), "thread": shown.thread,
+        "since": shown.since,
+        "rivals": [wording.clean(rival.proposal, 80) for rival in rivals(state, proposal, card_model.MOST_RIVALS)],
         "may_vote": viewer in voters, "needs_you": "you" in tally.needed(state, proposal, viewer),
         "needs": tally.needed(state, proposal, viewer), "decided_at": proposal.decided_at,
         "decided_by": wording.clean(proposal.decided_by, 40), "version": proposal.version,

@@ -7,7 +7,7 @@ from hashlib import sha256
 from typing import Any, NamedTuple
 
 from ...core.dag.source.text_diff import TextDiff
-from ...core.machine.explain.diffs import proposal_diff, versions_diff
+from ...core.machine.explain.diffs import proposal_diff, revision_diff, versions_diff
 from ...core.machine.explain.review import ObjectiveNote, new_code, objective_note
 from ...core.machine.proposals.signatures import origin
 from ...core.machine.state import RunState
@@ -32,11 +32,14 @@ class ShownDiff(NamedTuple):
 
 
 class Review(NamedTuple):
-    """What a reviewer reads of a proposal: its diff, the nodes with new code, and how it touches the objective."""
+    """What a reviewer reads of a proposal: its diff, the nodes with new code, and how it touches the objective.
+
+    `since` is the diff against the revision before."""
 
     diff: ShownDiff
     new_code: tuple[str, ...]
     objective: ObjectiveNote | None
+    since: ShownDiff
 
 
 def shown(diff: TextDiff) -> ShownDiff:
@@ -52,7 +55,10 @@ def review(state: RunState, proposal: Proposal) -> Review:
     found: Review = _once(
         (origin(state), proposal.id, proposal.changeset.digest, moment),
         lambda: Review(
-            shown(proposal_diff(state, proposal)), new_code(state, proposal), objective_note(state, proposal)
+            shown(proposal_diff(state, proposal)),
+            new_code(state, proposal),
+            objective_note(state, proposal),
+            shown(revision_diff(state, proposal)),
         ),
     )
     return found

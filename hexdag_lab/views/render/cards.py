@@ -30,7 +30,7 @@ def head(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> s
     line = f'<div class="bar"><b>{escape(c.title)}</b>{chip}</div><div class="dim">{" · ".join(about)}{left}</div>'
     if c.objective is not None:
         line += f'<p class="{"bad" if c.objective.warns else "dim"}">{escape(c.objective.text)}</p>'
-    return line + "".join(f"<p><b>{escape(text)}</b></p>" for text in c.standing)
+    return line + "".join(f"<p><b>{escape(text)}</b></p>" for text in c.standing + c.rivals)
 
 
 def body(state: RunState, proposal: Proposal, now: float, viewer: str = "", *, diff_at: str = "") -> str:
@@ -38,10 +38,12 @@ def body(state: RunState, proposal: Proposal, now: float, viewer: str = "", *, d
 
     `diff_at`: the id of an element that has the diff. The card then links to it."""
     c = card_model.card(state, proposal, now, viewer)
-    parts = []
+    parts = [f'<p class="dim">{escape(line)}</p>' for line in c.thread]
     if c.reason:
         author = f"— {escape(wording.clean(proposal.by, 40))}"
         parts.append(f'<p><q>{escape(c.reason)}</q> <span class="dim">{author}</span></p>')
+    if c.since:
+        parts.append(f"<details><summary>Changes since the last revision</summary>{source(c.since)}</details>")
     if proposal.why and proposal.terminal:
         parts.append(f'<p class="dim">{escape(wording.clean(proposal.why, 300))}</p>')
     drawn, lines = (

@@ -196,20 +196,21 @@ def card(
 ) -> Panel:
     """A proposal's card with its whole diff; or without it, if `diff_is` says where it is instead."""
     c = card_model.card(state, proposal, now, viewer)
-    lines = [Text(f'"{c.reason}"  — {wording.clean(proposal.by, 40)}', "italic")] if c.reason else []
+    lines = [Text(line, "dim") for line in c.thread]
+    lines += [Text(f'"{c.reason}"  — {wording.clean(proposal.by, 40)}', "italic")] if c.reason else []
     for line in card_model.changes(proposal.changeset, state.dag, card_model.MOST_CHANGES - bool(diff_is)):
         lines.append(Text("  " + line, SIGNS.get(line[:1], "dim"), overflow="ellipsis", no_wrap=True))
     if c.source and diff_is:
         lines.append(Text(f"its diff of {len(c.source):,} lines is {diff_is}", "bold"))
     elif c.source:
-        lines.append(diff(c.source, min(width, WIDEST_CARD) - 4))
+        lines.append(diff(_with_since(c.source, c.since), min(width, WIDEST_CARD) - 4))
     lines += [Text(text, "bold red") for text in c.unseen]
     if c.objective is not None:
         lines.append(Text(c.objective.text, "bold red" if c.objective.warns else "dim"))
     table = Table.grid(padding=(0, 2, 0, 0))
     table.add_column(style="dim")
     table.add_column(overflow="fold")
-    for line in c.standing:
+    for line in c.standing + c.rivals:
         table.add_row("now", Text(safe_line(line)))
     table.add_row("effect", Text(c.effect))
     table.add_row("estimate", Text(c.estimate))
@@ -226,6 +227,11 @@ def card(
     )  # fmt: skip
 
 
+def _with_since(whole: tuple[str, ...], since: tuple[str, ...]) -> tuple[str, ...]:
+    """A revision's whole diff, after its diff against the revision before."""
+    return ("Changes since the last revision:", *since, "", "The whole change:", *whole) if since else whole
+
+
 def print_card(console: Console, state: RunState, proposal: Proposal, viewer: str) -> None:
     """Print a proposal's card, and below it the whole diff."""
     console.print(card(state, proposal, time.time(), console.width, viewer, diff_is="below"))
@@ -234,7 +240,8 @@ def print_card(console: Console, state: RunState, proposal: Proposal, viewer: st
 
 def print_diff(console: Console, state: RunState, proposal: Proposal) -> None:
     """Print the whole diff of a proposal. Into a file or a pipe, its lines go as they are."""
-    if lines := review(state, proposal).diff.lines:
+    reviewed = review(state, proposal)
+    if lines := _with_since(reviewed.diff.lines, reviewed.since.lines):
         on_screen = console.is_terminal or console.is_jupyter
         console.print(diff(lines, console.width if on_screen else None), soft_wrap=True)
 

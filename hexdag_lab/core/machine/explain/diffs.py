@@ -4,17 +4,21 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from ...base.frozen import FrozenDict
 from ...dag.changeset import Changeset
 from ...dag.code.secrets import masked
+from ...dag.dag import Dag
 from ...dag.source.literals import literal, quoted
 from ...dag.source.text_diff import Differ, FunctionText, TextDiff
 from ...runs.run import Outcome
 from ...runs.value import Kept
 from ...votes.proposal import Proposal
 from ..state import RunState
+from .conversation import previous
 
 
 def proposal_diff(
@@ -40,6 +44,35 @@ def proposal_diff(
         if outcome is not None and outcome.by and outcome.result is not None:
             _add_result(differ, name, _as_set(state, name, outcome), values)
     return differ.result()
+
+
+def revision_diff(state: RunState, proposal: Proposal, *, values: bool = True) -> TextDiff:
+    """Return what a revision changes against the proposal that it answers; empty for a first proposal."""
+    old = previous(state, proposal)
+    if old is None:
+        return TextDiff()
+    one, two = old.first or old.changeset, proposal.first or proposal.changeset
+    labels = old.id.rpartition("/")[2], proposal.id.rpartition("/")[2]
+    differ = Differ(labels, partial(_is_owners, state), by_owner=proposal.by == state.owner)
+    base = state.version_of(two.base) or state.versions[proposal.base - 1]
+    before = _applied(one, base.dag, (state.version_of(one.base) or state.versions[old.base - 1]).dag)
+    after = _applied(two, base.dag)
+    if before is not None and after is not None:
+        change, own = Changeset.between(before, after), {*one.touches, *two.touches}
+        nodes = FrozenDict({name: node for name, node in change.nodes.items() if name in own})
+        edges = {edge: wires for edge, wires in change.edges.items() if edge[1] in own}
+        differ.graph(before, replace(change, nodes=nodes, edges=edges, target=None))  # without the changes of others
+    given = {name: kept for name, kept in {**base.inputs, **one.inputs}.items() if kept is not None}
+    _add_inputs(differ, given, {name: base.inputs.get(name) for name in one.inputs} | dict(two.inputs), values)
+    for name in sorted({*one.results, *two.results}):
+        sides = (side.results.get(name) for side in (one, two))
+        differ.section(name, *(_result_text(name, side if side and side.by else None, values) for side in sides))
+    return differ.result()
+
+
+def _applied(change: Changeset, *graphs: Dag) -> Dag | None:
+    """The first of some graphs that a change fits, after that change."""
+    return next((moved.target for dag in graphs if isinstance(moved := change.rebase(dag), Changeset)), None)
 
 
 def versions_diff(

@@ -54,7 +54,7 @@ def seen_by(event: ev.AnyEvent, viewer: str, state: RunState) -> ev.AnyEvent:
     proposal = state.proposals.get(event.proposal)
     if proposal is None or not proposal.sealed_to(viewer, state.policy):
         return event
-    return replace(event, ballot=event.ballot.sealed)
+    return replace(event, ballot=proposal.shown_to(viewer, event.ballot, state.policy))
 
 
 def _concerns(event: ev.AnyEvent, node: str) -> bool:

@@ -46,6 +46,10 @@ const About = ({ card }) => html`<p class="dim about">${card.by} · ${ago(card.a
 
 const Objective = ({ card }) => card.objective && html`<p class=${card.objective.warns ? "bad objective" : "dim"}>${card.objective.text}</p>`;
 
+// Earlier revisions with the requests for changes, and what has changed since the last one.
+const Thread = ({ card }) => html`${card.thread?.map((text) => html`<p class="dim">${text}</p>`)}
+  ${card.since?.length > 0 && html`<details><summary>Changes since the last revision</summary><${Changes} lines=${card.since} /></details>`}`;
+
 // A button that says yes needs the diff.
 const Approve = ({ card, deciding, primary = true }) => html`<button type="button" class=${primary ? "primary" : ""} data-act="approve" disabled=${deciding.busy || !card.source}
   onClick=${() => deciding.decide("approve")}>${card.renewable ? "Renew and approve" : "Approve"}</button>`;
@@ -60,7 +64,7 @@ function Whole({ card, deciding }) {
   });
   const broken = card.checks.filter((check) => !check.ok), passed = card.checks.filter((check) => check.ok);
   return html`<article ...${named(card)}>
-    <h3>${card.heading}</h3><div class="under"><${About} card=${card} />
+    <h3>${card.heading}</h3><div class="under"><${About} card=${card} /><${Thread} card=${card} />
     ${card.reason && html`<blockquote>${card.reason}</blockquote>`}<${Objective} card=${card} />
     ${card.standing.map((text) => html`<p class="warn" key=${text}>${text}</p>`)}
     <dl class="facts">
@@ -127,7 +131,7 @@ function Compact({ card, deciding, open }) {
     <dl class="facts beside"><div><dt>Work thrown away</dt><dd><${Lost} card=${card} /></dd></div>
       ${card.facts.map((fact) => html`<div key=${fact.label}><dt>${fact.label}</dt><dd class=${fact.tone}>${fact.text}</dd></div>`)}
       ${card.needs.length > 0 && html`<div><dt>Waits for</dt><dd>${card.needs.join(" or ")}</dd></div>`}</dl>
-    <div class="change">${card.standing.map((text) => html`<p class="warn" key=${text}>${text}</p>`)}<${Source} of=${card} /></div>
+    <div class="change"><${Thread} card=${card} />${card.standing.map((text) => html`<p class="warn" key=${text}>${text}</p>`)}<${Source} of=${card} /></div>
     <div class="deciding"><div class="acts">
         <${Approve} card=${card} deciding=${deciding} primary=${card.risk === "low"} />
         <button type="button" data-act="reject" disabled=${busy} onClick=${() => decide("reject")}>Reject</button>
@@ -144,7 +148,7 @@ function Decided({ card, deciding }) {
   return html`<details class="decided" data-proposal=${card.id} onToggle=${(event) => setOpened(event.target.open)}><summary><b class=${card.state === "APPLIED" ? "ok" : "dim"}>${OUTCOMES[card.state]}${by}</b>
       <span> ${card.heading}</span>${card.receipt && html`<small class="dim"> ${card.receipt}</small>`}
       ${said && html`<p role="status" class="bad">${said}</p>`}</summary>
-    <p class="dim">${card.by} · ${ago(card.at)}${card.why && ` · ${card.why}`}</p>
+    <p class="dim">${card.by} · ${ago(card.at)}${card.why && ` · ${card.why}`}</p><${Thread} card=${card} />
     ${card.reason && html`<blockquote>${card.reason}</blockquote>`}<${Objective} card=${card} /><${Changes} lines=${card.changes} />
     ${opened && html`<${Source} of=${card} />`}<${Votes} card=${card} />
     ${opened && card.live && card.renewable && card.may_vote ? html`<p>Work thrown away: <${Lost} card=${card} /></p><${Approve} card=${card} deciding=${deciding} />`
