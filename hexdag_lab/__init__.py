@@ -47,6 +47,7 @@ if TYPE_CHECKING:
     from .core.dag.diff import Diff, diff
     from .core.dag.node import Node, NodeSpec, node
     from .core.runs.run import NodeState, RunStatus
+    from .core.runs.sandbox import Sandbox
     from .core.votes.agent import Caps
     from .core.votes.ballot import Ballot
     from .core.votes.budget import Budget
@@ -70,7 +71,7 @@ __all__ = [
     "HumanAgent", "HumanApproval", "InvalidAnswer", "InvalidName", "LLMAgent", "Lab", "LabInUse", "LogOdds",
     "Majority", "NoRetry", "Node", "NodeSpec", "NodeState", "NotAllowed", "NotFinished", "Note", "Operation",
     "OwnerDecides", "Owners", "Policy", "PoolUnavailable", "ProposalHandle", "ProposalState", "Quorum", "Refused",
-    "Run", "RunContext", "RunFailed", "RunStatus", "SchemaError", "SharedDraft", "StaleBase", "StaleWarning",
+    "Run", "RunContext", "RunFailed", "RunStatus", "Sandbox", "SchemaError", "SharedDraft", "StaleBase", "StaleWarning",
     "StoreUnavailable", "Supermajority", "TypeMismatch", "Unanimous", "UnboundParameter", "UnknownNode", "Veto",
     "Webhook", "WouldBlock", "context", "diff", "from_delayed", "from_functions", "from_hexdag", "node",
     "python_source", "question",
@@ -93,6 +94,7 @@ _NAMES = {
     ".core.dag.diff": "Diff diff",
     ".core.dag.node": "Node NodeSpec node",
     ".core.runs.run": "NodeState RunStatus",
+    ".core.runs.sandbox": "Sandbox",
     ".core.votes.agent": "Caps",
     ".core.votes.ballot": "Ballot",
     ".core.votes.budget": "Budget",

@@ -27,6 +27,9 @@ ReadCode = Callable[[str], bytes]
 SHARED = "shared/"
 """Keys and leases with this prefix are shared by all labs of a server. Others belong to one lab."""
 
+NOT_CONFINING = 'this pool cannot run the code of a study; use pool="dask" or pool="inline"'
+"""The answer for a pool that is not `Confining`."""
+
 
 class Value(NamedTuple):
     """A stored value and its revision. Revisions can only be compared for equality."""
@@ -397,3 +400,11 @@ class Searching(Protocol):
 
     async def lacking(self, packages: Sequence[str]) -> list[str] | None:
         """Return the packages that no worker can import; None if no worker answers."""
+
+
+@runtime_checkable
+class Confining(Protocol):
+    """A pool that runs tasks with `confined` in a sandbox."""
+
+    async def cannot_confine(self) -> str | None:
+        """Return why a worker cannot confine code, with the fix; empty if all can, and None if no worker answers."""

@@ -201,6 +201,7 @@ class RunContext:
 
         After a wait, it is the graph of the node's first call, so that the same code makes the same proposals.
         """
+        self._refuse_in_study("read the graph")
         return self._dag(self.task.run, self.task.sees)
 
     def propose(
@@ -233,6 +234,7 @@ class RunContext:
             >>> ctx.wait_for(p)
             'APPLIED'
         """
+        self._refuse_in_study("propose a change")
         changeset = Changeset.between(self.dag, change) if isinstance(change, Dag) else change
         if not isinstance(changeset, Changeset):
             raise DagError(f"propose a Changeset or a Dag, not {type(change).__name__}")
@@ -279,6 +281,7 @@ class RunContext:
         Returns:
             The final state, such as "APPLIED".
         """
+        self._refuse_in_study("wait for a proposal")
         id_ = checked_as(str, getattr(proposal, "id", proposal), "the id of the proposal to wait for")
         decided = (self.task.decisions or {}).get(id_)
         if decided is None:
@@ -313,6 +316,7 @@ class RunContext:
         Example:
             >>> target = hx.context().question("Which column?", ["price", "rent"])
         """
+        self._refuse_in_study("ask a question")
         self._asked += 1
         asking = Asking.of(text, options, to, form, default, seconds)
         ask = replace(asking.ask, key=_key(key))
@@ -392,6 +396,10 @@ class RunContext:
     def called(self, call: Call) -> None:
         """Journal a call of this node to a language model. Its cost counts towards the run's budget."""
         self._say(Called(time.time(), self.task.proposer, checked_as(Call, call, "a call of a model")))
+
+    def _refuse_in_study(self, action: str) -> None:
+        if self.task.confined is not None:
+            raise HexdagError(f"a node cannot {action} while it runs in a study; compute its result from its inputs")
 
     def _note(self, text: str, fraction: float | None = None, metric: tuple[Any, ...] = ()) -> None:
         now, task = time.time(), self.task

@@ -74,6 +74,7 @@ class Services(NamedTuple):
     dag      get the graph of a version of a run;  later  run a function in the background
     answers  the lab's answers to attempts at safe points; None: they always continue
     stray    called when a thread does not stop after its timeout; returns a sentence on what happens with it
+    hold     takes the value that a node has returned into the pool
     """
 
     worker: str
@@ -83,6 +84,7 @@ class Services(NamedTuple):
     later: Callable[[Callable[[], None]], None]
     answers: Answers | None = None
     stray: Callable[[], str] = lambda: "it continues until it ends"
+    hold: Callable[[Any], Original | Handle] = original
 
 
 def execute(
@@ -133,7 +135,7 @@ def execute(
                     value = _called(loaded, task, arguments, ctx, world.stray, watch)
                 took = seconds()
                 files = watch.files()
-                made = _original(value)
+                made = _original(value, world)
                 showing = Showing(cell, world.keep)
                 showing.begin(value, made, loaded.preview, ctx.metrics)
         except Skip as skip:
@@ -265,10 +267,10 @@ def _in_time(task: Task, call: Callable[[RunningCall], Any], stray: Callable[[],
 # -- results
 
 
-def _original(value: Any) -> Original | Handle:
+def _original(value: Any, world: Services) -> Original | Handle:
     if inspect.isgenerator(value) or inspect.isasyncgen(value):
         raise SchemaError("the node returned a generator, which cannot be stored; return a list")
-    return original(value)
+    return world.hold(value)
 
 
 def _finished(

@@ -21,6 +21,7 @@ from ...ports import Store
 from ...runtime.journal import missing_blobs, store_schema
 from ...runtime.journal.journal import rows_of
 from ...runtime.stores import store_of, where
+from ...worker.sandbox.confine import obstacle
 from ..parser import Commands, screen
 
 PACKAGE = "hexdag-lab"
@@ -74,6 +75,7 @@ def findings(store: str, pool: str | None, port: int) -> Iterator[CheckResult]:
     yield _python()
     yield from _packages()
     yield _widgets()
+    yield _sandbox()
     yield _loopback(port)
     yield from _stored(store)
     if pool is not None:
@@ -130,6 +132,12 @@ def _widgets() -> CheckResult:
     text = f"JupyterLab does not find the extension of {' and '.join(lacking)}, so graphs in cells are only pictures"
     command = f"{sys.executable} -m pip install --force-reinstall {' '.join(lacking)}"
     return CheckResult("widgets", text, f"{command}, in the environment that JupyterLab runs in")
+
+
+def _sandbox() -> CheckResult:
+    """Only studies need it, so its lack is not a problem."""
+    why = obstacle()
+    return CheckResult("sandbox", f"not available for studies: {why}" if why else "this machine can confine studies")
 
 
 def _loopback(port: int) -> CheckResult:

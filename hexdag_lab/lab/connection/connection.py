@@ -29,6 +29,7 @@ from ...runtime.leader.regions import Outlook
 from ...runtime.leader.store_retry import Asked, StoreRetry
 from ...runtime.publish.feed import Feed
 from ...runtime.thread import LoopThread
+from ...worker.sandbox.confine import obstacle
 from ..kernel import current_shell
 from ..run_index import summary_of
 from ..waiting import answer
@@ -300,6 +301,18 @@ class Connection:
         """Raise `Refused` if no worker can import one of some packages."""
         if (asked := tuple(sorted(names))) and self.goes_on(run):
             answer(self.client.command(run, store_schema.NeedPackages(asked)))
+
+    def cannot_confine(self) -> str:
+        """Return why the lab's workers cannot confine code, with the fix; empty if they can.
+
+        Without a leader or workers, this machine answers for them."""
+        if not self.led:
+            return obstacle()
+        try:
+            answer(self.client.command("", store_schema.NeedSandbox()))
+        except Refused as refused:
+            return str(refused)
+        return ""
 
     def _signed(self, run: str, message: Message) -> Message:
         """The message as another process has to send it. The leader itself signs messages of its own process."""

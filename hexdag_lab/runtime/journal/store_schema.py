@@ -165,8 +165,14 @@ class NeedPackages:
     names: tuple[str, ...]
 
 
-LeaderRequest = Fetch | Drain | ContinueRun | NeedPackages
-REQUESTS = (Fetch, Drain, ContinueRun, NeedPackages)  #: commands that the leader executes itself, without a journal
+@record
+class NeedSandbox:
+    """Asks the leader whether its workers can confine code. It refuses with the reason if one of them cannot."""
+
+
+LeaderRequest = Fetch | Drain | ContinueRun | NeedPackages | NeedSandbox
+#: commands that the leader executes itself, without a journal
+REQUESTS = (Fetch, Drain, ContinueRun, NeedPackages, NeedSandbox)
 
 
 class Command(NamedTuple):

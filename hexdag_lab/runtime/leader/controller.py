@@ -400,7 +400,7 @@ class Controller:
             case RunNotice():
                 self._surroundings.add(item.run, message)
                 return
-            case store_schema.Fetch() | store_schema.Drain() | store_schema.NeedPackages():
+            case store_schema.Fetch() | store_schema.Drain() | store_schema.NeedPackages() | store_schema.NeedSandbox():
                 self._task(serve(item, self._pool, self._results, self._inbox.put, self._tell_health))
                 return
             case store_schema.ContinueRun():

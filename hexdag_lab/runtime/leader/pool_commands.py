@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any
 
 from ...core.base.errors import Refused
 from ...core.dag.code.packages import not_installed
-from ...ports import Pool, Searching
+from ...ports import NOT_CONFINING, Confining, Pool, Searching
+from ...worker.sandbox.confine import obstacle
 from ..artifacts.results import Results
 from ..journal import store_schema
 from .inbox import Item
@@ -38,6 +40,10 @@ async def serve(
             if lacking := not_installed(names) if found is None else found:
                 text = f"no worker has the package {', '.join(lacking)}"
                 answer = Refused(text, rule="package", fix="use what is installed, or ask the owner to install it")
+        case store_schema.NeedSandbox():
+            why = await pool.cannot_confine() if isinstance(pool, Confining) else NOT_CONFINING
+            if why := await asyncio.to_thread(obstacle) if why is None else why:
+                answer = Refused(why, rule="sandbox")
     put(item._replace(message=answer))
 
 

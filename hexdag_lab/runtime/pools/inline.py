@@ -6,6 +6,7 @@ has finished, without asking the controller, so the controller needs only a few 
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import os
 import queue
@@ -30,9 +31,11 @@ from ...core.runs.attempt import AttemptId, Task
 from ...core.runs.surroundings import Surroundings
 from ...core.runs.worker import Worker, WorkerState
 from ...ports import Blobs, Put, ReadCode
+from ...worker.context import Say
 from ...worker.dask.resources import UNLIMITED, offered
 from ...worker.execute import NOTHING, AttemptOutcome, Services
 from ...worker.safepoint import Answers
+from ...worker.sandbox.confine import obstacle
 from ...worker.surroundings.attempt import execute_watched
 from ...worker.surroundings.process import here
 from ...worker.versions import Versions
@@ -74,6 +77,7 @@ class InlinePool:
         self._priorities = Priorities()
         self._busy: dict[AttemptId, str] = {}
         self._answers = Answers()
+        self._surroundings: dict[str, Surroundings] = {}  # by run, for confined attempts
         self._nodes, self._keeping = _Threads("hexdag-node", slots), _Threads("hexdag-keep", 1)
 
     async def open(self, put: Put) -> None:
@@ -92,6 +96,7 @@ class InlinePool:
         self._published[run, version] = change
 
     def surround(self, run: str, surroundings: Surroundings) -> None:
+        self._surroundings[run] = surroundings
         if (surroundings.host, surroundings.pid) == (socket.gethostname(), os.getpid()):
             if not surroundings.settings.get("sklearn"):  # the only ones that threads do not share
                 return
@@ -194,6 +199,9 @@ class InlinePool:
         capabilities = tuple(sorted(self.capabilities))
         return [Worker("inline", host, state, busy, self.slots, capabilities, None, memory)]
 
+    async def cannot_confine(self) -> str | None:
+        return await asyncio.to_thread(obstacle)
+
     async def drain(self, worker: str) -> None:
         text = "the inline pool cannot be drained, because it runs nodes in the lab's own process"
         raise Refused(text, rule="inline-pool", fix='use hx.Lab(pool="dask")')
@@ -219,8 +227,7 @@ class InlinePool:
         upstream = {name: above.outcome or NOTHING for name, above in held.upstream.items()}
         self._busy[attempt] = task.node
         try:
-            # Runs share their globals here: programs for the inline pool count calls in them.
-            outcome = execute_watched(task, held.code, upstream, say, self._world(), scope="", alone=False)
+            outcome = self._execute(held, upstream, say)
         finally:
             del self._busy[attempt]
         held.upstream = {}  # otherwise a chain would keep the values of all its upstreams in memory
@@ -230,9 +237,22 @@ class InlinePool:
         for message in last:
             self._put(task.run, message)
         unreported.release()
-        if not outcome.ok:  # it has no result
+        if not outcome.ok and self._held.get(attempt) is held:  # it has no result
             self._held.pop(attempt, None)
         self._upstream_ended(below)
+
+    def _execute(self, held: _InlineAttempt, upstream: dict[str, AttemptOutcome], say: Say) -> AttemptOutcome:
+        task, world = held.task, self._world()
+        if task.confined is None:
+            # Runs share their globals here: programs for the inline pool count calls in them.
+            return execute_watched(task, held.code, upstream, say, world, scope="", alone=False)
+        from ...worker.sandbox.attempt import execute_confined  # most labs never need it
+
+        def wanted() -> bool:
+            return self._held.get(task.id) is held
+
+        around = self._surroundings.get(task.run)
+        return execute_confined(task, held.code, say, world, surroundings=around, wanted=wanted)
 
     def _world(self) -> Services:
         blobs = self.blobs

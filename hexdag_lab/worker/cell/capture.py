@@ -98,7 +98,7 @@ class Cell:
         self._returned = True
         self.close_figures(show=not hidden, but=figures.figure_of(value))  # a figure may be part of a hidden result
         self._recording.note_left_out()
-        return not hidden and value is not None
+        return not hidden and value is not None and self._task.confined is None  # a study shows the preview
 
     def show_result(self, value: Any) -> None:
         """Add the returned value as Jupyter shows it, however long that takes."""

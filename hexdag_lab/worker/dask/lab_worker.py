@@ -67,3 +67,10 @@ def pause(dask_worker: Worker) -> None:
 def executing(dask_worker: Worker) -> int:
     """Called on a worker: the number of running tasks, including those of others."""
     return int(dask_worker.state.executing_count)
+
+
+def is_wanted(worker: Worker, key: Any) -> bool:
+    """Whether anybody still waits for a running task. Dask cannot stop a task, but marks it when it is released."""
+    task = worker.state.tasks.get(key)
+    closing = worker.status in (Status.closing, Status.closed, Status.failed)
+    return task is not None and task.state != "cancelled" and not closing

@@ -40,8 +40,8 @@ def written(value: Any, buffers: list[PickleBuffer] | None = None) -> tuple[str,
     bytes. Raises `SchemaError`."""
     if value is None or (type(value) is int and value.bit_length() < 64):  # JSON's encoder is slow to start
         return "json", b"null" if value is None else b"%d" % value
-    data = _as_json(value) if _faithful(value) else None
-    return ("pickle", _pickled(value, buffers)) if data is None else ("json", data)
+    data = as_json(value)
+    return ("pickle", pickled(value, buffers)) if data is None else ("json", data)
 
 
 def loaded(codec: str, data: bytes, buffers: Iterable[Any] = ()) -> Any:
@@ -92,9 +92,10 @@ def _size_of_frame(value: Any) -> int | None:
         return None
 
 
-def _as_json(value: Any) -> bytes | None:
+def as_json(value: Any) -> bytes | None:
+    """A value as JSON; None if that would not preserve it."""
     try:
-        return _JSON.encode(value).encode()
+        return _JSON.encode(value).encode() if _faithful(value) else None
     except UnicodeEncodeError:  # half of a surrogate pair, as in names of files
         return None
 
@@ -124,7 +125,9 @@ def _faithful(value: Any) -> bool:
     return True
 
 
-def _pickled(value: Any, buffers: list[PickleBuffer] | None) -> bytes:
+def pickled(value: Any, buffers: list[PickleBuffer] | None = None) -> bytes:
+    """A value as a pickle; `buffers` as for `written`. Raises `SchemaError`."""
+
     def is_part(buffer: PickleBuffer) -> bool:
         if buffers is None or memoryview(buffer).nbytes <= INLINE:
             return True

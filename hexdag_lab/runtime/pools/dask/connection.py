@@ -47,7 +47,8 @@ class DaskConnection:
         self._client: Any = None
         self._stream: Any = None  # the client's own connection
         self._probed: set[str] = set()
-        self.blobs = blobs
+        self.blobs = blobs  #: None unless all workers can reach them
+        self.labs_blobs = blobs
 
     async def open(self, topics: Mapping[str, Heard]) -> None:
         """Start or reach the scheduler, and subscribe to its events by topic. Raises `PoolUnavailable`."""

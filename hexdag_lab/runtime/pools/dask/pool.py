@@ -49,7 +49,7 @@ from .bundler import Bundler
 from .connection import DaskConnection
 from .graph_versions import GraphVersions
 from .surroundings import PoolSurroundings
-from .tasks import TaskBuilder
+from .tasks import TaskBuilder, with_blobs
 from .worker_commands import WorkerCommands
 from .worker_table import WorkerTable
 
@@ -146,6 +146,8 @@ class DaskPool:
 
     async def submit(self, tasks: Sequence[Task], code: ReadCode) -> None:
         self._read_code = code
+        if self._up and self._connection.blobs is None and any(task.confined for task in tasks):
+            tasks = await asyncio.to_thread(with_blobs, tasks, self._connection.labs_blobs)
         if not self._up:
             for task in tasks:
                 self._attempts.wait(task, code)
@@ -254,6 +256,9 @@ class DaskPool:
 
     async def lacking(self, packages: Sequence[str]) -> list[str] | None:
         return await self._commands.lacking(packages) if self._connection.alive else None
+
+    async def cannot_confine(self) -> str | None:
+        return await self._commands.cannot_confine() if self._connection.alive else None
 
     async def drain(self, worker: str) -> None:
         if self._connection.alive and not self._table.address(worker):  # it may have joined since the last check

@@ -5,11 +5,15 @@ from __future__ import annotations
 import pickle
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any
 
+from ....core.base.errors import HexdagError
 from ....core.runs.attempt import Task
+from ....core.runs.value import Kept
 from ....ports import ReadCode
 from ....worker.dask.tasks import run_bundle, run_task
+from ....worker.results.blobs import FileBlobs
 from .connection import DaskConnection
 from .surroundings import PoolSurroundings
 
@@ -64,3 +68,22 @@ class TaskBuilder:
     def clear(self) -> None:
         """The cluster is gone, and with it all cached code."""
         self._code.clear()
+
+
+def with_blobs(tasks: Sequence[Task], url: str | None) -> list[Task]:
+    """Put the bytes of their blobs into confined tasks, for workers that cannot reach the blob store at `url`."""
+
+    def inline(kept: Kept | None) -> Kept | None:
+        if kept is not None and kept.inline is None and url is not None:
+            with suppress(HexdagError, OSError):  # the attempt fails, and names the input
+                return kept._replace(inline=FileBlobs(url).get(kept.sha256))
+        return kept
+
+    def complete(task: Task) -> Task:
+        if task.confined is None:
+            return task
+        confined = task.confined._replace(modules=inline(task.confined.modules), against=inline(task.confined.against))
+        inputs = (wanted._replace(kept=inline(wanted.kept)) if wanted.param else wanted for wanted in task.inputs)
+        return task._replace(inputs=tuple(inputs), confined=confined)
+
+    return [complete(task) for task in tasks]

@@ -20,6 +20,7 @@ from ....worker.dask import lab_worker
 from ....worker.dask.bundle import take_back
 from ....worker.dask.paused import hold
 from ....worker.dask.tasks import hear_answers, held_keys, unwritten
+from ....worker.sandbox.confine import obstacle
 from .connection import DaskConnection
 from .worker_table import WorkerTable
 
@@ -71,6 +72,11 @@ class WorkerCommands:
         """The packages that no worker can import; None if no worker answers."""
         said = (await self._tell(partial(not_installed, packages))).values()
         return [name for name in packages if all(name in lacks for lacks in said)] if said else None
+
+    async def cannot_confine(self) -> str | None:
+        """Why a worker cannot confine code; empty if all can, and None if no worker answers."""
+        said = await self._tell(obstacle)
+        return next((f"on the worker at {at}, {why}" for at, why in sorted(said.items()) if why), "") if said else None
 
     async def drain(self, worker: str, look: Callable[[], Awaitable[None]]) -> None:
         """Stop a worker after its running tasks. `look` updates the worker table. Raises `Refused`."""

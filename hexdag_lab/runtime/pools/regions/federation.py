@@ -43,7 +43,7 @@ from ....core.runs.region import LABEL, Region
 from ....core.runs.surroundings import Surroundings
 from ....core.runs.value import Kept
 from ....core.runs.worker import Worker
-from ....ports import Blobs, Pool, Put, ReadCode, Searching, Surrounding, Writing
+from ....ports import NOT_CONFINING, Blobs, Confining, Pool, Put, ReadCode, Searching, Surrounding, Writing
 from ....worker.results import values
 from ...thread import cancelled
 from .load import Load
@@ -224,6 +224,15 @@ class Federation:
         answers = await asyncio.gather(*(pool.lacking(packages) for pool in pools if isinstance(pool, Searching)))
         said = [lacks for lacks in answers if lacks is not None]
         return [name for name in packages if all(name in lacks for lacks in said)] if said else None
+
+    async def cannot_confine(self) -> str | None:
+        said = {
+            name: await member.pool.cannot_confine() if isinstance(member.pool, Confining) else NOT_CONFINING
+            for name, member in self._members.items()
+            if member.since is None
+        }
+        reasons = [f"in region {name}: {why}" for name, why in said.items() if why]
+        return reasons[0] if reasons else "" if "" in said.values() else None
 
     async def drain(self, worker: str) -> None:
         region, _, name = worker.partition("/")

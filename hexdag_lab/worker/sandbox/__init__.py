@@ -1,0 +1,6 @@
+"""Runs code that nobody has approved, each attempt in a confined process of its own.
+
+In the worker, `attempt` hands a task to a warm server (`servers`) and checks what comes back (`reply`, `displays`).
+The server (`server`) forks a `child`, enforces its `limits`, and never sees a task. The child confines itself with
+`landlock` and `seccomp` to the files of `access` before it loads any code.
+"""

@@ -1,0 +1,205 @@
+"""`execute_confined`: runs an attempt of a study. This process never loads its code, its inputs or its result."""
+
+from __future__ import annotations
+
+import json
+import os
+import pickle
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from dataclasses import replace
+from hashlib import sha256
+from pathlib import Path
+from typing import Any
+
+from pydantic_core import from_json
+
+from ...core.base.errors import HexdagError, SchemaError
+from ...core.machine import messages as ms
+from ...core.runs.attempt import Task
+from ...core.runs.sandbox import Measure
+from ...core.runs.surroundings import Surroundings
+from ...core.runs.value import Kept
+from ..context import CodeBlob, Say
+from ..execute import NOTHING, AttemptOutcome, Services
+from ..failures import MAX_MESSAGE, failure_of
+from ..measure import measured
+from ..results import plain, values
+from ..surroundings import settings
+from .access import LAB_FOLDER
+from .confine import obstacle
+from .displays import checked_output, checked_preview
+from .exchange import Exchanged, exchange
+from .job import SMALL, Job
+from .limits import default_memory
+from .reply import ChildReply, failure_without_reply, reply_of, with_disk_hint
+from .servers import warm_server
+
+_GPU_VARIABLES = ("CUDA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES")
+
+
+def execute_confined(
+    task: Task,
+    code: bytes,
+    say: Say,
+    world: Services,
+    *,
+    surroundings: Surroundings | None = None,
+    wanted: Callable[[], bool] = lambda: True,
+) -> AttemptOutcome:
+    """Run one attempt with `task.confined` in a process of its own. It never raises.
+
+    It reports `Started`, and then `Succeeded`, `Failed` or `Skipped`. The result is stored, so none stays in the pool.
+
+    Args:
+        task: The attempt. All its inputs are stored.
+        code: The node's code.
+        say: Sends a report.
+        world: The services of this worker.
+        surroundings: Those of the run. Defaults to those of this process.
+        wanted: Asked often. Once it returns False, the attempt is killed and reported as `Lost`.
+    """
+    say(ms.Started(time.time(), task.node, task.fence, world.worker))
+    try:
+        end = _ConfinedAttempt(task, say, world, surroundings).run(code, wanted)
+    except Exception as error:  # this machine cannot confine, an input cannot be read, or the result cannot be stored
+        failure = with_disk_hint(replace(failure_of(error), trace=""))
+        end = ms.Failed(time.time(), task.node, task.fence, 0.0, failure, world.worker)
+    say(end)
+    return NOTHING
+
+
+class _ConfinedAttempt:
+    def __init__(self, task: Task, say: Say, world: Services, surroundings: Surroundings | None) -> None:
+        assert task.confined is not None
+        self._task, self._confined, self._sandbox = task, task.confined, task.confined.sandbox
+        self._say, self._world, self._surroundings = say, world, surroundings
+        self._environment = {**os.environ, **(surroundings.environment if surroundings else {})}
+        self._memory = (self._sandbox.memory if self._sandbox else None) or default_memory()
+
+    def run(self, code: bytes, wanted: Callable[[], bool]) -> ms.Message:
+        """Return the report that ends the attempt."""
+        if self._sandbox is not None and obstacle():
+            raise HexdagError(f"worker {self._world.worker} cannot confine code: {obstacle()}")
+        task, worker = self._task, self._world.worker
+        got = self._exchange(pickle.dumps(self._job(code), protocol=5), wanted)
+        if got.withdrawn:
+            return ms.Lost(time.time(), task.node, task.fence, "it was withdrawn")
+        reply = reply_of(got)
+        if reply is None:
+            output = self._output(got.printed.json().encode())
+            failure = replace(failure_without_reply(got, task.timeout, self._memory), output=output)
+            return ms.Failed(time.time(), task.node, task.fence, got.seconds, failure, worker)
+        seconds = min(reply.report.seconds, got.seconds)
+        if reply.report.end == "skipped":
+            return ms.Skipped(time.time(), task.node, task.fence, seconds, reply.report.message[:MAX_MESSAGE])
+        if reply.report.end == "failed":
+            failure = replace(reply.report.failure(self._sandbox), output=self._output(reply.output))
+            return ms.Failed(time.time(), task.node, task.fence, seconds, failure, worker)
+        measure, result = self._measure(reply.numbers), self._result(reply)
+        preview, output = self._display(checked_preview(reply.preview)), self._output(reply.output)
+        return ms.Succeeded(
+            time.time(), task.node, task.fence, seconds, result, worker, preview, output=output, measure=measure
+        )
+
+    def _exchange(self, job: bytes, wanted: Callable[[], bool]) -> Exchanged:
+        # A server may end just when it is asked, and a module that it imports may crash it.
+        for preload in (self._confined.preload, self._confined.preload, ()):
+            server = warm_server(preload, self._environment)
+            got = exchange(server, job, self._task.timeout, self._memory, wanted)
+            if got.code is None and not got.withdrawn:
+                server.ended.wait(1.0)  # so that the next attempt gets a new one
+            if got.pid is not None or got.withdrawn:
+                return got
+        text = f"the sandbox's server does not start (exit code {server.process.returncode})"
+        raise HexdagError(f"{text}; check the free memory and disk of worker {self._world.worker}")
+
+    # -- to the child
+
+    def _job(self, code: bytes) -> Job:
+        task, confined, sandbox, around = self._task, self._confined, self._sandbox, self._surroundings
+        inputs = tuple(
+            wanted._replace(kept=self._inline(wanted.kept, f"the input {wanted.up or wanted.param!r}"))
+            for wanted in task.inputs
+            if wanted.param is not None
+        )
+        modules = self._inline(confined.modules, "the project's modules")
+        named = (*sandbox.env, *(_GPU_VARIABLES if sandbox.gpu else ())) if sandbox else self._environment
+        read = (*sandbox.read, *confined.files) if sandbox else ()
+        labs = (Path(confined.directory, LAB_FOLDER).absolute(), *Path(tempfile.gettempdir()).glob("hexdag-*"))
+        return Job(
+            task=task._replace(inputs=inputs, confined=confined._replace(modules=None, against=None)),
+            code=code,
+            modules={} if modules is None else json.loads(modules.inline or b""),
+            environment={name: self._environment[name] for name in named if name in self._environment},
+            path=() if sandbox else around.path if around else tuple(sys.path),
+            settings=around.settings if around else settings.read(of_main_thread=False),
+            read=tuple(str(Path(confined.directory, Path(path).expanduser()).absolute()) for path in read),
+            hidden=(*(task.site.own if task.site else ()), *map(str, labs)),
+        )
+
+    def _inline(self, kept: Kept | None, what: str) -> Kept | None:
+        if kept is None or kept.inline is not None:
+            return kept
+        try:
+            return kept._replace(inline=self._world.fetch(kept.sha256))
+        except (HexdagError, OSError) as error:
+            raise SchemaError(f"cannot read {what}: {error}") from error
+
+    # -- from the child
+
+    def _result(self, reply: ChildReply) -> Kept:
+        codec, data = ("json", b"null") if self._confined.look else (reply.report.codec, reply.result)
+        if codec == "pickle" and self._confined.plain:
+            raise SchemaError("its result is not plain data; return JSON values, arrays or frames without objects")
+        if codec == "json" and not _is_small_json(data):
+            raise SchemaError("its process sent a result that is not valid; do not write to descriptors of others")
+        return self._stored(codec, data)
+
+    def _measure(self, numbers: bytes) -> Measure | None:
+        confined = self._confined
+        if confined.metric is None:
+            return None
+        against = self._inline(confined.against, "the earlier score")
+        found = plain.loads(numbers)
+        measure = measured(found, against=None if against is None else plain.loads(against.inline or b""))
+        if confined.paired and measure.count is not None:
+            return replace(measure, values=self._stored("plain", plain.dumps(found[0])))
+        return measure
+
+    def _output(self, data: bytes) -> Kept | None:
+        items = checked_output(data)
+        return self._display(items) if items else None
+
+    def _display(self, data: Any) -> Kept | None:
+        try:
+            return self._stored("json", json.dumps(data, ensure_ascii=False, separators=(",", ":")).encode())
+        except (HexdagError, OSError):  # a result or an error is worth more than its display
+            return None
+
+    def _stored(self, codec: str, data: bytes | memoryview) -> Kept:
+        """Keep bytes inline, or in a blob that only this study has."""
+        if len(data) <= SMALL:
+            return values.kept(codec, bytes(data))
+        blob = b"".join([data, trailer(codec, self._confined.study)])
+        if self._world.keep is None:
+            self._say(CodeBlob(digest := sha256(blob).hexdigest(), blob))
+        else:
+            digest = self._world.keep(blob)
+        return Kept(codec, len(blob), digest, where="blob")
+
+
+def trailer(codec: str, study: str) -> bytes:
+    """Return bytes that readers of a codec ignore, and that differ by study. For JSON, they are blanks and tabs."""
+    if codec != "json":
+        return f"\nstudy {study}".encode()
+    return bytes(b" \t"[byte >> bit & 1] for byte in sha256(study.encode()).digest()[:8] for bit in range(8))
+
+
+def _is_small_json(data: bytes | memoryview) -> bool:
+    try:
+        return len(data) <= SMALL and values.as_json(from_json(bytes(data))) is not None
+    except ValueError:
+        return False

@@ -1,0 +1,202 @@
+"""The process of one attempt: it confines itself, runs the task with `execute`, and replies with bytes."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import linecache
+import os
+import pickle
+import resource
+import signal
+import struct
+import sys
+import tempfile
+import traceback
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, NoReturn
+
+from ...core.base.errors import SchemaError
+from ...core.dag.dag import Dag
+from ...core.machine import messages as ms
+from ...core.runs.run import Failure
+from ...core.runs.sandbox import GB, Confined
+from ...core.runs.value import Kept
+from ..execute import Services, execute
+from ..failures import failure_of
+from ..measure import numbers_of
+from ..results import plain, values
+from ..results.original import Handle
+from ..ship import Loaded, RunCode, run_code, source_in
+from ..surroundings.settings import WorkerSettings
+from . import libraries
+from .access import EditableFinder, path_rules
+from .confine import confine
+from .job import SIZES, SMALL, Job
+from .libc import PR_SET_PDEATHSIG, prctl
+from .limits import MOST_FILE, MOST_RESULT
+
+CHANNEL = 3  #: the descriptor on which the job arrives and the reply leaves
+
+
+def main(server: int, parent: Path, channel: int, stdout: int, stderr: int) -> NoReturn:
+    """Run the attempt in this new fork of the server. Its temporary folder is made in `parent`."""
+    try:
+        _detach(server, channel, stdout, stderr)
+        with os.fdopen(CHANNEL, "rb", closefd=False) as file:
+            job: Job = pickle.load(file)
+        pid, reply = os.getpid(), _Reply(job)
+        try:
+            _enter(job, parent / str(pid))
+        except OSError as error:
+            reply.fail(failure_of(OSError(f"the sandbox cannot be prepared: {error}")))
+        else:
+            reply.run()
+        if os.getpid() == pid:  # and not a fork that the node has made
+            reply.send()
+        os._exit(0)
+    except BaseException:
+        traceback.print_exc()
+    finally:
+        os._exit(1)
+
+
+def _detach(server: int, channel: int, stdout: int, stderr: int) -> None:
+    """Keep nothing of the server, and die with it."""
+    os.setpgid(0, 0)
+    signal.set_wakeup_fd(-1)
+    for number in (signal.SIGCHLD, signal.SIGTERM):
+        signal.signal(number, signal.SIG_DFL)
+    if sys.platform == "linux":
+        prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+        with suppress(OSError):  # if the machine runs out of memory, the kernel takes this process first
+            Path("/proc/self/oom_score_adj").write_text("1000", "ascii")
+    if os.getppid() != server:
+        os._exit(1)
+    for number, descriptor in enumerate((os.open(os.devnull, os.O_RDONLY), stdout, stderr, channel)):
+        os.dup2(descriptor, number, inheritable=number != CHANNEL)
+    os.closerange(CHANNEL + 1, max(int(entry.name) for entry in Path("/dev/fd").iterdir()) + 1)
+    # By lines, so that what was printed arrives even if this process is killed.
+    sys.stdout, sys.stderr = (os.fdopen(number, "w", 1, "utf-8", "replace", closefd=False) for number in (1, 2))
+
+
+def _enter(job: Job, folder: Path) -> None:
+    """Take the surroundings of the job, and enter its sandbox."""
+    confined = job.task.confined
+    assert confined is not None
+    (temporary := folder / "tmp").mkdir(parents=True)
+    _write_modules(job, confined, folder / "modules")
+    os.chdir(confined.directory if confined.directory and Path(confined.directory).is_dir() else temporary)
+    private = dict.fromkeys(("HOME", "TMPDIR", "MPLCONFIGDIR"), str(temporary))
+    if confined.sandbox is None:
+        os.environ.clear()
+        os.environ.update({**job.environment, "TMPDIR": str(temporary), "MPLBACKEND": "agg"})
+    else:
+        os.environ.update({**job.environment, **private})
+    tempfile.tempdir = None
+    sys.argv[1:] = []
+    sys.path[:] = dict.fromkeys([str(folder / "modules"), *sys.path, *job.path])
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    if confined.sandbox is not None:
+        allowed = resource.getrlimit(resource.RLIMIT_FSIZE)[0]
+        if allowed == resource.RLIM_INFINITY or allowed > MOST_FILE:
+            resource.setrlimit(resource.RLIMIT_FSIZE, (MOST_FILE, MOST_FILE))
+        sys.dont_write_bytecode = True
+        sys.meta_path.append(EditableFinder())
+        confine(path_rules(confined.sandbox, job.read, job.hidden, str(folder)), network=confined.sandbox.network)
+        libraries.avoid_shared_folder()
+    libraries.reseed()
+    WorkerSettings().apply(job.settings)
+
+
+def _write_modules(job: Job, confined: Confined, folder: Path) -> None:
+    for name, text in job.modules.items():
+        file = Path(os.path.normpath(folder / name))
+        if not file.is_relative_to(folder):
+            raise OSError(f"the module {name} lies outside of the project")
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(text, "utf-8")
+        _remember_lines(str(Path(confined.directory, name)), text)
+
+
+def _remember_lines(file: str, text: str, first: int = 1) -> None:
+    """Let tracebacks show lines of a file that cannot be read here."""
+    linecache.cache[file] = (len(text), None, ["\n"] * (first - 1) + text.splitlines(keepends=True), file)
+
+
+def _remember_source(loaded: Loaded, data: bytes) -> None:
+    code = getattr(inspect.unwrap(loaded.fn), "__code__", None)
+    if code is not None and not linecache.getlines(code.co_filename):
+        _remember_lines(code.co_filename, source_in(data), code.co_firstlineno)
+
+
+class _Reply:
+    """Runs a job, and collects the parts of its reply."""
+
+    def __init__(self, job: Job) -> None:
+        assert job.task.confined is not None
+        self._job, self._confined = job, job.task.confined
+        self._report: dict[str, Any] = {}
+        self._preview: Kept | None = None
+        self._output: Kept | None = None
+        self._numbers = self._result = b""
+        self._blobs: dict[str, bytes] = {}
+
+    def run(self) -> None:
+        run_code.set(RunCode("", _remember_source))
+        world = Services("", self._blobs.__getitem__, self._keep, _no_graph, lambda work: None, hold=self._hold)
+        task = self._job.task._replace(timeout=None, durable=False, in_notebook=True, site=None, files=())
+        execute(task, self._job.code, {}, self._hear, world)
+
+    def _keep(self, data: bytes) -> str:
+        digest = values.kept("json", data).sha256
+        self._blobs[digest] = data
+        return digest
+
+    def _hold(self, value: Any) -> Handle:
+        """Measure and encode the result, before a preview can change it."""
+        if self._confined.metric is not None:
+            self._numbers = plain.dumps(tuple(numbers_of(value, self._confined.metric)))
+        self._report["codec"], self._result = _encoded(None if self._confined.look else value, self._confined.plain)
+        if len(self._result) > MOST_RESULT:
+            text = f"its result has {len(self._result) / GB:.1f} GB, and a study takes at most {MOST_RESULT // GB} GB"
+            raise SchemaError(f"{text}; return less data")
+        return Handle(value, values.INLINE + 1)  # so `execute` stores nothing, and waits for the preview
+
+    def _hear(self, message: object) -> None:
+        match message:
+            case ms.Succeeded():
+                self._report |= {"end": "succeeded", "seconds": message.seconds}
+                self._preview, self._output = message.preview, message.output
+            case ms.Skipped():
+                self._report = {"end": "skipped", "seconds": message.seconds, "message": message.why}
+            case ms.Failed():
+                self.fail(message.failure, message.seconds)
+
+    def fail(self, failure: Failure, seconds: float = 0.0) -> None:
+        fields = {name: getattr(failure, name) for name in ("kind", "message", "trace", "types", "notes")}
+        self._report = {"end": "failed", "seconds": seconds, **fields}
+        self._output, self._numbers, self._result = failure.output, b"", b""
+
+    def send(self) -> None:
+        shown = [kept.inline or self._blobs[kept.sha256] if kept else b"" for kept in (self._preview, self._output)]
+        parts = [json.dumps(self._report).encode(), *shown, self._numbers, self._result]
+        with os.fdopen(CHANNEL, "wb", closefd=False) as file:
+            file.writelines([struct.pack(SIZES, *map(len, parts)), *parts])
+
+
+def _encoded(value: Any, only_plain: bool) -> tuple[str, bytes]:
+    data = values.as_json(value)
+    if data is not None and len(data) <= SMALL:
+        return "json", data
+    try:
+        return "plain", plain.dumps(value)
+    except plain.NotPlain:
+        if only_plain:
+            raise
+    return "pickle", values.pickled(value)
+
+
+def _no_graph(run: str, version: int) -> Dag:
+    raise SchemaError("the code of a study cannot read the graph")

@@ -1,0 +1,68 @@
+"""`confine` locks this process in, and `obstacle` tells whether that works on this machine."""
+
+from __future__ import annotations
+
+import os
+import platform
+import struct
+import subprocess
+import sys
+from collections.abc import Iterable
+from functools import cache
+from pathlib import Path
+
+from . import landlock, seccomp
+from .landlock import PathRule
+from .libc import PR_SET_NO_NEW_PRIVS, call, prctl
+
+PACKAGE = Path(__file__).parents[2]
+_OTHERWISE = "or pass sandbox=False to run the code unconfined"
+_CAPABILITIES_V3 = 0x20080522
+
+
+def confine(rules: Iterable[PathRule], *, network: bool, abi: int | None = None) -> None:
+    """Confine this process, which must have one thread, and its children for good. Raises `OSError` if it cannot.
+
+    `abi` is the version of Landlock to use. It defaults to the kernel's."""
+    abi = abi or landlock.version()
+    prctl(PR_SET_NO_NEW_PRIVS, 1)
+    landlock.restrict(rules, abi, network=network)
+    capset = seccomp.number_of("capset", platform.machine())
+    call("syscall", capset, struct.pack("Ii", _CAPABILITIES_V3, 0), bytes(24))  # root keeps none of its powers
+    seccomp.restrict(abi, network=network)
+
+
+@cache
+def obstacle() -> str:
+    """Return why this machine cannot confine code, with the fix; empty if it can. It tries once, in a new process."""
+    system, machine = platform.system(), platform.machine()
+    if system != "Linux" or machine not in seccomp.MACHINES or sys.maxsize < 2**32:
+        text = f"the sandbox needs 64-bit Linux on x86 or ARM, and this is {system} on {machine}"
+        return f"{text}; use workers on Linux (a container will do), {_OTHERWISE}"
+    try:
+        landlock.version()
+    except OSError as error:
+        text = f"this kernel or container does not offer Landlock ({error.strerror})"
+        return f"{text}; use Linux 5.13 or later with landlock in its lsm= list, {_OTHERWISE}"
+    tried = subprocess.run(
+        command(__name__, "_try"), stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
+    )
+    if tried.returncode:
+        said = tried.stderr.strip().rpartition("\n")[2] or f"exit code {tried.returncode}"
+        return f"a process cannot confine itself here ({said}); allow Landlock and seccomp filters, {_OTHERWISE}"
+    return ""
+
+
+def command(module: str, function: str, *arguments: str) -> list[str]:
+    """Return the command that calls a function of this very package in a new interpreter."""
+    load = f"import sys; sys.path.insert(0, {str(PACKAGE.parent)!r}); import {PACKAGE.name}; del sys.path[0]"
+    return [sys.executable, "-P", "-c", f"{load}; from {module} import {function}; {function}()", *arguments]
+
+
+def _try() -> None:
+    confine((), network=False)
+    try:
+        PACKAGE.joinpath("__init__.py").read_bytes()
+    except PermissionError:
+        os._exit(0)
+    sys.exit("files stay readable")

@@ -1,0 +1,37 @@
+"""What a worker and the child of an attempt send each other."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from ...core.runs.attempt import Task
+
+SMALL = 2048  #: bytes; a larger result, preview or output goes to the blob store
+#: A reply begins with the sizes of its parts: the `Report` as JSON, the preview, the output, the measured numbers and
+#: the result.
+SIZES = "!5Q"
+
+
+class Job(NamedTuple):
+    """An attempt for a child. It is pickled, which is safe in this direction only.
+
+    Attributes:
+        task: The task, with the bytes of all inputs inline.
+        code: The node's code.
+        modules: The text of the owner's modules, by relative path.
+        environment: Variables to set. Without a sandbox, they replace all others.
+        path: Entries to add to `sys.path`.
+        settings: Those of libraries, as in `Surroundings`.
+        read: The absolute paths that the sandbox allows.
+        hidden: Paths that stay unreadable.
+    """
+
+    task: Task
+    code: bytes
+    modules: Mapping[str, str]
+    environment: Mapping[str, str]
+    path: tuple[str, ...]
+    settings: Mapping[str, Mapping[str, bytes]]
+    read: tuple[str, ...]
+    hidden: tuple[str, ...]

@@ -1,0 +1,66 @@
+"""Prepares libraries for forks and for the sandbox. Nothing here may run OpenMP: its forks would hang."""
+
+from __future__ import annotations
+
+import _multiprocessing
+import ctypes
+import mmap
+import multiprocessing
+import random
+import sys
+from collections.abc import Iterable
+from contextlib import suppress
+from importlib import import_module
+from typing import Any
+
+from ..cell.imports import on_import
+
+_semaphores: list[object] = []  # never freed, because `SemLock` would close them as named ones
+
+
+def warm_up(preload: Iterable[str]) -> None:
+    """In the server: import what attempts will need, as far as that works."""
+    for name in preload:
+        with suppress(Exception, SystemExit):  # the attempt that needs it gets the error
+            import_module(name)
+    with suppress(Exception):
+        import_module("..cell.shell", __package__).prepare()
+    with suppress(Exception):
+        if "matplotlib" in sys.modules:
+            import_module("matplotlib.pyplot")  # otherwise each attempt would search for fonts
+    with suppress(Exception):
+        sys.modules["joblib"].cpu_count(only_physical_cores=True)  # it runs a program, and remembers the answer
+
+
+def reseed() -> None:
+    """In a child: do not repeat the random numbers of other children."""
+    random.seed()
+    if (numpy := sys.modules.get("numpy.random")) is not None:
+        numpy.seed()
+    if (torch := sys.modules.get("torch")) is not None:
+        torch.default_generator.seed()
+
+
+def avoid_shared_folder() -> None:
+    """In a confined child: work without /dev/shm, where other programs keep their data."""
+    _multiprocessing.SemLock = _unnamed(_multiprocessing.SemLock)  # type: ignore[misc]  # replaced on purpose
+    multiprocessing.set_start_method("fork", force=True)
+    on_import("joblib.parallel", _use_threads)
+
+
+def _unnamed(named: Any) -> Any:
+    """Return a `SemLock` whose semaphores lie in anonymous memory, which threads and forks share."""
+
+    def make(cls: Any, kind: int, value: int, maxvalue: int, name: str, unlink: bool) -> Any:
+        memory = ctypes.c_char.from_buffer(mmap.mmap(-1, mmap.PAGESIZE))
+        ctypes.CDLL(None).sem_init(ctypes.byref(memory), 1, value)
+        lock = named._rebuild(ctypes.addressof(memory), kind, maxvalue, None)
+        _semaphores.append((memory, lock))
+        return lock
+
+    return type(named.__name__, (named,), {"__new__": make})
+
+
+def _use_threads(parallel: Any) -> None:
+    with suppress(AttributeError, KeyError):  # a release that keeps its backends elsewhere
+        parallel.BACKENDS["loky"] = parallel.BACKENDS["multiprocessing"] = parallel.BACKENDS["threading"]

@@ -1,0 +1,109 @@
+"""The limits of an attempt, and how the server checks them from outside."""
+
+from __future__ import annotations
+
+import os
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import Literal
+
+import psutil
+
+from ...core.runs.sandbox import GB
+
+MOST_PROCESSES, MOST_THREADS = 64, 4096
+MOST_FILE, MOST_DISK, MOST_FILES = 2 * GB, 4 * GB, 100_000  #: bytes of one file and of all, and their number
+MOST_RESULT = GB  #: bytes
+MOST_PRINTED = 100 * 10**6  #: bytes
+INTERVAL, DISK_INTERVAL = 0.02, 0.5  #: seconds between two checks
+
+Limit = Literal["time", "memory", "processes", "disk", "result", "printed"]
+
+
+def default_memory() -> int:
+    """Return the bytes that an attempt may use if its sandbox does not say: half of the machine's memory."""
+    total: int = psutil.virtual_memory().total
+    for file in ("memory.max", "memory/memory.limit_in_bytes"):  # a container may have less
+        with suppress(OSError, ValueError):
+            total = min(total, int(Path("/sys/fs/cgroup", file).read_text("ascii")))
+    return total // 2
+
+
+class Usage:
+    """Watches the process group of one attempt."""
+
+    def __init__(self, group: int, folder: Path, seconds: float | None, memory: int) -> None:
+        self._group, self._folder, self._seconds, self._memory = group, folder, seconds, memory
+        self._began = time.monotonic()
+        self._next, self._next_disk = self._began + INTERVAL, self._began + DISK_INTERVAL
+
+    def exceeded(self) -> Limit | None:
+        """Return a limit that the attempt has exceeded. It may be called often."""
+        now = time.monotonic()
+        if self._seconds is not None and now - self._began > self._seconds:
+            return "time"
+        if now >= self._next:
+            self._next = now + INTERVAL / 2
+            if limit := self._of_processes():
+                return limit
+        if now >= self._next_disk:
+            if _is_too_large(self._folder):
+                return "disk"
+            self._next_disk = now + max(DISK_INTERVAL, 10 * (time.monotonic() - now))
+        return None
+
+    def _of_processes(self) -> Limit | None:
+        members = [pid for pid in psutil.pids() if _group_of(pid) == self._group]
+        if len(members) > MOST_PROCESSES:
+            return "processes"
+        resident, threads = {}, 0
+        for pid in members:
+            with suppress(psutil.Error):
+                process = psutil.Process(pid)
+                resident[process] = process.memory_info().rss or _resident_of_threads(process)
+                threads += process.num_threads()
+        if threads > MOST_THREADS:
+            return "processes"
+        used = sum(resident.values())
+        if used > self._memory >= max(resident.values(), default=0):  # forks share pages, which must count once
+            used = sum(_share_of(process, size) for process, size in resident.items())
+        return "memory" if used > self._memory else None
+
+
+def _group_of(pid: int) -> int | None:
+    try:
+        return os.getpgid(pid)
+    except OSError:
+        return None
+
+
+def _resident_of_threads(process: psutil.Process) -> int:
+    """Linux shows no memory for a process whose main thread has ended, but it does for its other threads."""
+    return max((psutil.Process(thread.id).memory_info().rss for thread in process.threads()[-2:]), default=0)
+
+
+def _share_of(process: psutil.Process, resident: int) -> int:
+    try:
+        return getattr(process.memory_full_info(), "pss", 0) or resident
+    except psutil.NoSuchProcess:
+        return 0
+    except psutil.Error:
+        return resident
+
+
+def _is_too_large(folder: Path) -> bool:
+    todo, size, count = [str(folder)], 0, 0
+    while todo:
+        try:
+            with os.scandir(todo.pop()) as entries:
+                for entry in entries:
+                    size, count = size + 512 * entry.stat(follow_symlinks=False).st_blocks, count + 1
+                    if size > MOST_DISK or count > MOST_FILES:
+                        return True
+                    todo += [entry.path] if entry.is_dir(follow_symlinks=False) else []
+        except (FileNotFoundError, NotADirectoryError):  # it was removed meanwhile
+            continue
+        except OSError:  # a folder that cannot be measured may hold anything
+            return True
+    return False

@@ -1,0 +1,141 @@
+"""Reads what has come back from a child. The child may have written any bytes, so only their meaning is taken."""
+
+from __future__ import annotations
+
+import builtins
+import signal
+import struct
+from contextlib import suppress
+from dataclasses import replace
+from itertools import accumulate, pairwise, zip_longest
+from typing import Annotated, Literal, NamedTuple
+
+from pydantic import Field
+
+from ...core.runs.run import Failure
+from ...core.runs.sandbox import GB, Sandbox, size_in_words
+from ..failures import FRAME, MAX_DETAIL, MAX_DETAILS, MAX_MESSAGE, MAX_TRACE
+from . import limits
+from .displays import Checked, SafeText
+from .exchange import Exchanged
+from .job import SIZES
+
+MOST_REPORT = 1_000_000  #: bytes
+_ALLOW = (
+    "the code runs in a sandbox, which lets it write only to tempfile.gettempdir(); the owner can allow more with "
+    "hx.Sandbox(read=[...]) or hx.Sandbox(network=True)"
+)
+_FULL = "the worker's disk is full; free some space, or set TMPDIR to another disk"
+#: by words of the operating system, which libraries repeat in errors of their own
+_HINTS = {
+    "Permission denied": _ALLOW,
+    "Operation not permitted": _ALLOW,
+    "name resolution": _ALLOW,
+    "File too large": f"a file in the sandbox has at most {limits.MOST_FILE // GB} GB; write less",
+}
+
+
+class ChildReport(Checked):
+    """How a child says that its attempt has ended. `message` is the reason of a failure or of a skip."""
+
+    end: Literal["succeeded", "failed", "skipped"]
+    seconds: float = Field(ge=0)
+    codec: Literal["json", "plain", "pickle"] = "pickle"
+    kind: Annotated[SafeText, Field(max_length=MAX_DETAIL)] = ""
+    message: SafeText = ""
+    trace: SafeText = ""
+    types: tuple[str, ...] = ()
+    notes: tuple[SafeText, ...] = ()
+
+    def failure(self, sandbox: Sandbox | None) -> Failure:
+        """Return its failure, with the fix if the sandbox is the cause."""
+        message = self.message[:MAX_MESSAGE]
+        if self.kind == "SystemExit":
+            message = f"the code called exit({message}); return a value or raise an error instead"
+        elif self.kind == "MemoryError" or "MemoryError" in self.types:
+            message = f"{message or 'the machine has not enough memory'}; use less memory"
+        elif sandbox is not None and (hint := next((_HINTS[words] for words in _HINTS if words in message), "")):
+            message = f"{message}; {hint}"
+        return with_disk_hint(
+            Failure(
+                kind=" ".join(self.kind.split())[:100] or "Exception",
+                message=message,
+                trace=_closed(self.trace[-MAX_TRACE:]),
+                types=tuple(name for name in dict.fromkeys(self.types) if name in vars(builtins)),
+                notes=tuple(note[:MAX_DETAIL] for note in self.notes[:MAX_DETAILS]),
+            )
+        )
+
+
+def with_disk_hint(failure: Failure) -> Failure:
+    """Add the fix to a failure that a full disk has caused."""
+    full = any(words in failure.message for words in ("No space left", "quota exceeded", "No usable temporary"))
+    return replace(failure, message=f"{failure.message}; {_FULL}") if full else failure
+
+
+def _closed(trace: str) -> str:
+    """Give each frame a line of source. Otherwise the lab would add one from whatever file the frame names."""
+    lines = trace.splitlines()
+    closed = []
+    for line, following in zip_longest(lines, lines[1:], fillvalue=""):
+        closed += [line, "    …"] if FRAME.fullmatch(line) and not following.startswith("    ") else [line]
+    return "".join(f"{line}\n" for line in closed)
+
+
+class ChildReply(NamedTuple):
+    """The parts of a reply. Only the report is checked yet."""
+
+    report: ChildReport
+    preview: bytes
+    output: bytes
+    numbers: bytes
+    result: memoryview
+
+
+def reply_of(got: Exchanged) -> ChildReply | None:
+    """Return the reply of a child; None if it was stopped, or has sent anything but one whole reply."""
+    if got.limit is None and got.code == 0:
+        with suppress(struct.error, ValueError):
+            ends = list(accumulate(struct.unpack_from(SIZES, got.reply), initial=struct.calcsize(SIZES)))
+            report, *small, result = (memoryview(got.reply)[start:end] for start, end in pairwise(ends))
+            if ends[-1] == len(got.reply) and len(report) <= MOST_REPORT:
+                preview, output, numbers = map(bytes, small)
+                return ChildReply(ChildReport.model_validate_json(bytes(report)), preview, output, numbers, result)
+    return None
+
+
+def failure_without_reply(got: Exchanged, seconds: float | None, memory: int) -> Failure:
+    """Return why a child has not replied."""
+    kind, message = _reason(got, seconds, memory)
+    return Failure(kind.__name__, message, types=tuple(base.__name__ for base in kind.__mro__[:-1]))
+
+
+def _reason(got: Exchanged, seconds: float | None, memory: int) -> tuple[type[Exception], str]:
+    match got.limit:
+        case "time":
+            return TimeoutError, f"it was stopped after {seconds:g} s; make it faster, or give the study more timeout="
+        case "memory":
+            text = f"it was stopped at {size_in_words(memory)} of memory"
+            return MemoryError, f"{text}; use less, or allow more with hx.Sandbox(memory=...)"
+        case "processes":
+            text = f"it started more than {limits.MOST_PROCESSES} processes or {limits.MOST_THREADS:,} threads"
+            return RuntimeError, f"{text}, and was stopped; start fewer"
+        case "disk":
+            text = f"its temporary folder grew beyond {limits.MOST_DISK // GB} GB or {limits.MOST_FILES:,} files"
+            return OSError, f"{text}, and it was stopped; write less"
+        case "result":
+            return RuntimeError, f"its result has more than {size_in_words(limits.MOST_RESULT)}; return less data"
+        case "printed":
+            text = f"it printed more than {size_in_words(limits.MOST_PRINTED)}"
+            return RuntimeError, f"{text}, and was stopped; print less"
+    if got.code is None:
+        return RuntimeError, "the process that supervises the sandbox has died; submit the experiment again"
+    if got.code == -signal.SIGKILL:
+        return RuntimeError, "its process was killed, perhaps because the machine ran out of memory; use less memory"
+    if got.code < 0:
+        text = f"its process crashed ({signal.strsignal(-got.code)})"
+        return RuntimeError, f"{text}; check the calls of compiled libraries, and look for an endless recursion"
+    if got.reply and not got.code:
+        return RuntimeError, "its process sent an answer that is not valid; do not write to descriptors of others"
+    text = f"its process exited with code {got.code} before the node returned"
+    return RuntimeError, f"{text}; return a value or raise an error instead"
