@@ -20,7 +20,7 @@ from numpy.typing import NDArray
 from ..core.base.errors import SchemaError
 from ..core.base.field_types import brief
 from ..core.runs.sandbox import Measure
-from .metrics import VALUE, as_number
+from .metrics import LONGEST_NAME, VALUE, as_number
 
 CONFIDENCE = 0.95
 ROUNDING = 1e-12  #: a difference up to this share of the values is rounding noise
@@ -92,9 +92,13 @@ def _is(value: Any, name: str, library: str = "pandas") -> bool:
     return isinstance(value, getattr(sys.modules.get(library), name, ()))  # loaded if there is such a value
 
 
+def _is_frame(value: Any) -> bool:
+    return _is(value, "DataFrame") or _is(value, "DataFrame", "polars")
+
+
 def _keys(value: Any) -> Any:
     """The keys, columns or labels of a value; None if it has only attributes."""
-    if _is(value, "DataFrame") or _is(value, "DataFrame", "polars"):
+    if _is_frame(value):
         return value.columns
     return value.keys() if isinstance(value, Mapping) or _is(value, "Series") else None
 
@@ -130,7 +134,7 @@ def _names(value: Any) -> str:
     if keys is None:
         keys = getattr(value, "_fields", None) or getattr(value, "__dict__", None) or getattr(value, "__slots__", ())
         keys = [name for name in keys if not name.startswith("_")]
-    listed = ", ".join(brief(str(key)) for key in islice(keys, _LISTED))
+    listed = ", ".join(repr(str(key)[:LONGEST_NAME]) for key in islice(keys, _LISTED))
     return listed + (f" and {len(keys) - _LISTED} more" if len(keys) > _LISTED else "")
 
 
@@ -148,7 +152,7 @@ def _sequence(value: Any, what: str) -> NDArray[np.float64]:
         value = value.to_numpy(object, na_value=np.nan)
     elif isinstance(value, list | tuple) and not hasattr(value, "_fields"):
         value = np.fromiter(value, object, len(value))
-    elif not hasattr(value, "__array__") or _is(value, "DataFrame") or _is(value, "DataFrame", "polars"):
+    elif not hasattr(value, "__array__") or _is_frame(value):
         if names := _names(value):
             raise SchemaError(f"{what} is a {type(value).__name__}, not a number; name one of {names} as the metric")
         raise SchemaError(f"{what} is {brief(value)}, not a number; {_FIX}")
@@ -194,7 +198,7 @@ def _digest(index: Any) -> str:
     """A digest of the labels in their order. Names, and the way in which equal labels are stored, do not count."""
     hashed, digest = sys.modules["pandas"].util.hash_pandas_object, sha256()
     for number in range(index.nlevels):
-        labels = index.get_level_values(number)
+        labels = index.get_level_values(number).infer_objects()
         if isinstance(labels.dtype, np.dtype) and labels.dtype.kind in "iu":
             labels = labels.astype(np.int64)
         elif labels.dtype.kind in "Mm":

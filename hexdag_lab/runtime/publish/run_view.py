@@ -30,7 +30,7 @@ from ...core.machine.proposals.other_results import stale
 from ...core.machine.state import RunState, Version
 from ...core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus
 from ...core.runs.trial import Tried
-from ...core.runs.value import Kept
+from ...core.runs.value import DATA_CODECS, Kept
 from ...core.votes.agent import Seat
 from ...core.votes.budget import Budget
 from ...core.votes.proposal import Check, Effect, Judgement, Proposal, ProposalState, Request, Tally
@@ -55,7 +55,7 @@ def preview(read: Read, name: str, rec: NodeRecord | Tried) -> Preview:
     try:
         if rec.preview is not None:
             return Preview(**numbers_from_json(read(name, rec.fence, rec.preview)))
-        if rec.result.inline is not None and rec.result.codec == "json":
+        if rec.result.inline is not None and rec.result.codec in DATA_CODECS:
             return preview_of(read(name, rec.fence, rec.result))
     except (HexdagError, OSError, TypeError) as error:
         return Preview("none", f"its preview cannot be read: {error}")

@@ -1,7 +1,8 @@
 """Plain data as bytes that are safe to read, whoever wrote them. Results leave a sandbox in this form.
 
 A value comes back equal, with the same types and dtypes, or `dumps` refuses it. `loads` calls only the builders that
-are listed here and in `plain_tables`, and uses memory in proportion to the number of bytes.
+are listed here and in the modules for pandas, polars and scipy, and uses memory in proportion to the number of bytes.
+A library is imported only to build one of its values.
 
 The bytes are a header with two sizes, a JSON tree, and the raw bytes of arrays in the order of the tree. Each list in
 the tree is `[tag, *parts]`, and the builder of that tag makes a value from the parts.
@@ -15,17 +16,15 @@ import struct
 from collections.abc import Callable, Iterable
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
-from functools import cache
 from math import prod
 from typing import Any
-from zoneinfo import ZoneInfo, available_timezones
+from zoneinfo import ZoneInfo
 
 import numpy as np
 
 from ...core.base.errors import SchemaError
-from ...core.base.field_types import brief
-from . import plain_tables
-from .plain_parts import NotPlain, Part, checked, refusal
+from . import plain_pandas, plain_polars, plain_sparse
+from .plain_parts import NotPlain, Part, Place, checked, checked_zone, refusal, zones
 
 __all__ = ["NotPlain", "dumps", "loads"]
 
@@ -34,6 +33,7 @@ MAX_PADDING = 1 << 28  #: bytes; see `_Writer.claimed`
 _HEADER = struct.Struct("<4sQQ")  # the mark, the size of the tree, the size of everything
 _MARK = b"hxp1"
 _ATOMS = frozenset({type(None), bool, float, str})
+_LIBRARIES = {"pandas": plain_pandas.parts, "polars": plain_polars.parts, "scipy": plain_sparse.parts}
 _DTYPE = re.compile(r"[<>|][biufcSUV][1-9]\d*|[<>][Mm]8(\[([1-9]\d*)?[a-zA-Z]{1,2}\])?|[qQ]")
 
 
@@ -45,15 +45,15 @@ def dumps(value: Any) -> bytes:
     """
     writer = _Writer()
     try:
-        tree = writer.write(value, "", 0)
+        tree = writer.write(value, (), 0)
     except _Foreign as foreign:
-        raise refusal(foreign.place, f"is a {foreign.name}") from None
+        raise refusal(foreign.place, f"is {'an' if foreign.name[:1] in 'aeiouAEIOU' else 'a'} {foreign.name}") from None
     text = json.dumps(tree, separators=(",", ":"), ensure_ascii=False).encode("utf-8", "surrogatepass")
     buffers = [np.ascontiguousarray(array).reshape(-1).view(np.uint8).data for array in writer.arrays if array.size]
     size = _HEADER.size + len(text) + sum(map(len, buffers))
     padding = max(0, writer.claimed - size)
     if padding > MAX_PADDING:
-        raise refusal("", f"has ranges or empty axes with {writer.claimed:,} items, which is too many")
+        raise refusal((), f"has ranges or empty axes with {writer.claimed:,} items, which is too many")
     return b"".join([_HEADER.pack(_MARK, len(text), size + padding), text, *buffers, bytes(padding)])
 
 
@@ -80,7 +80,7 @@ def loads(data: bytes | bytearray | memoryview) -> Any:
 class _Foreign(Exception):
     """An object of a class that is not plain."""
 
-    def __init__(self, place: str, kind: type) -> None:
+    def __init__(self, place: Place, kind: type) -> None:
         module = "" if kind.__module__ in ("builtins", "__main__") else f"{kind.__module__}."
         self.place, self.name = place, module + kind.__name__
 
@@ -94,14 +94,14 @@ class _Writer:
         # could claim a trillion rows.
         self.claimed = 0
 
-    def write(self, value: Any, place: str, depth: int) -> Any:
+    def write(self, value: Any, place: Place, depth: int) -> Any:
         kind = type(value)
         if kind in _ATOMS or (kind is int and value.bit_length() <= 64):
             return value
         if depth >= MAX_DEPTH:
-            raise refusal("", "contains itself, or is nested too deeply")
+            raise refusal((), "contains itself, or is nested too deeply")
         if kind is Part:
-            return self.write(value.value, f"{value.name} of {place}" if place else value.name, depth)
+            return self.write(value.value, (*place, value.name), depth)
         if kind in (list, tuple, set, frozenset):
             return [kind.__name__, *self._items(value, range(len(value)), place, depth)]
         if kind is dict:
@@ -117,17 +117,17 @@ class _Writer:
         tag, *parts = _parts(value, place)
         return [tag, *(self.write(part, place, depth + 1) for part in parts)]
 
-    def _items(self, items: Iterable[Any], keys: Iterable[Any], place: str, depth: int) -> Iterable[Any]:
+    def _items(self, items: Iterable[Any], keys: Iterable[Any], place: Place, depth: int) -> Iterable[Any]:
         if _ATOMS.issuperset(map(type, items)):
             return items
         return [
             item
             if type(item) in _ATOMS or (type(item) is int and item.bit_length() <= 64)
-            else self.write(item, f"{place}[{key if type(key) is int and abs(key) < 1e18 else brief(key)}]", depth + 1)
+            else self.write(item, (*place, (key,)), depth + 1)
             for key, item in zip(keys, items, strict=True)
         ]
 
-    def _array(self, array: Any, place: str, depth: int) -> list[Any]:
+    def _array(self, array: Any, place: Place, depth: int) -> list[Any]:
         shape = self.write(array.shape, place, depth + 1)
         self.claimed += _empty_items(array.shape)
         if array.dtype == object:
@@ -147,16 +147,17 @@ class _Writer:
         return ["array", shape, self.write(layout, place, depth + 1), by_column]
 
 
-def _parts(value: Any, place: str) -> tuple[Any, ...]:
+def _parts(value: Any, place: Place) -> tuple[Any, ...]:
     """The tag of a value, and the parts from which its builder makes it."""
     kind = type(value)
     if kind in _PARTS:
         return _PARTS[kind](value)
-    if kind is ZoneInfo and value.key in _zones():
+    if kind is ZoneInfo and value.key in zones():
         return "zone", value.key
     if isinstance(value, np.generic) and kind.__module__ == "numpy" and kind is not np.record:
         return "scalar", np.asarray(value)
-    parts = plain_tables.parts(value, place)
+    library = _LIBRARIES.get(str(kind.__module__).partition(".")[0])
+    parts = None if library is None else library(value, place)
     if parts is None:
         raise _Foreign(place, kind)
     return parts
@@ -254,15 +255,6 @@ def _check_text(array: Any) -> None:
             raise ValueError("an array of text is not Unicode")
 
 
-_zones = cache(available_timezones)
-
-
-def _zone(key: str) -> ZoneInfo:
-    if key not in _zones():  # `ZoneInfo` would look for a file or a module of that name
-        raise ValueError("a time zone is unknown")
-    return ZoneInfo(key)
-
-
 def _clock(value: datetime | time) -> tuple[Any, ...]:
     zone = Part("the time zone", value.tzinfo)
     return value.fold, value.hour, value.minute, value.second, value.microsecond, zone
@@ -298,9 +290,11 @@ _BUILDERS: dict[str, Callable[..., Any]] = {
     ),
     "timedelta": lambda *parts: timedelta(*(checked(part, int) for part in parts)),
     "timezone": timezone,
-    "zone": _zone,
+    "zone": lambda name: ZoneInfo(checked_zone(name)),
     "numpy-str": lambda text: np.str_(checked(text, str)),
     "numpy-bytes": lambda data: np.bytes_(checked(data, bytes)),
     "scalar": lambda array: checked(array, np.ndarray).reshape(())[()],
-    **plain_tables.BUILDERS,
+    **plain_pandas.BUILDERS,
+    **plain_polars.BUILDERS,
+    **plain_sparse.BUILDERS,
 }

@@ -1,7 +1,7 @@
 """Values as bytes: JSON if that preserves the types, else a pickle.
 
 A pickle is only read after a check of its origin (see `runtime.journal.hmac_key`). `original` has the form of results
-in a worker's memory.
+in a worker's memory. Results of a study may have a third codec, `plain`, which is only read here.
 """
 
 from __future__ import annotations

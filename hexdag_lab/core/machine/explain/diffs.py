@@ -136,14 +136,14 @@ def set_by_hand(state: RunState, number: int) -> dict[str, Outcome]:
 
 
 def value_text(name: str, kept: Kept, values: bool = True) -> str:
-    """Return a stored value as Python if it is plain data in the journal, and else its size."""
+    """Return a stored value as Python if it is JSON in the journal, and else its size."""
     if values and kept.inline is not None and is_json(kept):
         return literal(masked(name, json.loads(kept.inline)))
     return f"...  # {kept.size:,} bytes"
 
 
 def is_json(kept: Kept) -> bool:
-    """Whether a stored value is plain data in the journal."""
+    """Whether a stored value is JSON in the journal."""
     return kept.codec == "json" and kept.inline is not None
 
 

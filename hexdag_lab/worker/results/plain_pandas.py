@@ -1,28 +1,18 @@
-"""Takes the values of pandas and scipy apart for `plain`, and builds them again.
-
-A library is imported only to build one of its values. Builders get their parts from untrusted bytes.
-"""
+"""Takes the values of pandas apart for `plain`, and builds them again from untrusted parts."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from datetime import tzinfo
 from itertools import groupby
 from typing import Any
 
 import numpy as np
 
-from ...core.base.field_types import brief
-from .plain_parts import Part, checked, refusal
+from .plain_parts import Part, Place, checked, checked_texts, checked_vector, checked_zone, label, refusal, zones
 
-_SPARSE = {f"{form}_{kind}" for form in ("csr", "csc", "coo") for kind in ("array", "matrix")}
 _MOST_BLOCKS = 100  # pandas warns about a frame with more
-
-
-def parts(value: Any, place: str) -> tuple[Any, ...] | None:
-    """Return the tag of a value and the parts that its builder takes, or None if its class is not known here."""
-    library = _LIBRARIES.get(str(type(value).__module__).partition(".")[0])
-    return None if library is None else library(value, place)
 
 
 def _pandas() -> Any:
@@ -31,7 +21,8 @@ def _pandas() -> Any:
     return pd
 
 
-def _pandas_parts(value: Any, place: str) -> tuple[Any, ...] | None:
+def parts(value: Any, place: Place) -> tuple[Any, ...] | None:
+    """Return the tag of a value and the parts that its builder takes, or None if its class is not known here."""
     pd, kind = _pandas(), type(value)
     if kind is pd.DataFrame:
         labels = Part("the index", value.index), Part("the column index", value.columns)
@@ -45,7 +36,7 @@ def _pandas_parts(value: Any, place: str) -> tuple[Any, ...] | None:
     if value is pd.NA or value is pd.NaT:
         return ("na" if value is pd.NA else "nat",)
     if kind is pd.Timestamp:
-        return "timestamp", value.asm8, Part("the time zone", value.tz)
+        return "timestamp", value.asm8, _zone_part(value.tz)
     if kind is pd.Timedelta:
         return "duration", value.asm8
     if kind is pd.Period:
@@ -73,11 +64,11 @@ def _blocks(frame: Any) -> Iterator[Any]:
             yield frame.iloc[:, start:stop].to_numpy()
         else:
             for at in range(start, stop):
-                yield Part(f"the column {brief(frame.columns[at])}", _values(frame.iloc[:, at]))
+                yield Part(f"the column {label(frame.columns[at])}", _values(frame.iloc[:, at]))
         start = stop
 
 
-def _index_parts(index: Any, place: str) -> tuple[Any, ...] | None:
+def _index_parts(index: Any, place: Place) -> tuple[Any, ...] | None:
     pd, kind = _pandas(), type(index)
     name = Part("the name", index.name)
     if kind is pd.RangeIndex:
@@ -92,12 +83,18 @@ def _index_parts(index: Any, place: str) -> tuple[Any, ...] | None:
     return None
 
 
-def _frequency(times: Any, place: str) -> str | None:
-    try:
-        if times.freq is None or _offset(times.freqstr) == times.freq:
-            return None if times.freq is None else str(times.freqstr)
-    except ValueError:
-        pass
+def _zone_part(zone: Any) -> Part:
+    """A time zone. Those of pytz, which pandas 2 uses, go by their name."""
+    is_pytz = type(zone).__module__.partition(".")[0] == "pytz" and zone.zone in zones()
+    return Part("the time zone", zone.zone if is_pytz else zone)
+
+
+def _frequency(times: Any, place: Place) -> str | None:
+    if times.freq is None:
+        return None
+    with suppress(ValueError):
+        if _offset(times.freqstr) == times.freq:
+            return str(times.freqstr)
     raise refusal(place, f"has the frequency {times.freq!r}, which has no name such as 'D' or 'MS'")
 
 
@@ -105,7 +102,7 @@ def _offset(name: str) -> Any:
     return _pandas().tseries.frequencies.to_offset(checked(name, str))
 
 
-def _array_parts(array: Any, place: str) -> tuple[Any, ...]:
+def _array_parts(array: Any, place: Place) -> tuple[Any, ...]:
     pd, kind, dtype = _pandas(), type(array), array.dtype
     if kind is pd.Categorical:
         return "categorical", array.codes, Part("the category index", array.categories), bool(array.ordered)
@@ -114,7 +111,7 @@ def _array_parts(array: Any, place: str) -> tuple[Any, ...]:
     if type(dtype) is pd.StringDtype and kind.__module__.startswith("pandas."):
         return "strings", array.to_numpy(object, na_value=None).tolist(), dtype.storage, dtype.na_value is pd.NA
     if kind is pd.arrays.DatetimeArray:
-        return "timestamps", array.asi8.view(f"M8[{array.unit}]"), Part("the time zone", array.tz)
+        return "timestamps", array.asi8.view(f"M8[{array.unit}]"), _zone_part(array.tz)
     if kind is pd.arrays.PeriodArray:
         return "periods", array.asi8, array.freqstr
     if kind is pd.arrays.IntervalArray:
@@ -124,14 +121,8 @@ def _array_parts(array: Any, place: str) -> tuple[Any, ...]:
 
 def _column(values: Any) -> Any:
     if checked(values, np.ndarray, _pandas().api.extensions.ExtensionArray).ndim != 1:
-        raise ValueError("a column has not one dimension")
+        raise ValueError("a column must have one dimension")
     return values
-
-
-def _numbers(array: Any, kinds: str) -> Any:
-    if checked(array, np.ndarray).dtype.kind not in kinds or array.ndim != 1:
-        raise ValueError("an array has the wrong dtype or shape")
-    return array
 
 
 def _with_extras(table: Any, attrs: Any, duplicates: bool) -> Any:
@@ -172,7 +163,7 @@ def _multi_index(names: Any, codes: Any, *levels: Any) -> Any:
     pd = _pandas()
     return pd.MultiIndex(
         levels=[checked(level, pd.Index) for level in levels],
-        codes=[_numbers(level, "i") for level in checked(codes, list)],
+        codes=[checked_vector(level, "i") for level in checked(codes, list)],
         names=checked(names, list),
     )
 
@@ -180,65 +171,38 @@ def _multi_index(names: Any, codes: Any, *levels: Any) -> Any:
 def _categorical(codes: Any, categories: Any, ordered: bool) -> Any:
     pd = _pandas()
     dtype = pd.CategoricalDtype(checked(categories, pd.Index), checked(ordered, bool))
-    return pd.Categorical.from_codes(_numbers(codes, "i"), dtype=dtype)
+    return pd.Categorical.from_codes(checked_vector(codes, "i"), dtype=dtype)
 
 
 def _nullable(values: Any, missing: Any) -> Any:
     arrays = _pandas().arrays
     kind = {"b": arrays.BooleanArray, "f": arrays.FloatingArray}.get(values.dtype.kind, arrays.IntegerArray)
-    return kind(_numbers(values, "biuf"), _numbers(missing, "b"))
+    return kind(checked_vector(values, "biuf"), checked_vector(missing, "b"))
 
 
 def _strings(texts: Any, storage: str, nullable: bool) -> Any:
     pd = _pandas()
-    if not {str, np.str_, type(None)}.issuperset(map(type, checked(texts, list))):
-        raise ValueError("a column of text holds other values")
     dtype = pd.StringDtype(checked(storage, str), **({} if nullable else {"na_value": np.nan}))
-    return pd.array(np.array(texts, object), dtype=dtype)
+    return pd.array(np.array(checked_texts(texts), object), dtype=dtype)
 
 
-def _in_zone(moments: Any, zone: tzinfo | None) -> Any:
+def _in_zone(moments: Any, zone: tzinfo | str | None) -> Any:
+    if isinstance(zone, str):
+        import pytz  # optional
+
+        zone = pytz.timezone(checked_zone(zone))
     return moments if zone is None else moments.tz_localize("UTC").tz_convert(checked(zone, tzinfo))
 
 
 def _periods(ordinals: Any, frequency: str) -> Any:
     pd = _pandas()
-    return pd.arrays.PeriodArray(_numbers(ordinals, "i"), dtype=pd.PeriodDtype(checked(frequency, str)))
+    return pd.arrays.PeriodArray(checked_vector(ordinals, "i"), dtype=pd.PeriodDtype(checked(frequency, str)))
 
 
 def _intervals(left: Any, right: Any, closed: str) -> Any:
     pd = _pandas()
     return pd.arrays.IntervalArray.from_arrays(checked(left, pd.Index), checked(right, pd.Index), checked(closed, str))
 
-
-def _sparse_parts(matrix: Any, place: str) -> tuple[Any, ...] | None:
-    from scipy import sparse  # slow to load
-
-    name = type(matrix).__name__
-    if name not in _SPARSE or type(matrix) is not getattr(sparse, name):
-        return None
-    positions = matrix.coords if matrix.format == "coo" else (matrix.indices, matrix.indptr)
-    return "sparse", name, tuple(map(int, matrix.shape)), matrix.data, *positions
-
-
-def _sparse(name: str, shape: Any, data: Any, *positions: Any) -> Any:
-    from scipy import sparse  # slow to load
-
-    if name not in _SPARSE:
-        raise ValueError("a sparse format is unknown")
-    make, data, shape = getattr(sparse, name), _numbers(data, "biufc"), checked(shape, tuple)
-    positions = tuple(_numbers(axis, "i") for axis in positions)
-    if name.startswith("coo"):
-        return make((data, positions), shape=shape)
-    indices, starts = positions
-    if (starts[1:] < starts[:-1]).any():  # scipy's native code trusts the positions
-        raise ValueError("the rows of a sparse matrix overlap")
-    matrix = make((data, indices, starts), shape=shape)
-    matrix.check_format(full_check=True)
-    return matrix
-
-
-_LIBRARIES = {"pandas": _pandas_parts, "scipy": _sparse_parts}
 
 BUILDERS: dict[str, Callable[..., Any]] = {
     "frame": _frame,
@@ -249,7 +213,7 @@ BUILDERS: dict[str, Callable[..., Any]] = {
     "categorical": _categorical,
     "nullable": _nullable,
     "strings": _strings,
-    "timestamps": lambda moments, zone: _in_zone(_pandas().array(_numbers(moments, "M")), zone),
+    "timestamps": lambda moments, zone: _in_zone(_pandas().array(checked_vector(moments, "M")), zone),
     "periods": _periods,
     "intervals": _intervals,
     "na": lambda: _pandas().NA,
@@ -258,5 +222,4 @@ BUILDERS: dict[str, Callable[..., Any]] = {
     "duration": lambda length: _pandas().Timedelta(checked(length, np.timedelta64)),
     "period": lambda ordinal, name: _pandas().Period(ordinal=checked(ordinal, int), freq=checked(name, str)),
     "interval": lambda left, right, closed: _pandas().Interval(left, right, checked(closed, str)),
-    "sparse": _sparse,
 }

@@ -1,0 +1,50 @@
+"""Takes scipy's sparse matrices apart for `plain`, and builds them again from untrusted parts."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import numpy as np
+
+from .plain_parts import Place, checked, checked_vector
+
+_CLASSES = {f"{form}_{kind}" for form in ("csr", "csc", "coo") for kind in ("array", "matrix")}
+
+
+def parts(matrix: Any, place: Place) -> tuple[Any, ...] | None:
+    """Return the tag of a value and the parts that its builder takes, or None if its class is not known here."""
+    name = type(matrix).__name__
+    if name not in _CLASSES or type(matrix) is not _class(name):
+        return None
+    positions = matrix.coords if matrix.format == "coo" else (matrix.indices, matrix.indptr)
+    return "sparse", name, tuple(map(int, matrix.shape)), matrix.data, *positions
+
+
+def _class(name: str) -> Any:
+    from scipy import sparse  # slow to load
+
+    return getattr(sparse, name)
+
+
+def _matrix(name: str, shape: Any, data: Any, *positions: Any) -> Any:
+    if name not in _CLASSES:
+        raise ValueError("a sparse format is unknown")
+    data, shape = checked_vector(data, "biufc"), checked(shape, tuple)
+    positions = tuple(checked_vector(axis, "i") for axis in positions)
+    wide = positions[0].dtype == np.int64  # a constructor may narrow them
+    if name.startswith("coo"):
+        matrix = _class(name)((data, positions), shape=shape)
+        if wide:
+            matrix.coords = tuple(axis.astype(np.int64, copy=False) for axis in matrix.coords)
+        return matrix
+    matrix = _class(name)((data, *positions), shape=shape)
+    matrix.check_format(full_check=True)  # scipy's native code trusts the positions
+    if (matrix.indptr[1:] < matrix.indptr[:-1]).any():  # not checked there if the last one is 0
+        raise ValueError("the rows of a sparse matrix overlap")
+    if wide:
+        matrix.indices, matrix.indptr = (axis.astype(np.int64, copy=False) for axis in (matrix.indices, matrix.indptr))
+    return matrix
+
+
+BUILDERS: dict[str, Callable[..., Any]] = {"sparse": _matrix}
