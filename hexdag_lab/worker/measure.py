@@ -132,8 +132,8 @@ def _names(value: Any) -> str:
     """The names that a metric can have in a value, as text."""
     keys = _keys(value)
     if keys is None:
-        keys = getattr(value, "_fields", None) or getattr(value, "__dict__", None) or getattr(value, "__slots__", ())
-        keys = [name for name in keys if not name.startswith("_")]
+        own: Any = getattr(value, "_fields", ()) or getattr(value, "__dict__", ()) or getattr(value, "__slots__", ())
+        keys = [name for name in own if not name.startswith("_")]
     listed = ", ".join(repr(str(key)[:LONGEST_NAME]) for key in islice(keys, _LISTED))
     return listed + (f" and {len(keys) - _LISTED} more" if len(keys) > _LISTED else "")
 

@@ -24,7 +24,7 @@ import numpy as np
 
 from ...core.base.errors import SchemaError
 from . import plain_pandas, plain_polars, plain_sparse
-from .plain_parts import NotPlain, Part, Place, checked, checked_zone, refusal, zones
+from .plain_parts import NamedPart, NotPlain, Steps, checked, checked_zone, refusal, zones
 
 __all__ = ["NotPlain", "dumps", "loads"]
 
@@ -80,7 +80,7 @@ def loads(data: bytes | bytearray | memoryview) -> Any:
 class _Foreign(Exception):
     """An object of a class that is not plain."""
 
-    def __init__(self, place: Place, kind: type) -> None:
+    def __init__(self, place: Steps, kind: type) -> None:
         module = "" if kind.__module__ in ("builtins", "__main__") else f"{kind.__module__}."
         self.place, self.name = place, module + kind.__name__
 
@@ -94,18 +94,18 @@ class _Writer:
         # could claim a trillion rows.
         self.claimed = 0
 
-    def write(self, value: Any, place: Place, depth: int) -> Any:
+    def write(self, value: Any, place: Steps, depth: int) -> Any:
         kind = type(value)
         if kind in _ATOMS or (kind is int and value.bit_length() <= 64):
             return value
         if depth >= MAX_DEPTH:
             raise refusal((), "contains itself, or is nested too deeply")
-        if kind is Part:
+        if kind is NamedPart:
             return self.write(value.value, (*place, value.name), depth)
         if kind in (list, tuple, set, frozenset):
             return [kind.__name__, *self._items(value, range(len(value)), place, depth)]
         if kind is dict:
-            keys = self.write(Part("the keys", list(value)), place, depth + 1)
+            keys = self.write(NamedPart("the keys", list(value)), place, depth + 1)
             return ["dict", keys, *self._items(value.values(), value, place, depth)]
         if kind is np.ndarray:
             return self._array(value, place, depth)
@@ -117,7 +117,7 @@ class _Writer:
         tag, *parts = _parts(value, place)
         return [tag, *(self.write(part, place, depth + 1) for part in parts)]
 
-    def _items(self, items: Iterable[Any], keys: Iterable[Any], place: Place, depth: int) -> Iterable[Any]:
+    def _items(self, items: Iterable[Any], keys: Iterable[Any], place: Steps, depth: int) -> Iterable[Any]:
         if _ATOMS.issuperset(map(type, items)):
             return items
         return [
@@ -127,7 +127,7 @@ class _Writer:
             for key, item in zip(keys, items, strict=True)
         ]
 
-    def _array(self, array: Any, place: Place, depth: int) -> list[Any]:
+    def _array(self, array: Any, place: Steps, depth: int) -> list[Any]:
         shape = self.write(array.shape, place, depth + 1)
         self.claimed += _empty_items(array.shape)
         if array.dtype == object:
@@ -147,7 +147,7 @@ class _Writer:
         return ["array", shape, self.write(layout, place, depth + 1), by_column]
 
 
-def _parts(value: Any, place: Place) -> tuple[Any, ...]:
+def _parts(value: Any, place: Steps) -> tuple[Any, ...]:
     """The tag of a value, and the parts from which its builder makes it."""
     kind = type(value)
     if kind in _PARTS:
@@ -256,7 +256,7 @@ def _check_text(array: Any) -> None:
 
 
 def _clock(value: datetime | time) -> tuple[Any, ...]:
-    zone = Part("the time zone", value.tzinfo)
+    zone = NamedPart("the time zone", value.tzinfo)
     return value.fold, value.hour, value.minute, value.second, value.microsecond, zone
 
 

@@ -5,30 +5,35 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from datetime import tzinfo
+from importlib import import_module
 from itertools import groupby
 from typing import Any
 
 import numpy as np
 
-from .plain_parts import Part, Place, checked, checked_texts, checked_vector, checked_zone, label, refusal, zones
+from .plain_parts import NamedPart, Steps, checked, checked_texts, checked_vector, checked_zone, label, refusal, zones
 
 _MOST_BLOCKS = 100  # pandas warns about a frame with more
 
 
 def _pandas() -> Any:
-    import pandas as pd  # slow to load, and optional
-
-    return pd
+    return import_module("pandas")  # slow to load, and optional
 
 
-def parts(value: Any, place: Place) -> tuple[Any, ...] | None:
+def parts(value: Any, place: Steps) -> tuple[Any, ...] | None:
     """Return the tag of a value and the parts that its builder takes, or None if its class is not known here."""
     pd, kind = _pandas(), type(value)
     if kind is pd.DataFrame:
-        labels = Part("the index", value.index), Part("the column index", value.columns)
+        labels = NamedPart("the index", value.index), NamedPart("the column index", value.columns)
         return "frame", *labels, *_extras(value), *_blocks(value)
     if kind is pd.Series:
-        return "series", _values(value), Part("the index", value.index), Part("the name", value.name), *_extras(value)
+        return (
+            "series",
+            _values(value),
+            NamedPart("the index", value.index),
+            NamedPart("the name", value.name),
+            *_extras(value),
+        )
     if isinstance(value, pd.Index):
         return _index_parts(value, place)
     if isinstance(value, pd.api.extensions.ExtensionArray):
@@ -46,8 +51,8 @@ def parts(value: Any, place: Place) -> tuple[Any, ...] | None:
     return None
 
 
-def _extras(table: Any) -> tuple[Part, bool]:
-    return Part("the attrs", table.attrs), table.flags.allows_duplicate_labels
+def _extras(table: Any) -> tuple[NamedPart, bool]:
+    return NamedPart("the attrs", table.attrs), table.flags.allows_duplicate_labels
 
 
 def _values(column: Any) -> Any:
@@ -64,18 +69,18 @@ def _blocks(frame: Any) -> Iterator[Any]:
             yield frame.iloc[:, start:stop].to_numpy()
         else:
             for at in range(start, stop):
-                yield Part(f"the column {label(frame.columns[at])}", _values(frame.iloc[:, at]))
+                yield NamedPart(f"the column {label(frame.columns[at])}", _values(frame.iloc[:, at]))
         start = stop
 
 
-def _index_parts(index: Any, place: Place) -> tuple[Any, ...] | None:
+def _index_parts(index: Any, place: Steps) -> tuple[Any, ...] | None:
     pd, kind = _pandas(), type(index)
-    name = Part("the name", index.name)
+    name = NamedPart("the name", index.name)
     if kind is pd.RangeIndex:
         return "range-index", range(index.start, index.stop, index.step), name
     if kind is pd.MultiIndex:
-        levels = (Part(f"level {number}", level) for number, level in enumerate(index.levels))
-        return "multi-index", Part("the names", list(index.names)), list(index.codes), *levels
+        levels = (NamedPart(f"level {number}", level) for number, level in enumerate(index.levels))
+        return "multi-index", NamedPart("the names", list(index.names)), list(index.codes), *levels
     if kind in (pd.DatetimeIndex, pd.TimedeltaIndex):
         return "index", _values(index), name, _frequency(index, place)
     if kind in (pd.Index, pd.CategoricalIndex, pd.IntervalIndex, pd.PeriodIndex):
@@ -83,13 +88,13 @@ def _index_parts(index: Any, place: Place) -> tuple[Any, ...] | None:
     return None
 
 
-def _zone_part(zone: Any) -> Part:
+def _zone_part(zone: Any) -> NamedPart:
     """A time zone. Those of pytz, which pandas 2 uses, go by their name."""
     is_pytz = type(zone).__module__.partition(".")[0] == "pytz" and zone.zone in zones()
-    return Part("the time zone", zone.zone if is_pytz else zone)
+    return NamedPart("the time zone", zone.zone if is_pytz else zone)
 
 
-def _frequency(times: Any, place: Place) -> str | None:
+def _frequency(times: Any, place: Steps) -> str | None:
     if times.freq is None:
         return None
     with suppress(ValueError):
@@ -102,10 +107,10 @@ def _offset(name: str) -> Any:
     return _pandas().tseries.frequencies.to_offset(checked(name, str))
 
 
-def _array_parts(array: Any, place: Place) -> tuple[Any, ...]:
+def _array_parts(array: Any, place: Steps) -> tuple[Any, ...]:
     pd, kind, dtype = _pandas(), type(array), array.dtype
     if kind is pd.Categorical:
-        return "categorical", array.codes, Part("the category index", array.categories), bool(array.ordered)
+        return "categorical", array.codes, NamedPart("the category index", array.categories), bool(array.ordered)
     if kind in (pd.arrays.IntegerArray, pd.arrays.FloatingArray, pd.arrays.BooleanArray):
         return "nullable", array.to_numpy(dtype.numpy_dtype, na_value=dtype.type(0)), array.isna()
     if type(dtype) is pd.StringDtype and kind.__module__.startswith("pandas."):
@@ -188,9 +193,7 @@ def _strings(texts: Any, storage: str, nullable: bool) -> Any:
 
 def _in_zone(moments: Any, zone: tzinfo | str | None) -> Any:
     if isinstance(zone, str):
-        import pytz  # optional
-
-        zone = pytz.timezone(checked_zone(zone))
+        zone = import_module("pytz").timezone(checked_zone(zone))
     return moments if zone is None else moments.tz_localize("UTC").tz_convert(checked(zone, tzinfo))
 
 

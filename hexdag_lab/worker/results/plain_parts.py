@@ -12,8 +12,8 @@ import numpy as np
 from ...core.base.errors import SchemaError
 from ...core.base.field_types import brief
 
-Place = tuple[str | tuple[Any], ...]
-"""The steps to a part of a value: the name of a `Part`, or a key in a tuple of its own."""
+Steps = tuple[str | tuple[Any], ...]
+"""The steps to a part of a value: the name of a `NamedPart`, or a key in a tuple of its own."""
 
 zones = cache(available_timezones)
 
@@ -24,7 +24,7 @@ class NotPlain(SchemaError):
     Return numbers, text, dates, arrays or frames without other objects, or lists and dicts of them."""
 
 
-class Part(NamedTuple):
+class NamedPart(NamedTuple):
     """A part of a value, with the name that a refusal gives it, such as "the column 'x'"."""
 
     name: str
@@ -36,7 +36,7 @@ def label(key: Any) -> str:
     return repr(key[:200]) if isinstance(key, str) else brief(key)
 
 
-def refusal(place: Place, fault: str) -> NotPlain:
+def refusal(place: Steps, fault: str) -> NotPlain:
     """Return the error for a part of a value, as in "the column 'x' of ['data']['train'] holds ..."."""
     names: list[Any] = []
     for named, run in groupby(place, lambda step: isinstance(step, str)):

@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from importlib import import_module
 from typing import Any
 
-from .plain_parts import Part, Place, checked, checked_texts, checked_vector, checked_zone, label, refusal, zones
+from .plain_parts import NamedPart, Steps, checked, checked_texts, checked_vector, checked_zone, label, refusal, zones
 
 _NUMBERS = {"Boolean", "Float32", "Float64", *(f"{sign}Int{bits}" for sign in ("", "U") for bits in (8, 16, 32, 64))}
 _TIMES = {"Date", "Datetime", "Duration", "Time"}
 
 
-def parts(value: Any, place: Place) -> tuple[Any, ...] | None:
+def parts(value: Any, place: Steps) -> tuple[Any, ...] | None:
     """Return the tag of a value and the parts that its builder takes, or None if its class is not known here."""
     pl = _polars()
     if type(value) is pl.DataFrame:
         if value.height and not value.width:
             raise refusal(place, "has rows but no columns")
-        return "polars-frame", *(Part(f"the column {label(column.name)}", column) for column in value.get_columns())
+        return "polars-frame", *(
+            NamedPart(f"the column {label(column.name)}", column) for column in value.get_columns()
+        )
     if type(value) is not pl.Series:
         return None
     dtype, kind = value.dtype, type(value.dtype).__name__
@@ -33,9 +36,7 @@ def parts(value: Any, place: Place) -> tuple[Any, ...] | None:
 
 
 def _polars() -> Any:
-    import polars as pl  # slow to load, and optional
-
-    return pl
+    return import_module("polars")  # slow to load, and optional
 
 
 def _frame(*columns: Any) -> Any:

@@ -7,12 +7,12 @@ from typing import Any
 
 import numpy as np
 
-from .plain_parts import Place, checked, checked_vector
+from .plain_parts import Steps, checked, checked_vector
 
 _CLASSES = {f"{form}_{kind}" for form in ("csr", "csc", "coo") for kind in ("array", "matrix")}
 
 
-def parts(matrix: Any, place: Place) -> tuple[Any, ...] | None:
+def parts(matrix: Any, place: Steps) -> tuple[Any, ...] | None:
     """Return the tag of a value and the parts that its builder takes, or None if its class is not known here."""
     name = type(matrix).__name__
     if name not in _CLASSES or type(matrix) is not _class(name):
