@@ -9,8 +9,9 @@ from importlib.metadata import version
 from typing import Any
 
 import pytest
-from distributed import LocalCluster
+from distributed import LocalCluster, core
 from distributed.comm import CommClosedError
+from distributed.worker_state_machine import TaskState
 from tornado.ioloop import IOLoop
 
 import hexdag_lab as hx
@@ -56,6 +57,17 @@ def test_a_lab_runs_on_a_dask_without_them() -> None:
     ):
         chain = [hx.NodeSpec(f"n{i}", lambda **ups: 1).after(*([f"n{i - 1}"] if i else [])) for i in range(3)]
         assert lab.start(hx.Dag.of(*chain)).wait(30) == {"n0": 1, "n1": 1, "n2": 1}
+
+
+def test_with_shortcuts_dask_still_tells_tasks_and_handlers_apart(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(TaskState, "__hash__", TaskState.__hash__)
+    monkeypatch.setattr(core, "iscoroutinefunction", core.iscoroutinefunction)
+    monkeypatch.setattr(TaskState, "_instances", set())
+    internals.take_shortcuts()
+    task, twin = TaskState("key"), TaskState("key")
+    assert TaskState.__hash__ is object.__hash__
+    assert len({task, task, twin}) == 2
+    assert [core.iscoroutinefunction(handler) for handler in (turns, stream_to) * 2] == [True, False] * 2
 
 
 def on_a_loop(test: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., None]:

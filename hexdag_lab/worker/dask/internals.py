@@ -12,7 +12,7 @@ import logging
 import secrets
 import time
 from collections.abc import Callable, Mapping
-from functools import cache
+from functools import cache, lru_cache
 from importlib.metadata import version
 from typing import Any
 
@@ -28,9 +28,11 @@ STREAMS = "send messages without a delay"
 CLOCK = "go on at once after a clock is set back"
 PAUSE = "keep workers paused whatever their memory use"
 ERRORS = "say why Dask could not run a task"
+SHORTCUTS = "save time on each task in its own processes"
 
 BATCH_WINDOW = 0.001  #: seconds in which the client collects messages before it sends them
 _batched: Any = distributed.batched
+_core: Any = distributed.core
 _log = logging.getLogger(__name__)
 
 
@@ -68,8 +70,17 @@ def _check_errors() -> None:
     FutureState("key").exception  # noqa: B018
 
 
+def _check_shortcuts() -> None:
+    from distributed.worker_state_machine import TaskState
+
+    _core.iscoroutinefunction  # noqa: B018
+    if TaskState.__eq__ is not object.__eq__:
+        raise TypeError("a worker no longer compares its tasks by identity")
+
+
 CHECKS: dict[str, Callable[[], None]] = {
     ORDER: _check_order, STREAMS: _check_streams, CLOCK: _check_clock, PAUSE: _check_pause, ERRORS: _check_errors,
+    SHORTCUTS: _check_shortcuts,
 }  # fmt: skip
 
 
@@ -144,6 +155,16 @@ def ignore_the_clock() -> None:
 
         IOLoop.time = steady  # type: ignore[assignment, method-assign]
         _batched.time = steady
+
+
+def take_shortcuts() -> None:
+    """For a process that is only a scheduler or worker, before it has tasks. Dask inspects a handler for each message,
+    and hashes a task dozens of times with `id`, which also calls the hook that watches files."""
+    if has(SHORTCUTS):
+        from distributed.worker_state_machine import TaskState
+
+        TaskState.__hash__ = object.__hash__  # type: ignore[method-assign]
+        _core.iscoroutinefunction = lru_cache(maxsize=256)(_core.iscoroutinefunction)
 
 
 def stay_paused(worker: Any) -> None:

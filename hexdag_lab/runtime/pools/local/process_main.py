@@ -28,6 +28,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from ...interpreter_tuning import garbage
 from ...temporary_folders import remove_folder
 
 PARENT_POLL_INTERVAL = 1.0  #: seconds between two checks for the parent
@@ -93,6 +94,7 @@ def _become(options: dict[str, Any], directory: str, parent: int) -> None:
     from hexdag_lab.worker.dask import internals
 
     internals.ignore_the_clock()
+    internals.take_shortcuts()
     with asyncio.Runner(loop_factory=_new_loop) as runner:
         runner.run(_scheduler(**options) if role == "scheduler" else _worker(**options, directory=directory))
 
@@ -170,6 +172,7 @@ async def _scheduler(port: int) -> None:
         def add_worker(self, scheduler: Any, worker: str) -> None:
             scheduler.stream_comms[worker] = internals.UnbatchedStream(scheduler.loop)  # Dask's own is still unused
 
+    garbage.take()  # not in workers, where garbage can hold large arrays
     scheduler = Scheduler(host="127.0.0.1", port=port, dashboard=False)
     if internals.has(internals.STREAMS):
         scheduler.add_plugin(Streams(), name="hexdag-streams")
