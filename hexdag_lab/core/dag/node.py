@@ -120,7 +120,7 @@ class NodeSpec:
             put(self, "_data", data)
             put(self, "params", params)
         if self.order is None:
-            put(self, "order", order_of(self._data))
+            put(self, "order", b"" if self._data is _NONE else order_of(self._data))
         if type(self.deps) is not tuple:
             put(self, "deps", names_of(self.deps))
         if type(self.requires) is not frozenset:
@@ -648,7 +648,7 @@ def names_of(values: Any) -> tuple[str, ...]:
     stack = [values]
     while stack:
         value = stack.pop()
-        if isinstance(value, Iterable) and not isinstance(value, str):
+        if not isinstance(value, str) and isinstance(value, (tuple, Iterable)):  # `Iterable` alone is slow
             stack += value
         else:
             found.add(name_of(value))

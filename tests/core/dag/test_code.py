@@ -682,3 +682,15 @@ def test_the_parameters_of_a_plain_function_are_those_that_inspect_finds(signatu
     read = code_of(fn).params
     fn.mark = "so that it is not plain"
     assert read == code_of(fn).params
+
+
+def test_nodes_of_one_function_share_its_code_but_equal_functions_keep_their_names():
+    def one(x):
+        return x
+
+    assert NodeSpec("a", one).code is NodeSpec("b", one).code
+    before = code_of(one)
+    one.__qualname__ = "two"
+    after = code_of(one)
+    assert (after.name, after.digest, after.own) == ("two", before.digest, before.own)
+    assert before.name.endswith(".one")

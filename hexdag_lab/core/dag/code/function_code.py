@@ -9,7 +9,7 @@ from __future__ import annotations
 import inspect
 import sys
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from types import FunctionType
 from typing import Any, NamedTuple
 
@@ -115,21 +115,7 @@ def code_of(
     if version is not None:
         whole = digest(SCHEME, b"version", name.encode(), version.encode())
         return Code(name, module, whole, params, own=whole[:OWN_SIZE], defaults=defaults_text(fn, _signature))
-    walk = FullDigest(fn, reading or Reading(), given)
-    whole = walk.digest()
-    own, reached, first, defaults = _details(walk, whole, module)
-    return Code(
-        name,
-        module,
-        whole,
-        params,
-        walk.known,
-        own=own,
-        reached=reached,
-        first=first,
-        looks_up=walk.looks_up,
-        defaults=defaults,
-    )
+    return _walked(FullDigest(fn, reading or Reading(), given), name, module, params)
 
 
 def class_digest(cls: type) -> bytes:
@@ -141,31 +127,34 @@ def class_digest(cls: type) -> bytes:
     return whole if walk.known else b""
 
 
-class _Details(NamedTuple):
-    own: bytes
-    reached: tuple[tuple[str, str], ...]
-    first: bytes
-    defaults: str
+# The other digests take more walks, and follow from the whole digest and the decorators. So code that has not changed
+# is walked once, and the nodes of a loop share one `Code`.
+_CODES: dict[tuple[bytes, str, bytes], Code] = {}
+_MAX_CODES = 10_000
 
 
-# These take more walks, and follow from the digest and the decorators. So code that has not changed is walked once.
-_DETAILS: dict[tuple[bytes, str, bytes], _Details] = {}
-_MAX_DETAILS = 10_000
-
-
-def _details(walk: FullDigest, whole: bytes, module: str) -> _Details:
-    key = (whole, module, decorators_of(walk.root))
-    found = _DETAILS.get(key)
+def _walked(walk: FullDigest, name: str, module: str, params: tuple[Param, ...]) -> Code:
+    whole = walk.digest()
+    known, looks_up, key = walk.known, walk.looks_up, (whole, module, decorators_of(walk.root))
+    found = _CODES.get(key)
     if found is None:
         first = ContentDigest(walk.root, walk.reading).digest() if walk.extended else whole
-        if len(_DETAILS) >= _MAX_DETAILS:
-            _DETAILS.clear()
-        found = _DETAILS[key] = _Details(
-            own_digest(walk),
-            reached_digests(walk),
-            b"" if first == whole else first,
-            defaults_text(walk.root, _signature),
+        if len(_CODES) >= _MAX_CODES:
+            _CODES.clear()
+        found = _CODES[key] = Code(
+            name,
+            module,
+            whole,
+            params,
+            known,
+            own=own_digest(walk),
+            reached=reached_digests(walk),
+            first=b"" if first == whole else first,
+            looks_up=looks_up,
+            defaults=defaults_text(walk.root, _signature),
         )
+    elif (found.name, found.params, found.known, found.looks_up) != (name, params, known, looks_up):
+        found = _CODES[key] = replace(found, name=name, params=params, known=known, looks_up=looks_up)
     return found
 
 
