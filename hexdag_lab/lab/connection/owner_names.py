@@ -35,6 +35,8 @@ _OF_THE_SHELL = frozenset({"In", "Out", "exit", "quit", "get_ipython", "open"})
 
 Namespaces = dict[str, dict[str, Any]]
 """The globals of modules, by the names of the modules."""
+ModuleNames = tuple[str, dict[str, Any]]
+"""The name of a module, and the globals that it offers."""
 
 
 class OwnerNames:
@@ -53,11 +55,12 @@ class OwnerNames:
         live = self._live[run] = self._live.get(run, {}) | namespaces
         if self._apart is None or not live:
             return
-        now = _contents(live)
+        offered = list(_offered(live))
+        now = _contents(offered)
         if run in self._stored and _is_same(self._contents.get(run, []), now):
             return
         self._contents[run], table = now, SourceTable()
-        table.index(NodeSource("", "", tuple(_definitions(live))))
+        table.index(NodeSource("", "", tuple(_definitions(offered))))
         data = zlib.compress(json.dumps(table.to_data()).encode(), 1)
         if self._stored.get(run) != data:
             self._stored[run] = data
@@ -76,7 +79,7 @@ class OwnerNames:
     def of(self, run: str) -> dict[GlobalName, Definition]:
         """Return the definitions that are offered for a run."""
         if self._live.get(run):
-            return {part.place: part for part in _definitions(self._live[run])}
+            return {part.place: part for part in _definitions(_offered(self._live[run]))}
         value = self._in_store(lambda store: store.get(store_schema.names(run)))
         with suppress(ValueError, LookupError, TypeError, zlib.error):  # without them, the nodes' own names remain
             (source,) = sources_in(json.loads(zlib.decompress(value.data if value else b"")))
@@ -92,7 +95,7 @@ def namespaces_of(specs: Iterable[NodeSpec]) -> Namespaces:
     return {name: names for name, names in named if name == "__main__" or is_own(name, sys.modules.get(name))}
 
 
-def _offered(namespaces: Namespaces) -> Iterator[tuple[str, dict[str, Any]]]:
+def _offered(namespaces: Namespaces) -> Iterator[ModuleNames]:
     """Yield the names that proposed code can use, for each module and for the user's modules that it imports."""
     todo = list(namespaces.items())
     for module, names in todo:  # grows during the loop
@@ -104,17 +107,17 @@ def _offered(namespaces: Namespaces) -> Iterator[tuple[str, dict[str, Any]]]:
                 todo.append((name, vars(sys.modules[name])))
 
 
-def _definitions(namespaces: Namespaces) -> Iterator[Definition]:
-    for module, offered in _offered(namespaces):
+def _definitions(modules: Iterable[ModuleNames]) -> Iterator[Definition]:
+    for module, offered in modules:
         with suppress(Exception):  # it looks into any object; the names that nodes use remain
             yield from definitions_of(module, offered, most=MOST_ITEMS)
 
 
-def _contents(namespaces: Namespaces) -> list[tuple[str, object]]:
+def _contents(modules: Iterable[ModuleNames]) -> list[tuple[str, object]]:
     """Return code by identity and constants as text, which is quicker to get than the definitions."""
     return [
         (name, value) if callable(value) or isinstance(value, ModuleType) else (f"{name} = {literal(value)}", None)
-        for _, offered in _offered(namespaces)
+        for _, offered in modules
         for name, value in offered.items()
     ]
 

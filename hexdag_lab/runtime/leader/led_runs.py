@@ -44,7 +44,8 @@ class LedRuns:
 
     def feed(self, run: str) -> Feed:
         """The published states of a run."""
-        feed = self._feeds.setdefault(run, Feed())
+        if (feed := self._feeds.get(run)) is None:
+            feed = self._feeds.setdefault(run, Feed())  # another thread may be first
         if self._why is not None:
             feed.end(self._why)
         return feed

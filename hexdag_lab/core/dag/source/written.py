@@ -5,8 +5,9 @@ from __future__ import annotations
 import ast
 import sys
 from collections import ChainMap
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from functools import lru_cache
 from types import FunctionType
 from typing import Any
 from weakref import WeakKeyDictionary
@@ -97,8 +98,9 @@ def _is_option(part: ast.AST) -> bool:
     return isinstance(part, ast.expr) and is_node(part)
 
 
-def _names(tree: ast.AST) -> Iterator[str]:
-    return (node.id for node in ast.walk(tree) if isinstance(node, ast.Name))
+@lru_cache(maxsize=2048)  # each start of a run looks at all functions of the owner
+def _names(tree: ast.AST) -> tuple[str, ...]:
+    return tuple(node.id for node in ast.walk(tree) if isinstance(node, ast.Name))
 
 
 def module_file(data: bytes) -> tuple[str, bool]:
