@@ -91,7 +91,7 @@ class LedRuns:
         """Turn each message for all runs into one for each live run."""
         spread = []
         for item in items:
-            if item.run or item.command:
+            if item.run or item.command or item.reply is not None:
                 spread.append(item)
                 continue
             if isinstance(item.message, ms.PoolChanged):

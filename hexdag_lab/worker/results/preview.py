@@ -20,6 +20,7 @@ from typing import Any, NamedTuple
 from ...core.base.safe_text import safe
 from ..metrics import metrics_of
 from ..timeout import Stopped
+from . import preview_tables
 from .outline import outline_of
 from .preview_html import html_of
 from .preview_pictures import MOST_IMAGE, png_of_figure, png_of_image, png_of_repr, scaled
@@ -175,6 +176,13 @@ def _plain(value: Any) -> Preview:
 _SHORT = reprlib.Repr()
 _SHORT.maxlevel, _SHORT.maxdict, _SHORT.maxlist, _SHORT.maxtuple, _SHORT.maxset = 3, 12, 8, 8, 8
 _SHORT.maxstring = _SHORT.maxother = CELL
+
+
+def show_more() -> None:
+    """Make all further previews of this process longer, for a reader who gets nothing but the preview."""
+    global TEXT
+    TEXT, preview_tables.ROWS = 4000, 100
+    _SHORT.maxdict = _SHORT.maxlist = _SHORT.maxtuple = _SHORT.maxset = 100
 
 
 def _structure(value: Any) -> Preview:

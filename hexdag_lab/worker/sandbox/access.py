@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import site
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -49,9 +48,9 @@ def installation() -> tuple[str, ...]:
 @cache
 def _editable() -> dict[str, str]:
     """The folders of the packages that are installed for editing, by name."""
-    found = {}
+    found: dict[str, str] = {}
     for entry in sys.path:  # a .pth file names the project, of which only the packages are installed
-        if entry not in site.getsitepackages() and not is_installation(entry):
+        if not is_installation(entry):
             found |= {marker.parent.name: str(marker.parent) for marker in Path(entry).glob("*/__init__.py")}
     for name, module in list(sys.modules.items()):
         if name.startswith("__editable__"):  # setuptools' finder
@@ -70,18 +69,21 @@ class EditableFinder:
         return spec_from_file_location(name, marker) if marker.is_file() else PathFinder.find_spec(name)
 
 
-def path_rules(sandbox: Sandbox, read: Iterable[str], hidden: Iterable[str], folder: str) -> Iterator[PathRule]:
+def path_rules(sandbox: Sandbox, read: Iterable[str], hidden: Iterable[str], folder: Path) -> Iterator[PathRule]:
     """Yield what one attempt may use.
 
     Args:
         sandbox: Its sandbox.
         read: The owner's files and folders that it may read.
         hidden: Paths that stay unreadable, whatever else is allowed.
-        folder: Its temporary folder.
+        folder: Its own folder, in that of its server, in the temporary folder of the machine.
     """
     given = [os.path.realpath(path) for path in read]
     system = [*(_NETWORK.split() if sandbox.network else ()), *(_matches(_GPU) if sandbox.gpu else ()), "/proc/self"]
     labs = [str(Path(path, LAB_FOLDER)) for path in given]
+    temporary = folder.resolve().parents[1]
+    if any(map(temporary.is_relative_to, given)):  # labs keep secrets there, and other attempts their files
+        labs += map(str, temporary.glob("hexdag-*"))
     secret = [Path(os.path.realpath(path)) for path in (*hidden, *labs) if os.path.lexists(path)]
     for path in (*installation(), *map(os.path.realpath, system), *given):
         yield from _readable(Path(path), secret)

@@ -6,7 +6,6 @@ import json
 import os
 import pickle
 import sys
-import tempfile
 import time
 from collections.abc import Callable
 from dataclasses import replace
@@ -14,6 +13,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 from pydantic_core import from_json
 
 from ...core.base.errors import HexdagError, SchemaError
@@ -25,7 +25,7 @@ from ...core.runs.value import Kept
 from ..context import CodeBlob, Say
 from ..execute import NOTHING, AttemptOutcome, Services
 from ..failures import MAX_MESSAGE, failure_of
-from ..measure import measured
+from ..measure import Numbers, measured
 from ..results import plain, values
 from ..surroundings import settings
 from .access import LAB_FOLDER
@@ -98,7 +98,7 @@ class _ConfinedAttempt:
         if reply.report.end == "failed":
             failure = replace(reply.report.failure(self._sandbox), output=self._output(reply.output))
             return ms.Failed(time.time(), task.node, task.fence, seconds, failure, worker)
-        measure, result = self._measure(reply.numbers), self._result(reply)
+        measure, result = self._measure(reply), self._result(reply)
         preview, output = self._display(checked_preview(reply.preview)), self._output(reply.output)
         return ms.Succeeded(
             time.time(), task.node, task.fence, seconds, result, worker, preview, output=output, measure=measure
@@ -128,7 +128,6 @@ class _ConfinedAttempt:
         modules = self._inline(confined.modules, "the project's modules")
         named = (*sandbox.env, *(_GPU_VARIABLES if sandbox.gpu else ())) if sandbox else self._environment
         read = (*sandbox.read, *confined.files) if sandbox else ()
-        labs = (Path(confined.directory, LAB_FOLDER).absolute(), *Path(tempfile.gettempdir()).glob("hexdag-*"))
         return Job(
             task=task._replace(inputs=inputs, confined=confined._replace(modules=None, against=None)),
             code=code,
@@ -137,7 +136,7 @@ class _ConfinedAttempt:
             path=() if sandbox else around.path if around else tuple(sys.path),
             settings=around.settings if around else settings.read(of_main_thread=False),
             read=tuple(str(Path(confined.directory, Path(path).expanduser()).absolute()) for path in read),
-            hidden=(*(task.site.own if task.site else ()), *map(str, labs)),
+            hidden=(*(task.site.own if task.site else ()), str(Path(confined.directory, LAB_FOLDER).absolute())),
         )
 
     def _inline(self, kept: Kept | None, what: str) -> Kept | None:
@@ -158,15 +157,16 @@ class _ConfinedAttempt:
             raise SchemaError("its process sent a result that is not valid; do not write to descriptors of others")
         return self._stored(codec, data)
 
-    def _measure(self, numbers: bytes) -> Measure | None:
+    def _measure(self, reply: ChildReply) -> Measure | None:
         confined = self._confined
         if confined.metric is None:
             return None
         against = self._inline(confined.against, "the earlier score")
-        found = plain.loads(numbers)
+        number = reply.report.number
+        found = Numbers(np.frombuffer(reply.numbers) if number is None else number, reply.report.index)
         measure = measured(found, against=None if against is None else plain.loads(against.inline or b""))
         if confined.paired and measure.count is not None:
-            return replace(measure, values=self._stored("plain", plain.dumps(found[0])))
+            return replace(measure, values=self._stored("plain", plain.dumps(found.values)))
         return measure
 
     def _output(self, data: bytes) -> Kept | None:

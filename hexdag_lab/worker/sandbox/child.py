@@ -26,7 +26,7 @@ from ...core.runs.value import Kept
 from ..execute import Services, execute
 from ..failures import failure_of
 from ..measure import numbers_of
-from ..results import plain, values
+from ..results import plain, preview, values
 from ..results.original import Handle
 from ..ship import Loaded, RunCode, run_code, source_in
 from ..surroundings.settings import WorkerSettings
@@ -66,8 +66,8 @@ def _detach(server: int, channel: int, stdout: int, stderr: int) -> None:
     """Keep nothing of the server, and die with it."""
     os.setpgid(0, 0)
     signal.set_wakeup_fd(-1)
-    for number in (signal.SIGCHLD, signal.SIGTERM):
-        signal.signal(number, signal.SIG_DFL)
+    signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
     if sys.platform == "linux":
         prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
         with suppress(OSError):  # if the machine runs out of memory, the kernel takes this process first
@@ -104,7 +104,7 @@ def _enter(job: Job, folder: Path) -> None:
             resource.setrlimit(resource.RLIMIT_FSIZE, (MOST_FILE, MOST_FILE))
         sys.dont_write_bytecode = True
         sys.meta_path.append(EditableFinder())
-        confine(path_rules(confined.sandbox, job.read, job.hidden, str(folder)), network=confined.sandbox.network)
+        confine(path_rules(confined.sandbox, job.read, job.hidden, folder), network=confined.sandbox.network)
         libraries.avoid_shared_folder()
     libraries.reseed()
     WorkerSettings().apply(job.settings)
@@ -144,6 +144,8 @@ class _Reply:
         self._blobs: dict[str, bytes] = {}
 
     def run(self) -> None:
+        if self._confined.look:
+            preview.show_more()
         run_code.set(RunCode("", _remember_source))
         world = Services("", self._blobs.__getitem__, self._keep, _no_graph, lambda work: None, hold=self._hold)
         task = self._job.task._replace(timeout=None, durable=False, in_notebook=True, site=None, files=())
@@ -157,7 +159,11 @@ class _Reply:
     def _hold(self, value: Any) -> Handle:
         """Measure and encode the result, before a preview can change it."""
         if self._confined.metric is not None:
-            self._numbers = plain.dumps(tuple(numbers_of(value, self._confined.metric)))
+            numbers, self._report["index"] = numbers_of(value, self._confined.metric)
+            if isinstance(numbers, float):
+                self._report["number"] = numbers
+            else:
+                self._numbers = numbers.tobytes()
         self._report["codec"], self._result = _encoded(None if self._confined.look else value, self._confined.plain)
         if len(self._result) > MOST_RESULT:
             text = f"its result has {len(self._result) / GB:.1f} GB, and a study takes at most {MOST_RESULT // GB} GB"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import _multiprocessing
 import ctypes
 import mmap
 import multiprocessing
@@ -43,7 +42,8 @@ def reseed() -> None:
 
 def avoid_shared_folder() -> None:
     """In a confined child: work without /dev/shm, where other programs keep their data."""
-    _multiprocessing.SemLock = _unnamed(_multiprocessing.SemLock)  # type: ignore[misc]  # replaced on purpose
+    native: Any = import_module("_multiprocessing")
+    native.SemLock = _unnamed(native.SemLock)
     multiprocessing.set_start_method("fork", force=True)
     on_import("joblib.parallel", _use_threads)
 

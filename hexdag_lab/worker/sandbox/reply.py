@@ -22,10 +22,10 @@ from .job import SIZES
 
 MOST_REPORT = 1_000_000  #: bytes
 _ALLOW = (
-    "the code runs in a sandbox, which lets it write only to tempfile.gettempdir(); the owner can allow more with "
-    "hx.Sandbox(read=[...]) or hx.Sandbox(network=True)"
+    "the code runs in a sandbox, where it can write only to tempfile.gettempdir(); the owner can allow files with "
+    "hx.Sandbox(read=[...]), and the network with hx.Sandbox(network=True)"
 )
-_FULL = "the worker's disk is full; free some space, or set TMPDIR to another disk"
+_FULL = "the disk is full; free some space for the lab's blobs and the worker's temporary folder"
 #: by words of the operating system, which libraries repeat in errors of their own
 _HINTS = {
     "Permission denied": _ALLOW,
@@ -36,11 +36,16 @@ _HINTS = {
 
 
 class ChildReport(Checked):
-    """How a child says that its attempt has ended. `message` is the reason of a failure or of a skip."""
+    """How a child says that its attempt has ended.
+
+    `message` is the reason of a failure or of a skip. `number` is the score, unless that is a sequence with `index`.
+    """
 
     end: Literal["succeeded", "failed", "skipped"]
     seconds: float = Field(ge=0)
     codec: Literal["json", "plain", "pickle"] = "pickle"
+    number: float | None = None
+    index: str = ""
     kind: Annotated[SafeText, Field(max_length=MAX_DETAIL)] = ""
     message: SafeText = ""
     trace: SafeText = ""

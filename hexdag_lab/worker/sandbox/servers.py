@@ -41,12 +41,12 @@ class WarmServer:
             "USER": "sandbox",
         }
         try:
-            with theirs, (self.folder / "log").open("wb") as log:
+            with theirs:
                 self.process = subprocess.Popen(
                     command(f"{__package__}.server", "main", str(self.folder), str(os.getpid()), *preload),
-                    stdin=theirs,
+                    stdin=theirs.fileno(),
                     stdout=subprocess.DEVNULL,
-                    stderr=log,
+                    stderr=subprocess.DEVNULL,
                     cwd=self.folder,
                     env=environment,
                     start_new_session=True,
