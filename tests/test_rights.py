@@ -174,6 +174,7 @@ OVER_MCP: dict[str, list[Any]] = {
     "outcome": [("r/p3",)],
     "propose": [("why not", [{"do": "add extra", "name": "new1", "after": ["load"], "params": {"depth": 7}}])],
     "propose_code": [("mine", "def mine(load): return 7", "why not")],
+    "edit": [("why not", None, {"fit": {"depth": 7}})],
     "set_params": [("fit", {"depth": 7}, "why not")],
     "ask": [("Why?", "why not")],
     "retry": [("why not",)],

@@ -7,7 +7,7 @@ builds that from what is known to be harmless, so a new kind of preview is hidde
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
@@ -15,9 +15,11 @@ from ..core.base.frozen import FrozenDict
 from ..core.machine import events as ev
 from ..core.machine.explain.story import story
 from ..core.machine.explain.why import why
+from ..core.runs.run import NodeState
 from ..lab import Run
+from ..runtime.publish.run_view import Read
 from ..worker.metrics import VALUE
-from ..worker.results.preview import TEXT, Preview
+from ..worker.results.preview import TEXT, Preview, parts_of
 
 #: a word that marks the key of a dict as the name of a metric
 _METRIC = re.compile(
@@ -45,6 +47,17 @@ class AssistantView:
     def preview(self, node: str) -> Preview:
         """The preview of a node's result."""
         return self._shown(node, self.view.result_preview(node))
+
+    def figures(self, node: str, read: Read) -> list[str]:
+        """The pictures that a node has returned or displayed, as PNG files in base64. They show data."""
+        rec, spec = self.view.state.nodes.get(node), self.view.dag.nodes.get(node)
+        if not self._rows or rec is None or spec is None or spec.preview is False:
+            return []
+        found = list(_pictures(self.preview(node)))
+        if rec.state is NodeState.SUCCEEDED and rec.output is not None and rec.output.codec == "json":
+            displays = [item.get("data", {}) for item in read(node, rec.fence, rec.output) if not item.get("result")]
+            found += [data["image/png"] for data in displays if "image/png" in data]
+        return found
 
     def metrics(self) -> dict[str, Mapping[str, float]]:
         """The metrics of all nodes."""
@@ -142,6 +155,13 @@ class AssistantView:
         if node not in self._sources:
             self._sources[node] = self.run.source(node)
         return bool(_NAME.fullmatch(key) and re.search(rf"(?<!\w){re.escape(key)}(?!\w)", self._sources[node]))
+
+
+def _pictures(preview: Preview) -> Iterator[str]:
+    if preview.kind == "image":
+        yield preview.data["base64"]
+    for _, part in parts_of(preview):
+        yield from _pictures(part)
 
 
 def _is_usual_metric(name: str) -> bool:

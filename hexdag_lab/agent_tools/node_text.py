@@ -10,13 +10,13 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Literal
 
 from ..agents.prompt_context import TOKENS, WORDS, framed, framed_lines, node_line, tokens_of
-from ..core.dag.code.secrets import masked_code
-from ..core.dag.code_text import is_text, undecorated
 from ..core.machine.explain.outdated import outdated
 from ..lab import Run
 from ..worker.failures import shortened
 from ..worker.results.preview import Preview, parts_of
 from .assistant_view import AssistantView
+from .fixes import for_tools
+from .source_text import function_text
 
 NodePart = Literal["error", "source", "inputs", "result", "metrics", "log", "story"]
 BRIEF: tuple[NodePart, ...] = ("error", "inputs", "result", "metrics")  #: the default parts
@@ -32,7 +32,7 @@ def node_text(run: Run, name: str, parts: Sequence[NodePart] = (), tokens: int =
     head += f"\nattempt {node.attempt}, {node.seconds:.1f} s, since version {node.version}"
     reason = outdated(view.state).get(name) or (seen.why(name) if rec is not None else "")
     if reason and not node.failure:
-        head += f"\nwhy: {framed(reason, f'state of {name}')}"
+        head += f"\nwhy: {framed(for_tools(reason), f'state of {name}')}"
     told, left = [head], max(0, tokens - tokens_of(head))
     wanted = list(dict.fromkeys(parts or BRIEF))
     for place, part in enumerate(wanted):
@@ -55,8 +55,7 @@ def _error(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
 
 
 def _source(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
-    text, spec = undecorated(seen.run.source(name)), seen.view.dag.nodes.get(name)
-    text = text if spec is not None and is_text(spec) else masked_code(text)
+    text = function_text(seen.run, name)
     return framed_lines(text, f"source of {name}", tokens) if text else ""
 
 

@@ -4,44 +4,61 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ..agents.prompt_context import framed
+from ..agents.prompt_context import framed, framed_lines
 from ..core.dag.conflict import Conflict
 from ..core.machine.state import RunState
 from ..core.runs.metrics import objective_of
 from ..core.runs.run import SETTLED, NodeState
+from ..core.votes.ballot import Ballot, Choice
 from ..core.votes.proposal import Proposal, ProposalState
 from ..runtime.publish.receipts import receipt
+from ..runtime.publish.results_shown import Receipt
 from ..runtime.publish.run_view import RunView
+from .fixes import for_tools
+from .pages import WHOLE
 
 MOST_NODES = 20
 
 
 class OutcomeText(NamedTuple):
-    """`decided`: the vote is over;  `done`: nothing more comes of it by itself;  `text`: the same in sentences."""
+    """What has come of a proposal.
+
+    Attributes:
+        decided: Whether the vote is over.
+        done: Whether nothing more comes of it by itself.
+        text: The same in sentences, with the votes and their whole reasons.
+        requests: The requests for changes, while it is open.
+    """
 
     decided: bool
     done: bool
     text: str
+    requests: tuple[Ballot, ...] = ()
 
 
-def outcome_of(state: RunState, proposal: Proposal) -> OutcomeText:
-    """The result of a proposal so far."""
+def outcome_of(state: RunState, proposal: Proposal, viewer: str | None = None) -> OutcomeText:
+    """The result of a proposal so far, with the ballots that `viewer` may see."""
+    ballots = [ballot for ballot in proposal.seen_by(viewer or proposal.by, state.policy) if ballot.present]
+    ballots = [ballot for ballot in ballots if ballot.choice is not Choice.SEALED]
+    votes = [_vote(ballot) for ballot in ballots]
     if not proposal.terminal:
         needs = ", ".join(proposal.tally(state.policy, state.at).needs) or "nobody in particular"
         text = f"{proposal.id} is {proposal.state}: it waits for {needs}"
-        if isinstance(conflict := proposal.changeset.rebase(state.dag), Conflict):
-            return OutcomeText(False, True, f"{text}, but does not fit version {state.version} any more: {conflict}")
-        return OutcomeText(False, False, text)
-    votes = [f"{ballot.voter} said {ballot.choice.value} {framed(ballot.reason, ballot.voter)}"
-             for ballot in proposal.ballots if ballot.present]  # fmt: skip
-    text = f"{proposal.id} is {proposal.state}: {framed(proposal.why, 'the lab')}"
-    text = "; ".join([text, *votes])
+        if misfit := isinstance(conflict := proposal.changeset.rebase(state.dag), Conflict):
+            text += f", but does not fit version {state.version} any more: {conflict}"
+        requests = tuple(ballot for ballot in ballots if ballot.choice is Choice.REQUEST_CHANGES)
+        return OutcomeText(False, misfit, "; ".join([text, *votes]), requests)
+    plain = votes and proposal.state is ProposalState.APPLIED  # the votes say why
+    why = "" if plain else f": {framed(for_tools(proposal.why), 'the lab')}"
+    text = "; ".join([f"{proposal.id} is {proposal.state}{why}", *votes])
     if proposal.state is not ProposalState.APPLIED or proposal.version is None:
         return OutcomeText(True, True, text)
     if state.version < proposal.version:  # a reader of the journal sees this between two events
         return OutcomeText(True, False, text)
     ran = started_by(state, proposal)
     done = all(state.nodes[name].state in SETTLED for name in ran)
+    if len(ran) > MOST_NODES:
+        ran.sort(key=lambda name: state.nodes[name].state is not NodeState.FAILED)
     told = [_node(state, name) for name in ran[:MOST_NODES]]
     more = [f"and {len(ran) - MOST_NODES} more"] if len(ran) > MOST_NODES else []
     return OutcomeText(
@@ -49,13 +66,13 @@ def outcome_of(state: RunState, proposal: Proposal) -> OutcomeText:
     )
 
 
-def with_objective(outcome: OutcomeText, view: RunView, proposal: Proposal) -> OutcomeText:
-    """The outcome of a proposal whose work has ended, with the run's objective before and after."""
+def receipt_of(outcome: OutcomeText, view: RunView, proposal: Proposal) -> Receipt | None:
+    """The receipt of a proposal whose work has ended, if the run has an objective with a value."""
     number = proposal.version
     if not outcome.done or number is None or objective_of(view.version(number).dag) is None:
-        return outcome
-    change = receipt(view, number).change
-    return outcome._replace(text=f"{outcome.text}; {change}") if change else outcome
+        return None
+    found = receipt(view, number)
+    return found if found.change else None
 
 
 def started_by(state: RunState, proposal: Proposal) -> list[str]:
@@ -64,6 +81,13 @@ def started_by(state: RunState, proposal: Proposal) -> list[str]:
     first = [] if effect is None else [n for n in (*effect.start, *effect.restart, *effect.rerun) if n in state.dag]
     names = {*first, *state.dag.below(*first)} & state.nodes.keys()
     return sorted(names, key=lambda name: (state.dag.level(name), name))
+
+
+def _vote(ballot: Ballot) -> str:
+    said, reason = f"{ballot.voter} said {ballot.choice.value}", ballot.reason.strip()
+    if "\n" in reason:
+        return f"{said} {framed_lines(reason, ballot.voter, WHOLE + 4 * len(reason))}"
+    return f"{said} {framed(reason, ballot.voter, len(reason))}" if reason else said
 
 
 def _node(state: RunState, name: str) -> str:

@@ -3,40 +3,61 @@
 If the lab refuses a request, or it does not fit the schema, the result is `{"accepted": false, "problems": [...]}`.
 Each problem is a sentence, so that the agent can correct the request and retry. Other errors are raised. Text from
 others is marked as untrusted, as in the lab's own prompts. No tool runs code or reads a file.
+
+These functions return whole answers. Agents reach them through `tools.call`, which checks arguments and makes pages.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
+from dataclasses import replace
 from itertools import count
-from typing import Any
+from math import isfinite
+from typing import Annotated, Any
 
-from pydantic import ValidationError
+from pydantic import Field, ValidationError
 
-from ..agents.answers import BallotAnswer, change_form, change_of
+from ..agents.answers import ADD, BallotAnswer, change_form, change_of
 from ..agents.prompt_context import TOKENS, brief, framed, framed_lines, neighbourhood, proposal_text
 from ..core.base.errors import DagError, HexdagError, Refused
+from ..core.base.frozen import FrozenDict
 from ..core.base.limits import MOST_CALLS, RateLimit
-from ..core.dag.changeset import Changeset
+from ..core.dag.changeset import Changeset, Handling
+from ..core.machine.explain.diffs import versions_diff
+from ..core.machine.state import RunState
+from ..core.votes.ballot import Ballot
 from ..core.votes.proposal import ProposalState
 from ..lab import Lab, ProposalHandle, Run
 from ..lab.agents.invitation import Guest
+from ..lab.agents.shared_catalog import shared_catalog
+from ..lab.lab import connection_of
 from ..lab.question import QuestionHandle
+from ..lab.source_change import TextEditor, stored_functions
+from ..runtime.publish.results_shown import Receipt
 from ..worker.question_node import question as ask_node
 from .assistant_view import AssistantView
+from .fixes import for_tools, problem_of, with_fix
 from .node_text import NodePart, metrics_text, node_text
-from .outcome import OutcomeText, outcome_of, with_objective
+from .outcome import OutcomeText, outcome_of, receipt_of
+from .pages import WHOLE, compact, size_of
+from .source_text import source_text
 
 GOING_ON = ("RUNNING", "PAUSED")
 VIA = "mcp"
 LONGEST_QUESTION = 2000  #: characters
 SHORT = 200  #: characters of a line in a story
-LEAST_TOKENS, MOST_TOKENS = 500, 20_000  #: of one answer
-MOST_VERSIONS = 20
+MOST_FIGURES = 4  #: in one answer
 WAIT = 45.0  #: seconds for an outcome; most clients give a tool a minute
+STEPS = (
+    {"do": "add OPERATION", "name": "new1", "after": ["NODE"], "params": {}},
+    {"do": "remove_node", "name": "NODE"},
+    {"do": "add_edge", "up": "NODE", "down": "new1"},
+    {"do": "remove_edge", "up": "NODE", "down": "NODE"},
+)
+ChoiceWord = Annotated[str, Field(json_schema_extra={"enum": ["approve", "reject", "abstain", "request_changes"]})]
 
 
 class Toolbox:
@@ -49,7 +70,8 @@ class Toolbox:
     def __init__(self, lab: Lab, agent: str, guest: Guest | None = None, rows: bool = False) -> None:
         self._lab, self.agent, self._with_rows = lab, agent, rows
         self._guest, self._calls = guest, RateLimit(MOST_CALLS)
-        self._told: dict[str, OutcomeText | None] = {}  # its proposals whose end has not been reported to it yet
+        self._told: dict[str, OutcomeText] = {}  # its proposals whose end has not been reported to it yet
+        self._requests: dict[str, tuple[Ballot, ...]] = {}  # the requests for changes that it has read
 
     def enter(self) -> None:
         """To be called before each use of a tool. Raises `Refused` for too many, and what `Guest.admit` does."""
@@ -72,23 +94,30 @@ class Toolbox:
         if self._guest is not None:
             self._guest.join(run.id)
 
-    def news(self) -> list[str]:
-        """News of its proposals since the last call."""
+    def news(self, tokens: int = WHOLE) -> list[str]:
+        """News of its proposals since the last call. What exceeds `tokens` is only announced, or waits."""
         found = []
         for id_, before in list(self._told.items()):
-            now = self._outcome(id_)
-            if (now.decided or now.done) and (before is None or now[:2] != before[:2]):
-                found.append(now.text)
+            now, _ = self._outcome(id_)
+            if (now.decided, now.done, now.requests) != (before.decided, before.done, before.requests):
+                texts = (now.text, f"{id_} has news: call `outcome`")
+                if (text := next((text for text in texts if size_of(text) < tokens), None)) is None:
+                    continue
+                found.append(text)
+                tokens -= size_of(text) + 1
+                if text == now.text:
+                    self._requests[id_] = now.requests
             self._heard(id_, now)
         return found
 
-    def _outcome(self, proposal: str) -> OutcomeText:
-        view = self._lab.open_run(proposal.rpartition("/")[0]).view.seen_by(self.agent)
+    def _outcome(self, proposal: str) -> tuple[OutcomeText, Receipt | None]:
+        view = self._run_of(proposal).view.seen_by(self.agent)
         state = view.state
         if proposal not in state.proposals:
-            raise Refused(f"there is no proposal {proposal!r}", rule="unknown-proposal", fix="see `inbox`")
-        found = state.proposals[proposal]
-        return with_objective(outcome_of(state, found), view, found)
+            raise _unknown(proposal)
+        now = outcome_of(state, state.proposals[proposal], self.agent)
+        receipt = receipt_of(now, view, state.proposals[proposal])
+        return now._replace(text=f"{now.text}; {receipt.change}") if receipt else now, receipt
 
     def _heard(self, proposal: str, now: OutcomeText) -> None:
         if now.done:
@@ -101,193 +130,267 @@ class Toolbox:
         words = ("id", "status", "version", "done", "nodes", "open")
         return {"runs": [{word: getattr(row, word) for word in words} for row in self._lab.runs()], "you": self.agent}
 
-    def get_dag(self, run: str = "", focus: str = "", depth: int = 2, tokens: int = TOKENS) -> dict[str, Any]:
-        """A run's graph as text within a budget of tokens; with `focus`, the nodes within `depth` steps of that node.
-
-        run: default, the latest that is going on."""
-        state = self._run(run).view.state
-        text = neighbourhood(state, focus, depth, tokens) if focus else brief(state, tokens=tokens)
+    def get_dag(self, run: str = "", focus: str = "", depth: int = 2) -> dict[str, Any]:
+        """A run's graph; with `focus`, the nodes within `depth` steps of that node."""
+        found = self._run(run)
+        state = found.view.state
+        if focus:
+            found.node(focus)  # raises if there is none
+        text = neighbourhood(state, focus, depth, WHOLE) if focus else brief(state, tokens=WHOLE)
         return {"run": state.run, "version": state.version, "text": text}
 
+    def source(self, node: str = "", run: str = "") -> dict[str, Any]:
+        """The code of a node or a helper, or of all nodes, with the helpers, constants and imports that it uses."""
+        found = self._run(run)
+        text = source_text(found, node, connection_of(self._lab).names.of(found.id))
+        return {"run": found.id, "version": found.view.state.version, "text": text}
+
     def diff(self, old: int, new: int, run: str = "") -> dict[str, Any]:
-        """What differs between two versions of a run: nodes and edges added, removed and changed."""
-        found = self._run(run).view.diff(old, new)
+        """What differs between two versions of a run: nodes, edges, and the diff of code and parameters."""
+        view = self._run(run).view
+        found = view.diff(old, new)
         parts = ("added", "removed", "changed", "edges_added", "edges_removed")
-        return {part: [list(x) if isinstance(x, tuple) else x for x in getattr(found, part)] for part in parts}
+        names = {part: [list(x) if isinstance(x, tuple) else x for x in getattr(found, part)] for part in parts}
+        earlier = stored_functions(connection_of(self._lab).shipping)
+        text = versions_diff(view.state, old, new, values=self._rows, earlier=earlier).text
+        return {**names, "text": framed_lines(text, "diff", WHOLE)}
 
     def why(self, node: str, run: str = "") -> dict[str, Any]:
         """Where a node is, why it does not move (null while it does), and what has happened to it."""
         found = self._seen(self._run(run))
         seen = found.view.node(node)
-        story = [framed(line, f"story of {node}", SHORT) for line in found.story(node)[-20:]]
+        story = [framed(line, f"story of {node}", SHORT) for line in found.story(node)]
         why = found.why(node) if seen.why else None
+        why = why and for_tools(why)
         return {"node": node, "state": str(seen.state), "why": why, "attempt": seen.attempt, "story": story}
 
     def node(
         self, node: str, parts: list[NodePart] | None = None, run: str = "", tokens: int = TOKENS
     ) -> dict[str, Any]:
-        """A node as a colleague would see it: its state, error, inputs, result and metrics, in short.
-
-        `parts`: of error, source, inputs, result, metrics, log and story, these in full, as far as `tokens` go."""
+        """A node's state, error, inputs, result, figures and metrics, in short; or the given `parts` in full."""
         found = self._run(run)
-        text = node_text(found, node, parts or (), min(max(tokens, LEAST_TOKENS), MOST_TOKENS), self._rows)
-        return {"run": found.id, "node": node, "state": str(found.view.node(node).state), "text": text}
+        text = node_text(found, node, parts or (), tokens * 3 // 4, self._rows)  # JSON takes the rest
+        answer = {"run": found.id, "node": node, "state": str(found.view.node(node).state), "text": text}
+        if parts and "result" not in parts:
+            return answer
+        figures = self._seen(found).figures(node, connection_of(self._lab).client.reader(found.id))
+        return {**answer, "images": figures[:MOST_FIGURES]} if figures else answer
 
-    def metrics(self, run: str = "", tokens: int = TOKENS) -> dict[str, Any]:
+    def metrics(self, run: str = "") -> dict[str, Any]:
         """The numbers that matter, by node."""
         found = self._run(run)
-        text = metrics_text(self._seen(found).metrics(), min(tokens, MOST_TOKENS))
-        return {"run": found.id, "text": text or "there are none yet"}
+        return {"run": found.id, "text": metrics_text(self._seen(found).metrics(), WHOLE) or "there are none yet"}
 
     def versions(self, run: str = "") -> dict[str, Any]:
-        """The latest versions of a run's graph, the last one last: who made them, why, and by which proposal."""
+        """The versions of a run's graph, the latest last: who made them, why, and by which proposal."""
         found = self._run(run)
-        latest = found.versions[-MOST_VERSIONS:]
         told = [
             {"version": v.number, "by": v.by, "reason": framed(v.reason, v.by, SHORT), "proposal": v.proposal or ""}
-            for v in latest
+            for v in found.versions
         ]
-        return {"run": found.id, "versions": told}
+        return {"run": found.id, "latest": len(told), "versions": told}
 
-    def compare(self, a: int | str, b: int | str = "", run: str = "", tokens: int = TOKENS) -> dict[str, Any]:
+    def compare(self, a: int | str, b: int | str = "", run: str = "") -> dict[str, Any]:
         """The differences in graph, parameters, metrics and results.
 
         `a` and `b` are two versions (numbers) or two nodes (names). With only `a`, the id of another run, this run is
         compared with that one."""
         found = self._run(run)
         other = (self._lab.open_run(str(a)),) if b == "" else (_number(a), _number(b))
-        return {
-            "run": found.id,
-            "text": framed_lines(self._seen(found).compare(*other), "comparison", min(tokens, MOST_TOKENS)),
-        }
+        return {"run": found.id, "text": framed_lines(self._seen(found).compare(*other), "comparison", WHOLE)}
 
     def outcome(self, proposal: str, seconds: float = WAIT) -> dict[str, Any]:
-        """The result of a proposal: the votes, and how the nodes ended that it started.
+        """Wait for a proposal's vote and for the nodes that it starts, or for a request for changes.
 
-        Waits for these, at most `seconds`. If it is not `done` by then, call it again or do something else: each
-        answer includes the `news` of your proposals."""
+        Returns the votes with their reasons, how the nodes ended, and the objective before and after."""
         done = self.done(proposal)
         with suppress(TimeoutError):
             done.result(seconds)
         done.cancel()
-        now = self._outcome(proposal)
+        now, receipt = self._outcome(proposal)
         self._heard(proposal, now)
-        return {"proposal": proposal, "decided": now.decided, "done": now.done, "text": now.text}
+        self._requests[proposal] = now.requests
+        answer: dict[str, Any] = {"proposal": proposal, "decided": now.decided, "done": now.done, "text": now.text}
+        if receipt is not None:
+            before, after = (_rounded(value) for value in (receipt.before, receipt.after))
+            answer["objective"] = {"metric": receipt.metric, "before": before, "after": after}
+        if now.requests or (now.done and not now.decided):
+            answer["next"] = f"its author revises it by proposing with in_reply_to={proposal!r}, or calls `withdraw`"
+        elif not now.done:
+            answer["next"] = "call `outcome` again, or do other work: later answers bring its `news`"
+        return answer
 
     def done(self, proposal: str) -> Future[Any]:
-        """A future that ends when nothing more will happen to a proposal automatically."""
+        """A future that ends when nothing more will happen to a proposal automatically, or changes are requested."""
         self._outcome(proposal)  # raises if there is none
-        feed = self._lab.feed(proposal.rpartition("/")[0])
-        found: Future[Any] = feed.until(lambda state: outcome_of(state, state.proposals[proposal]).done)
+        read = set(self._requests.get(proposal, ()))
+
+        def has_news(state: RunState) -> bool:
+            now = outcome_of(state, state.proposals[proposal], self.agent)
+            return now.done or not read.issuperset(now.requests)
+
+        found: Future[Any] = self._lab.feed(proposal.rpartition("/")[0]).until(has_news)
         return found
 
     def inbox(self) -> dict[str, Any]:
         """Open proposals of all runs: the change as the lab computes it, the checks, and who is still needed. And the
-        questions of nodes, which `answer` answers."""
+        questions of nodes, which `answer` answers. `proposal` has the whole of a long diff."""
         waiting = self._lab.inbox()
-        found = [self._shown(handle.id) for handle in waiting if handle.kind != "question"]
+        found = [self._listed(handle.id) for handle in waiting if handle.kind != "question"]
         asking = [(h, self._lab.open_run(h.id.rpartition("/")[0])) for h in waiting if isinstance(h, QuestionHandle)]
         return {"proposals": found, "questions": [_asked(handle, self._seen(run)) for handle, run in asking]}
 
     def proposal(self, proposal: str) -> dict[str, Any]:
-        """One proposal, open or decided."""
-        return self._shown(proposal)
+        """One proposal, open or decided, with its whole diff and its votes."""
+        return {**self._shown(proposal, WHOLE), "outcome": self._outcome(proposal)[0].text}
 
-    def propose(self, reason: str, steps: list[dict[str, Any]], run: str = "") -> dict[str, Any]:
-        """Propose a change to a run, built from the catalog: see `catalogue` for the form of the steps.
+    def propose(self, reason: str, steps: list[dict[str, Any]], run: str = "", in_reply_to: str = "") -> dict[str, Any]:
+        """Propose to add nodes of the catalog, remove nodes, or change edges. `catalogue` has the form of the steps."""
 
-        It is checked, and then put to the vote; nothing happens before it is approved."""
-        target = self._run(run)
-        operations = self._lab.catalog.operations
+        def make(target: Run) -> ProposalHandle:
+            operations = shared_catalog(connection_of(self._lab)).operations
+            answer = change_form(operations, sorted(target.dag.nodes)).model_validate({"reason": "", "steps": steps})
+            change = change_of(answer, target.dag, operations)
+            if isinstance(change, list):
+                raise DagError("; ".join(change))
+            handling = {**change.handling, **dict.fromkeys(change.removed, Handling("restart", "keep"))}
+            change = replace(change, handling=FrozenDict(handling))
+            return target.propose(change, by=self.agent, reason=reason, in_reply_to=in_reply_to)
+
         try:
-            form = change_form(operations, sorted(target.dag.nodes))
-            answer = form.model_validate({"reason": reason, "steps": steps})
+            return self._proposed(run, make)
         except ValidationError as error:
-            return _problems(*map(_sentence, error.errors(include_url=False)))
-        change = change_of(answer, target.dag, operations)
-        if isinstance(change, list):
-            return _problems(*change)
-        return self._proposed(target, lambda: target.propose(change, by=self.agent, reason=reason))
+            found = error.errors(include_url=False)
+            return problems(*(f"{sentence(one)}; `catalogue` has the form of the steps" for one in found))
 
     def propose_code(
-        self, node: str, source: str, reason: str, after: list[str] | None = None,
-        params: dict[str, Any] | None = None, run: str = "",
-    ) -> dict[str, Any]:  # fmt: skip
-        """Propose new code for a node, or a new node: Python text that defines the function `node(…)`.
+        self,
+        node: str,
+        source: str,
+        reason: str,
+        after: list[str] | None = None,
+        params: dict[str, Any] | None = None,
+        run: str = "",
+        in_reply_to: str = "",
+    ) -> dict[str, Any]:
+        """Propose code for a node or a new node: Python text that defines the function `node`, without decorators.
 
-        Start from the text that `node` shows as its source, change what has to change, and leave out decorators. It can
-        use the owner's functions, imports and plain constants, and add helpers under new names. If it also defines the
-        functions of other nodes, these change too. A parameter named like another node gets its result.
-        `after`: further nodes that a new node comes after; `params`: values for its other parameters.
-        A person sees the diff and decides. Then only this node runs again, and what depends on it."""
-        target = self._run(run)
+        It can use the names that `source` shows, and add helpers under new names. A parameter named like a node gets
+        its result. `params`: values for the others; `after`: further nodes that a new node waits for."""
         return self._proposed(
-            target, lambda: target.rewrite(node, source, by=self.agent, reason=reason, after=after or (), params=params)
+            run,
+            lambda target: target.rewrite(
+                node, source, by=self.agent, reason=reason, after=after or (), params=params, in_reply_to=in_reply_to
+            ),
         )
 
-    def set_params(self, node: str, params: dict[str, Any], reason: str, run: str = "") -> dict[str, Any]:
+    def edit(
+        self,
+        reason: str,
+        code: dict[str, str] | None = None,
+        params: dict[str, dict[str, Any]] | None = None,
+        remove: list[str] | None = None,
+        run: str = "",
+        in_reply_to: str = "",
+    ) -> dict[str, Any]:
+        """Propose to change, add and remove several nodes at once, also finished ones.
+
+        `code`: text by node, as for `propose_code`; `params`: values by node and parameter."""
+        return self._proposed(
+            run,
+            lambda target: target.edit(
+                code=code, params=params, remove=remove or (), by=self.agent, reason=reason, in_reply_to=in_reply_to
+            ),
+        )
+
+    def set_params(
+        self, node: str, params: dict[str, Any], reason: str, run: str = "", in_reply_to: str = ""
+    ) -> dict[str, Any]:
         """Propose other values for parameters of a node, which then runs again, with what depends on it."""
-        target = self._run(run)
-        return self._proposed(target, lambda: target.set_params(node, params, by=self.agent, reason=reason))
 
-    def retry(self, reason: str, node: str = "", run: str = "") -> dict[str, Any]:
+        def make(target: Run) -> ProposalHandle:
+            editor = TextEditor(target.state, connection_of(self._lab).shipping, {}, by_owner=False)
+            values = editor.values(node, params)
+            return target.set_params(node, values, by=self.agent, reason=reason, in_reply_to=in_reply_to)
+
+        return self._proposed(run, make)
+
+    def retry(self, reason: str, node: str = "", run: str = "", in_reply_to: str = "") -> dict[str, Any]:
         """Propose that a node runs again that has failed or was cancelled; default: all of them."""
-        target = self._run(run)
-        return self._proposed(target, lambda: target.retry(node or None, by=self.agent, reason=reason))
+        return self._proposed(
+            run, lambda target: target.retry(node or None, self.agent, reason, in_reply_to=in_reply_to)
+        )
 
-    def rerun(self, node: str, reason: str, run: str = "") -> dict[str, Any]:
+    def rerun(self, node: str, reason: str, run: str = "", in_reply_to: str = "") -> dict[str, Any]:
         """Propose that a node runs again that has a result."""
-        target = self._run(run)
-        return self._proposed(target, lambda: target.rerun(node, by=self.agent, reason=reason))
+        return self._proposed(run, lambda target: target.rerun(node, self.agent, reason, in_reply_to=in_reply_to))
 
-    def revert(self, to: int, reason: str, run: str = "") -> dict[str, Any]:
+    def revert(self, to: int, reason: str, run: str = "", in_reply_to: str = "") -> dict[str, Any]:
         """Propose to go back to a version, with the results that it had: see `versions`."""
-        target = self._run(run)
-        return self._proposed(target, lambda: target.revert(to, by=self.agent, reason=reason))
+        return self._proposed(run, lambda target: target.revert(to, self.agent, reason, in_reply_to=in_reply_to))
 
     def ask(
-        self, question: str, reason: str, options: list[str] | None = None, to: list[str] | None = None, run: str = ""
+        self,
+        question: str,
+        reason: str,
+        options: list[str] | None = None,
+        to: list[str] | None = None,
+        run: str = "",
+        in_reply_to: str = "",
     ) -> dict[str, Any]:
         """Ask the people of a run: a new node whose result is the answer. It is proposed like any other node.
 
         `to`: who is to answer; default: any person. `node` shows the answer as its result."""
-        target = self._run(run)
-        people = [name for name, seat in target.agents.items() if seat.human]
-        name = next(name for number in count(1) if (name := f"question_{number}") not in target.dag)
 
-        def made() -> ProposalHandle:
+        def make(target: Run) -> ProposalHandle:
+            people = [name for name, seat in target.agents.items() if seat.human]
+            name = next(name for number in count(1) if (name := f"question_{number}") not in target.dag)
             asked = ask_node(name, question[:LONGEST_QUESTION], options, to=to or people)
-            return target.propose(Changeset.on(target.dag).add_node(asked), by=self.agent, reason=reason)
+            change = Changeset.on(target.dag).add_node(asked)
+            return target.propose(change, by=self.agent, reason=reason, in_reply_to=in_reply_to)
 
-        return self._proposed(target, made)
+        return self._proposed(run, make)
 
-    def _proposed(self, run: Run, make: Callable[[], ProposalHandle]) -> dict[str, Any]:
-        """Create a proposal, and return the problems with it."""
+    def _proposed(self, run: str, make: Callable[[Run], ProposalHandle]) -> dict[str, Any]:
+        """Create a proposal, and return its state or the problems with it."""
+        target = self._run(run)
         try:
-            self._join(run)
-            made = make()
+            self._join(target)
+            made = make(target)
         except (Refused, DagError) as error:
-            return _problems(str(error))
+            return problems(problem_of(error))
         if made.state is ProposalState.REJECTED and (failed := [check for check in made.checks if not check.ok]):
-            return {**_problems(*(f"{check.message}; {check.fix}" for check in failed)), "proposal": made.id}
-        self._heard(made.id, self._outcome(made.id))
-        return {"accepted": True, **self._shown(made.id)}
+            return {**problems(*(with_fix(one.message, one.rule, one.fix) for one in failed)), "proposal": made.id}
+        now, _ = self._outcome(made.id)
+        self._heard(made.id, now)
+        return {"accepted": True, **self._state(made.id), "text": now.text}
 
-    def vote(self, proposal: str, choice: str, reason: str, seen: str) -> dict[str, Any]:
-        """Vote: approve, reject, abstain or request_changes, with a reason. `seen`: what `inbox` told with the
-        proposal, so that a ballot on what has been revised since does not count."""
+    def withdraw(self, proposal: str) -> dict[str, Any]:
+        """Take back one of your open proposals."""
         try:
-            answer = BallotAnswer.model_validate({"decision": choice, "reason": reason})
-        except ValidationError as error:
-            return _problems(*map(_sentence, error.errors(include_url=False)))
-        try:
-            self._join(self._lab.open_run(proposal.rpartition("/")[0]))
-            self._lab.vote(proposal, self.agent, answer.decision, answer.reason, VIA, seen=seen)
+            self._outcome(proposal)  # raises if there is none
+            self._lab.proposal(proposal).withdraw(self.agent)
         except Refused as error:
-            return _problems(str(error))
-        return {"accepted": True, **self._shown(proposal)}
+            return problems(problem_of(error))
+        self._told.pop(proposal, None)
+        return {"accepted": True, "proposal": proposal, "state": str(ProposalState.WITHDRAWN)}
 
-    def answer(self, question: str, value: Any, seen: int = 0) -> dict[str, Any]:
+    def vote(self, proposal: str, choice: ChoiceWord, reason: str, seen: str) -> dict[str, Any]:
+        """Vote on a proposal. `seen`: as `inbox` gave it, so that a ballot does not count for a later revision."""
+        try:
+            decision = BallotAnswer.model_validate({"decision": choice, "reason": ""}).decision
+        except ValidationError as error:
+            return problems(f"choice: {error.errors()[0]['msg']}")
+        try:
+            self._join(self._run_of(proposal))
+            self._lab.vote(proposal, self.agent, decision, reason, VIA, seen=seen)
+        except Refused as error:
+            return problems(problem_of(error))
+        return {"accepted": True, **self._state(proposal)}
+
+    def answer(
+        self, question: str, value: str | int | float | bool | list[Any] | dict[str, Any] | None, seen: int = 0
+    ) -> dict[str, Any]:
         """Answer a question of a node with one of its options, a text, or a value that fits its form, a JSON schema.
 
         `seen`: what `inbox` told with the question."""
@@ -295,21 +398,37 @@ class Toolbox:
             self._join(self._lab.open_run(question.rpartition("/")[0]))
             self._lab.answer(question, self.agent, value, VIA, seen)
         except Refused as error:
-            return _problems(str(error))
+            return problems(problem_of(error))
         return {"accepted": True, "question": question, "state": self._lab.question(question).state}
 
     def catalogue(self) -> dict[str, Any]:
-        """The operations that new nodes can be built from, and the JSON schema of a change of the latest run."""
-        operations: Sequence[Any] = self._lab.catalog.operations
+        """The operations that `propose` builds new nodes from, with their parameters, and the form of its steps."""
         listed = [
-            {"name": o.name, "doc": o.doc, "risk": o.risk, "cost": float(o.spec.cost), "needs": sorted(o.spec.requires)}
-            for o in operations
+            {
+                "name": one.name,
+                "do": f"{ADD}{one.name}",
+                "doc": one.doc,
+                "params": compact(one.model.model_json_schema()),
+                "risk": one.risk,
+                "cost": float(one.spec.cost),
+                "needs": sorted(one.spec.requires),
+            }
+            for one in shared_catalog(connection_of(self._lab)).operations
         ]
+        return {"operations": listed, "steps": list(STEPS)}
+
+    def change_schema(self) -> dict[str, Any] | None:
+        """The JSON schema of a change of the latest run; None without an active run."""
+        operations = shared_catalog(connection_of(self._lab)).operations
         try:
-            form = change_form(operations, sorted(self._run("").dag.nodes))
-        except HexdagError:  # there is no active run, or the catalog is empty
-            return {"operations": listed, "change": None}
-        return {"operations": listed, "change": form.model_json_schema()}
+            return change_form(operations, sorted(self._run("").dag.nodes)).model_json_schema()
+        except HexdagError:
+            return None
+
+    def _run_of(self, proposal: str) -> Run:
+        if not (run := proposal.rpartition("/")[0]):
+            raise _unknown(proposal)
+        return self._lab.open_run(run)
 
     def _run(self, run: str) -> Run:
         if run:
@@ -320,15 +439,23 @@ class Toolbox:
             raise Refused("there is no active run", rule="no-run", fix="pass run=, one of those that `runs` lists")
         return self._lab.open_run(found[-1])
 
-    def _shown(self, proposal: str) -> dict[str, Any]:
+    def _state(self, proposal: str) -> dict[str, Any]:
         handle = self._lab.proposal(proposal)
-        view = self._lab.open_run(proposal.rpartition("/")[0]).view.seen_by(self.agent)
-        found = view.state.proposals[proposal]
-        text = proposal_text(found, view.state, values=self._rows)
-        return {
-            "proposal": proposal, "state": str(handle.state), "text": text,
-            "tally": str(view.proposals[proposal].tally), "seen": handle.effect_digest or "", "why": handle.why,
-        }  # fmt: skip
+        return {"proposal": proposal, "state": str(handle.state), "seen": handle.effect_digest or ""}
+
+    def _listed(self, proposal: str) -> dict[str, Any]:
+        """A proposal in the inbox. Its author knows what it has sent."""
+        if self._lab.proposal(proposal).by != self.agent:
+            return self._shown(proposal)
+        return {**self._state(proposal), "text": self._outcome(proposal)[0].text}
+
+    def _shown(self, proposal: str, tokens: int = TOKENS) -> dict[str, Any]:
+        view = self._run_of(proposal).view.seen_by(self.agent)
+        if proposal not in view.state.proposals:
+            raise _unknown(proposal)
+        text = proposal_text(view.state.proposals[proposal], view.state, tokens, values=self._rows)
+        tally, why = str(view.proposals[proposal].tally), for_tools(self._lab.proposal(proposal).why)
+        return {**self._state(proposal), "text": text, "tally": tally, "why": why}
 
 
 def _asked(question: QuestionHandle, seen: AssistantView) -> dict[str, Any]:
@@ -337,13 +464,23 @@ def _asked(question: QuestionHandle, seen: AssistantView) -> dict[str, Any]:
     return {**about, "to": list(question.to), "seen": question.number}
 
 
-def _problems(*sentences: str) -> dict[str, Any]:
+def problems(*sentences: str) -> dict[str, Any]:
+    """Return the answer to a request that is refused."""
     return {"accepted": False, "problems": list(sentences)}
 
 
-def _sentence(error: Any) -> str:
+def sentence(error: Any) -> str:
+    """Return one of pydantic's errors as a sentence."""
     where = ".".join(str(part) for part in error["loc"])
     return f"{where}: {error['msg']}" if where else str(error["msg"])
+
+
+def _unknown(proposal: str) -> Refused:
+    return Refused(f"there is no proposal {proposal!r}", rule="unknown-proposal", fix="see `inbox`")
+
+
+def _rounded(value: float | None) -> float | None:
+    return None if value is None or not isfinite(value) else float(f"{value:.9g}")
 
 
 def _number(value: int | str) -> int | str:

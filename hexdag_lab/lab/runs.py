@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from dataclasses import replace
 
 from ..core.base.errors import Refused, SchemaError
@@ -22,6 +23,7 @@ from ..core.votes.trust import Lesson, Standing, Trust, standing
 from ..runtime.journal import store_schema
 from .agents.invitation import seat_guests
 from .agents.seats import seats_of
+from .agents.shared_catalog import share_catalog
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
 from .file_check import check_files
@@ -49,6 +51,8 @@ def start(
     if run_id is not None and connection.run(connection.store.get(store_schema.summary(checked_id(run_id)))):
         raise Refused(f"run {run_id} already exists", rule="run-exists", fix="choose another run_id, or attach it")
     seat_guests(connection)
+    with suppress(SchemaError):  # only invited assistants need it, and `invite` warns
+        share_catalog(connection)
     trust = Trust().after(_lessons(connection)) if policy.learns() else Trust()
     connection.client.desk.catalog = connection.catalog
     while True:

@@ -5,14 +5,17 @@ from __future__ import annotations
 import ast
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from hashlib import sha256
 from inspect import Parameter
+from textwrap import dedent
 from typing import Any
 
 from ..core.base.errors import DagError, HexdagError, SchemaError, UnboundParameter, UnknownNode
 from ..core.base.frozen import FrozenDict
 from ..core.dag.changeset import Changeset, Handling
+from ..core.dag.code.annotations import hints
 from ..core.dag.code.secrets import masked_code
 from ..core.dag.code.source_text import is_node
 from ..core.dag.code_change import reloaded
@@ -31,6 +34,7 @@ from ..core.machine.state import RunState
 from ..runtime.artifacts.shipping import Shipping
 from ..worker.ship import source_in
 from ..worker.source import ENTRY, SourceText, TextParam
+from .parameter_values import checked_values
 
 
 def source_of(spec: NodeSpec, shipping: Shipping) -> str:
@@ -90,8 +94,45 @@ class TextEditor:
     ) -> Changeset:
         """Return the change that adds, rewrites and removes nodes, and gives them parameter values.
 
-        Raises `SchemaError` for a text that cannot be its node's function, and other `DagError`s for the graph."""
-        dag, gone, texts = self._dag, set(remove), self._by_node(code)
+        Raises `SchemaError` for a text that cannot be its node's function or a value that does not fit its annotation,
+        and other `DagError`s for the graph."""
+        texts = self._by_node(code)
+        values = {name: self.values(name, given, texts.get(name)) for name, given in params.items()}
+        return self._edited(texts, values, set(remove), after, rerun)
+
+    def values(self, name: str, params: Mapping[str, Any], source: str | None = None) -> dict[str, Any]:
+        """Return values for a node's parameters, converted to the annotations of its code, or of a new `source`.
+
+        Raises `SchemaError` for a value that does not fit."""
+        if not isinstance(params, Mapping):
+            raise SchemaError(f"the params of {name} must be a dict of values by parameter, not {params!r}")
+        old = self._dag.nodes.get(name)
+        if source is not None:
+            return checked_values(name, params, _function_in(source, [name, ENTRY] if old is None else _names_of(old)))
+        if old is None:
+            return dict(params)
+        function = None
+        with suppress(HexdagError, SyntaxError):  # a lambda, or a function without source
+            body = ast.parse(dedent(source_of(old, self._shipping))).body
+            found = {part.name: part for part in body if isinstance(part, Function)}
+            function = next((found[entry] for entry in _names_of(old) if entry in found), None)
+        return checked_values(name, params, function, lambda: self._hints(old))
+
+    def _hints(self, spec: NodeSpec) -> Mapping[str, Any]:
+        with suppress(SchemaError):  # this process lacks a package that the code needs
+            if spec.blob and not is_text(spec):
+                return hints(self._shipping.node_code(spec).fn)
+        return {}
+
+    def _edited(
+        self,
+        texts: Mapping[str, str],
+        params: Mapping[str, Mapping[str, Any]],
+        gone: set[str],
+        after: Mapping[str, Sequence[str]],
+        rerun: bool,
+    ) -> Changeset:
+        dag = self._dag
         for name in sorted({*gone, *params.keys() - texts.keys()} - set(dag)):
             raise UnknownNode(f"there is no node {name!r}; there is {', '.join(sorted(dag)[:8])}")
         for name in sorted(gone & {*texts, *params}):
@@ -118,9 +159,11 @@ class TextEditor:
         self, name: str, source: str, *, params: Mapping[str, Any], after: Sequence[str], rerun: bool
     ) -> Changeset:
         """Return the change that gives a node this text, or adds it. A single node keeps its edges."""
-        if name in self._dag and not after and len(self._by_node({name: source})) == 1:
+        texts = self._by_node({name: source})
+        params = params if self._by_owner else self.values(name, params, source)
+        if name in self._dag and not after and len(texts) == 1:
             return reloaded(self._dag, self._node(name, source, params), rerun)
-        return self.edited({name: source}, params={name: params}, after={name: after}, rerun=rerun)
+        return self._edited(texts, {name: params}, set(), {name: after}, rerun)
 
     def _by_node(self, code: Mapping[str, str]) -> dict[str, str]:
         """The text for each node. A text that also defines the function of another node changes that node, too."""

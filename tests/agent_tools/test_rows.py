@@ -99,9 +99,10 @@ def all_it_reads(tools, run):
         "node": [(node, parts, "r") for node in nodes for parts in (None, list(get_args(NodePart)))],
         "metrics": [("r",)], "versions": [("r",)], "diff": [(1, 2, "r")], "inbox": [()], "catalogue": [()],
         "compare": [(1, 2, "r"), (2, 3, "r"), ("data", "one", "r"), ("one", "data", "r"), ("other", "", "r")],
+        "source": [("", "r"), *((node, "r") for node in nodes)],
         "proposal": [(id_,) for id_ in proposals], "outcome": [(id_, 0) for id_ in proposals],
     }  # fmt: skip
-    assert calls.keys() == {*mcp.READS, "catalogue"}, "a new tool may show results, so it has to be tried here"
+    assert calls.keys() == set(mcp.READS), "a new tool may show results, so it has to be tried here"
     return {tool: json.dumps([getattr(tools, tool)(*each) for each in calls[tool]]) for tool in calls}
 
 

@@ -97,7 +97,7 @@ def test_a_failed_node_is_mended_and_only_it_and_what_is_below_run(lab, scout):
     wrong = scout.propose_code("fit", "def fit(data): return 1", "try this")
     assert "has no parameter 'load'" in wrong["problems"][0]
     made = scout.propose_code("fit", MENDED, "leave out what is missing")
-    assert "-    return sum(value**power for value in load)\n" in made["text"]
+    assert "-    return sum(value**power for value in load)\n" in scout.proposal(made["proposal"])["text"]
     assert scout.outcome(made["proposal"], 0)["text"].endswith("it waits for marie")
     voting = threading.Timer(0.05, approved, (lab, made))
     voting.start()

@@ -12,6 +12,7 @@ import json
 import secrets
 import sys
 import time
+import warnings
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from hashlib import sha256
@@ -19,7 +20,7 @@ from pathlib import Path
 
 from ...agents import Agent, hosts
 from ...core.base.codec import record
-from ...core.base.errors import HexdagError, NotAllowed, Refused
+from ...core.base.errors import HexdagError, NotAllowed, Refused, SchemaError
 from ...core.base.frozen import FrozenDict
 from ...core.base.serial import dumps, loads
 from ...core.base.urls import without_password
@@ -32,6 +33,7 @@ from ..connection.connection import Connection
 from ..connection.paths import home_of
 from ..run_index import checked_id, run_rows
 from .seats import EXECUTOR, seat_of
+from .shared_catalog import share_catalog
 
 LIMITS = Caps(proposals=100, nodes=20, depth=10)  #: of an agent that is invited without others
 
@@ -92,6 +94,10 @@ def invite(connection: Connection, agent: str, role: RoleName, caps: Caps | None
     if not path.exists():  # an agent that is invited again keeps its token
         make_secret(path, f"the token of {agent}")
     Agent(agent, role)  # raises for an unknown role
+    try:
+        share_catalog(connection)
+    except SchemaError as error:
+        warnings.warn(f"{agent} cannot use the catalog: {error}", stacklevel=3)
     made = Invited(agent, role, _digest(path, agent), connection.owner.id, time.time(), caps or LIMITS, rows)
     _keep_password(connection, agent, connection.address)
     connection.in_store(lambda store: _changed(store, connection.shipping.key, lambda found: {**found, agent: made}))

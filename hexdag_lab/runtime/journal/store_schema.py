@@ -30,6 +30,7 @@ INBOX = "inbox"  #: stream of commands
 RUNS = "runs"  #: stream of run ids
 DRAFTS = "drafts"  #: stream of the names of drafts, each at least once
 INVITED = "invited"  #: key: the agents that were invited from elsewhere, with an HMAC
+CATALOG = "catalog"  #: key: the pickled operations of the lab, with an HMAC
 OFFSET = "inbox/offset"  #: key: the last row of the inbox that is decided, or for a run without a leader
 NOTEBOOKS = "notebooks"  #: key: the notebook of each run that `lab.live()` has named
 LED = "led"  #: key: the latest leader

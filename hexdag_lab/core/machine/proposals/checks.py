@@ -151,14 +151,17 @@ def _listed(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
 
 
 def _same_plan(state: RunState, proposal: Proposal) -> Proposal | None:
-    """An earlier proposal of the same change by the same agent that is open, was applied, or was voted down."""
+    """An earlier proposal of the same change by the same agent that is open, was voted down, or ran nodes again.
+
+    An applied change of nodes or edges can only come again if it was undone since, and that is allowed."""
     nodes, edges = set(proposal.changeset.nodes), set(proposal.changeset.edges)
     for old in state.proposals.values():
         if old.by != proposal.by or not (old.changes_graph and proposal.changes_graph):
             continue
         voted_down = old.state is ProposalState.REJECTED and old.decided_by != CHECKS
         undecided = not old.terminal and old.by != EXECUTOR  # it speaks for many nodes, which may think alike
-        if not (voted_down or undecided or old.state is ProposalState.APPLIED):
+        repeats = old.state is ProposalState.APPLIED and not (nodes or edges)
+        if not (voted_down or undecided or repeats):
             continue
         same = set(old.changeset.nodes) == nodes and set(old.changeset.edges) == edges
         if same and old.changeset.digest == proposal.changeset.digest:
