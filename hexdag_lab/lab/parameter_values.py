@@ -10,6 +10,7 @@ import reprlib
 import typing
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
+from pathlib import Path
 from typing import Any, Literal
 
 from ..core.base.errors import SchemaError
@@ -19,7 +20,7 @@ from ..core.dag.source.pieces import Function
 _JSON = (str, int, float, bool, type(None), list, dict)
 _FORMS = ("Any", "Optional", "Union", "List", "Dict", "Tuple", "Set", "Sequence", "Mapping")
 _TYPES: Mapping[str, Any] = {
-    **{kind.__name__: kind for kind in (int, float, str, bool, list, dict, tuple, set, frozenset)},
+    **{kind.__name__: kind for kind in (int, float, str, bool, list, dict, tuple, set, frozenset, Path)},
     **{name: getattr(typing, name) for name in _FORMS},
 }
 
@@ -72,7 +73,7 @@ def _type_of(syntax: ast.expr | None) -> Any:
             return _type_of(ast.parse(text, mode="eval").body)
         case ast.Constant(value=value):
             return value
-        case ast.Name(id=name) | ast.Attribute(value=ast.Name(id="typing" | "t"), attr=name):
+        case ast.Name(id=name) | ast.Attribute(value=ast.Name(id="typing" | "t" | "pathlib"), attr=name):
             return _TYPES[name]
         case ast.Tuple(elts=items):
             return tuple(map(_type_of, items))

@@ -208,8 +208,9 @@ def test_a_tool_that_is_not_offered_cannot_be_called(lab):
 
 @pytest.mark.parametrize(("rows", "preview", "images"), [(True, None, 1), (False, None, 0), (True, False, 0)])
 def test_figures_come_as_images_where_rows_are_allowed(lab, rows, preview, images):
-    lab.start(hx.Dag.of(hx.NodeSpec("plot", lambda: {"loss": Picture()}, preview=preview))).wait(30)
-    lab.attached("run-1").result_preview("plot")
+    run = lab.start(hx.Dag.of(hx.NodeSpec("plot", lambda: {"loss": Picture()}, preview=preview)))
+    run.wait(30)
+    run.result_preview("plot")
     answer = asyncio.run(tools.call(Toolbox(lab, "scout", rows=rows), "node", {"node": "plot"}))
     assert (answer.images, PNG in answer.text) == ((PNG,) * images, False)
 
