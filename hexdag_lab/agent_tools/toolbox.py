@@ -10,11 +10,11 @@ These functions return whole answers. Agents reach them through `tools.call`, wh
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import replace
-from itertools import count
+from itertools import count, pairwise
 from math import isfinite
 from typing import Annotated, Any
 
@@ -72,6 +72,7 @@ class Toolbox:
         self._guest, self._calls = guest, RateLimit(MOST_CALLS)
         self._told: dict[str, OutcomeText] = {}  # its proposals whose end has not been reported to it yet
         self._requests: dict[str, tuple[Ballot, ...]] = {}  # the requests for changes that it has read
+        self._read: dict[tuple[str, str], int] = {}  # by run and node, the version whose code it has read last
 
     def enter(self) -> None:
         """To be called before each use of a tool. Raises `Refused` for too many, and what `Guest.admit` does."""
@@ -142,8 +143,10 @@ class Toolbox:
     def source(self, node: str = "", run: str = "") -> dict[str, Any]:
         """The code of a node or a helper, or of all nodes, with the helpers, constants and imports that it uses."""
         found = self._run(run)
+        state = found.state
         text = source_text(found, node, connection_of(self._lab).names.of(found.id))
-        return {"run": found.id, "version": found.view.state.version, "text": text}
+        self._read |= {(found.id, name): state.version for name in ([node] if node else state.dag)}
+        return {"run": found.id, "version": state.version, "text": text}
 
     def diff(self, old: int, new: int, run: str = "") -> dict[str, Any]:
         """What differs between two versions of a run: nodes, edges, and the diff of code and parameters."""
@@ -169,6 +172,8 @@ class Toolbox:
     ) -> dict[str, Any]:
         """A node's state, error, inputs, result, figures and metrics, in short; or the given `parts` in full."""
         found = self._run(run)
+        if parts and "source" in parts:
+            self._read[found.id, node] = found.state.version
         text = node_text(found, node, parts or (), tokens * 3 // 4, self._rows)  # JSON takes the rest
         answer = {"run": found.id, "node": node, "state": str(found.view.node(node).state), "text": text}
         if parts and "result" not in parts:
@@ -277,12 +282,14 @@ class Toolbox:
 
         It can use the names that `source` shows, and add helpers under new names. A parameter named like a node gets
         its result. `params`: values for the others; `after`: further nodes that a new node waits for."""
-        return self._proposed(
-            run,
-            lambda target: target.rewrite(
-                node, source, by=self.agent, reason=reason, after=after or (), params=params, in_reply_to=in_reply_to
-            ),
-        )
+
+        def make(target: Run) -> ProposalHandle:
+            base = self._base(target, [node])
+            return target.rewrite(
+                node, source, self.agent, reason, after=after or (), params=params, in_reply_to=in_reply_to, base=base
+            )
+
+        return self._proposed(run, make)
 
     def edit(
         self,
@@ -296,12 +303,29 @@ class Toolbox:
         """Propose to change, add and remove several nodes at once, also finished ones.
 
         `code`: text by node, as for `propose_code`; `params`: values by node and parameter."""
-        return self._proposed(
-            run,
-            lambda target: target.edit(
-                code=code, params=params, remove=remove or (), by=self.agent, reason=reason, in_reply_to=in_reply_to
-            ),
-        )
+
+        def make(target: Run) -> ProposalHandle:
+            return target.edit(
+                code=code,
+                params=params,
+                remove=remove or (),
+                by=self.agent,
+                reason=reason,
+                in_reply_to=in_reply_to,
+                base=self._base(target, code or ()),
+            )
+
+        return self._proposed(run, make)
+
+    def _base(self, run: Run, nodes: Iterable[str]) -> int | None:
+        """The version in which it has read one of these nodes, if somebody else has changed that node since."""
+        versions = run.versions
+        for node in nodes:
+            read = self._read.get((run.id, node), len(versions))
+            for old, new in pairwise(versions[read - 1 :]):
+                if new.by != self.agent and old.dag.nodes.get(node) != new.dag.nodes.get(node):
+                    return read
+        return None
 
     def set_params(
         self, node: str, params: dict[str, Any], reason: str, run: str = "", in_reply_to: str = ""
@@ -361,6 +385,9 @@ class Toolbox:
             return problems(problem_of(error))
         if made.state is ProposalState.REJECTED and (failed := [check for check in made.checks if not check.ok]):
             return {**problems(*(with_fix(one.message, one.rule, one.fix) for one in failed)), "proposal": made.id}
+        if made.state is ProposalState.CONFLICTED:
+            text = f"{for_tools(made.why)}; read the current code with `source`, and propose again"
+            return {**problems(text), "proposal": made.id}
         now, _ = self._outcome(made.id)
         self._heard(made.id, now)
         return {"accepted": True, **self._state(made.id), "text": now.text}

@@ -154,6 +154,15 @@ def test_one_proposal_changes_adds_and_removes_and_a_reverted_idea_can_come_agai
     assert "trial" not in lab.attached("r").dag
 
 
+def test_code_for_a_node_that_another_has_changed_since_it_was_read_is_a_conflict(lab, scout):
+    mine = {"node": "fit", "source": "def fit(load, depth=2):\n    return {'error': 1}\n", "reason": "less"}
+    scout("source", node="fit")
+    lab.attached("r").set_params("fit", {"depth": 3}).wait(30)
+    assert "read the current code with `source`" in scout("propose_code", **mine)["problems"][0]
+    scout("source")
+    assert scout("propose_code", **mine)["accepted"]
+
+
 def test_numbers_and_objects_that_are_sent_as_text_are_converted(lab, scout):
     made = scout("set_params", node="fit", params='{"depth": "5"}', reason="deeper", run=None)
     assert approved(lab, scout, made)["objective"]["after"] == 50
