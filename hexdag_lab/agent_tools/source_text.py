@@ -20,12 +20,14 @@ def function_text(run: Run, name: str) -> str:
     return text if spec is not None and is_text(spec) else masked_code(text)
 
 
-def source_text(run: Run, name: str, offered: Mapping[GlobalName, Definition]) -> str:
-    """Return the code of a node, of one of the owner's `offered` names, or of all nodes. Raises `UnknownNode`."""
+def source_text(run: Run, name: str, offered: Mapping[GlobalName, Definition], *, rows: bool) -> str:
+    """Return the code of a node, of one of the owner's `offered` names, or of all nodes. Raises `UnknownNode`.
+
+    A notebook's variables may hold data. So without `rows`, a constant has its value only if a node uses it."""
     dag = run.dag
     if name and name not in dag:
         known = {part.place: part for spec in dag.nodes.values() if spec.source for part in spec.source.definitions}
-        known |= offered
+        known = {place: part if rows else _without_value(part) for place, part in offered.items()} | known
         if helpers := needed([place for place in known if place[1] == name], known):
             return framed_lines(_modules(helpers), f"source of {name}", WHOLE)
         run.node(name)  # raises unless an earlier version has it
@@ -44,6 +46,11 @@ def source_text(run: Run, name: str, offered: Mapping[GlobalName, Definition]) -
         listed = ", ".join(others[:MOST_OTHERS]) + ", …" * (len(others) > MOST_OTHERS)
         blocks.append(f"# Your code can also use: {listed}")
     return framed_lines("\n\n".join(filter(None, blocks)), f"source of {name or run.id}", WHOLE)
+
+
+def _without_value(part: Definition) -> Definition:
+    hidden = f"{part.name} = ...  # its value is not shown, but your code can use it"
+    return part._replace(text=hidden) if part.kind == "constant" else part
 
 
 def _modules(definitions: Iterable[Definition]) -> str:

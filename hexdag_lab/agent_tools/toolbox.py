@@ -144,7 +144,7 @@ class Toolbox:
         """The code of a node or a helper, or of all nodes, with the helpers, constants and imports that it uses."""
         found = self._run(run)
         state = found.state
-        text = source_text(found, node, connection_of(self._lab).names.of(found.id))
+        text = source_text(found, node, connection_of(self._lab).names.of(found.id), rows=self._rows)
         self._read |= {(found.id, name): state.version for name in ([node] if node else state.dag)}
         return {"run": found.id, "version": state.version, "text": text}
 

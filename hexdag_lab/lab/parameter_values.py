@@ -52,7 +52,7 @@ def checked_values(
                     found[name] = _converted(node, name, value, bool if isinstance(usual, bool) else int | float)
             continue
         try:
-            kind = _type_of(arg and arg.annotation)
+            kind = _type_of(arg.annotation if arg else None)
         except (LookupError, TypeError, ValueError, SyntaxError):
             kind = hints().get(name, Any)
         found[name] = _converted(node, name, value, kind)

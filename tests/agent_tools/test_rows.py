@@ -47,7 +47,7 @@ def held(container, more=0):
     import numpy as np
     import pandas as pd
 
-    name, pay = NAME + "x" * more, PAY + more
+    name, pay = "roe".title() + "x" * more, int("56789"[::-1]) + more  # code is shown, so it has neither
     row = {"patient": name, "pay": pay}
     return {
         "records": lambda: [row, row], "record": lambda: row, "one_record": lambda: [row],
@@ -99,7 +99,7 @@ def all_it_reads(tools, run):
         "node": [(node, parts, "r") for node in nodes for parts in (None, list(get_args(NodePart)))],
         "metrics": [("r",)], "versions": [("r",)], "diff": [(1, 2, "r")], "inbox": [()], "catalogue": [()],
         "compare": [(1, 2, "r"), (2, 3, "r"), ("data", "one", "r"), ("one", "data", "r"), ("other", "", "r")],
-        "source": [("", "r"), *((node, "r") for node in nodes)],
+        "source": [("", "r"), ("NAME", "r"), ("PAY", "r"), *((node, "r") for node in nodes)],
         "proposal": [(id_,) for id_ in proposals], "outcome": [(id_, 0) for id_ in proposals],
     }  # fmt: skip
     assert calls.keys() == set(mcp.READS), "a new tool may show results, so it has to be tried here"

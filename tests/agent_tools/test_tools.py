@@ -131,12 +131,13 @@ def test_every_reading_tool_keeps_to_its_tokens(lab, scout):
     assert sorted(name for page in pages(scout, "diff", 200, old=1, new=2) for name in page["added"]) == sorted(code)
 
 
-def test_source_has_helpers_and_constants_and_no_secret(scout):
+def test_source_has_helpers_and_constants_and_no_secret(lab, scout):
     text = scout("source", node="fit")["text"]
     assert all(part in text for part in ("FACTOR = 10.0", "def scaled(value):", "def fit(load", "UNUSED"))
-    assert "UNUSED = 7" in scout("source", node="UNUSED")["text"]
+    assert "UNUSED = ..." in scout("source", node="UNUSED")["text"]
+    assert "UNUSED = 7" in (trusted := caller(Toolbox(lab, "scout", rows=True)))("source", node="UNUSED")["text"]
     assert "def load" in (whole := scout("source")["text"])
-    assert API_KEY not in whole + str(scout("source", node="API_KEY"))
+    assert API_KEY not in whole + str(trusted("source", node="API_KEY"))
 
 
 def test_one_proposal_changes_adds_and_removes_and_a_reverted_idea_can_come_again(lab, scout):
