@@ -9,8 +9,9 @@ These functions return whole answers. Agents reach them through `tools.call`, wh
 
 from __future__ import annotations
 
+import re
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import replace
@@ -43,6 +44,7 @@ from .fixes import for_tools, problem_of, with_fix
 from .node_text import NodePart, metrics_text, node_text
 from .outcome import OutcomeText, outcome_of, receipt_of
 from .pages import WHOLE, compact, size_of
+from .reviews import rivals_of, thread_text
 from .source_text import source_text
 
 GOING_ON = ("RUNNING", "PAUSED")
@@ -51,6 +53,7 @@ LONGEST_QUESTION = 2000  #: characters
 SHORT = 200  #: characters of a line in a story
 MOST_FIGURES = 4  #: in one answer
 WAIT = 45.0  #: seconds for an outcome; most clients give a tool a minute
+_FUNCTION = re.compile(r"^(?:async +)?def +(\w+)", re.MULTILINE)
 STEPS = (
     {"do": "add OPERATION", "name": "new1", "after": ["NODE"], "params": {}},
     {"do": "remove_node", "name": "NODE"},
@@ -284,7 +287,7 @@ class Toolbox:
         its result. `params`: values for the others; `after`: further nodes that a new node waits for."""
 
         def make(target: Run) -> ProposalHandle:
-            base = self._base(target, [node])
+            base = self._base(target, {node: source})
             return target.rewrite(
                 node, source, self.agent, reason, after=after or (), params=params, in_reply_to=in_reply_to, base=base
             )
@@ -312,15 +315,16 @@ class Toolbox:
                 by=self.agent,
                 reason=reason,
                 in_reply_to=in_reply_to,
-                base=self._base(target, code or ()),
+                base=self._base(target, code or {}, [*(params or ()), *(remove or ())]),
             )
 
         return self._proposed(run, make)
 
-    def _base(self, run: Run, nodes: Iterable[str]) -> int | None:
+    def _base(self, run: Run, code: Mapping[str, str], others: Iterable[str] = ()) -> int | None:
         """The version in which it has read one of these nodes, if somebody else has changed that node since."""
         versions = run.versions
-        for node in nodes:
+        defined = [name for text in code.values() for name in _FUNCTION.findall(text)]  # these nodes change, too
+        for node in (*code, *defined, *others):
             read = self._read.get((run.id, node), len(versions))
             for old, new in pairwise(versions[read - 1 :]):
                 if new.by != self.agent and old.dag.nodes.get(node) != new.dag.nodes.get(node):
@@ -468,7 +472,9 @@ class Toolbox:
 
     def _state(self, proposal: str) -> dict[str, Any]:
         handle = self._lab.proposal(proposal)
-        return {"proposal": proposal, "state": str(handle.state), "seen": handle.effect_digest or ""}
+        state = handle.run_state
+        rivals = rivals_of(state, state.proposals[proposal])
+        return {"proposal": proposal, "state": str(handle.state), "seen": handle.effect_digest or "", **rivals}
 
     def _listed(self, proposal: str) -> dict[str, Any]:
         """A proposal in the inbox. Its author knows what it has sent."""
@@ -480,7 +486,9 @@ class Toolbox:
         view = self._run_of(proposal).view.seen_by(self.agent)
         if proposal not in view.state.proposals:
             raise _unknown(proposal)
-        text = proposal_text(view.state.proposals[proposal], view.state, tokens, values=self._rows)
+        found = view.state.proposals[proposal]
+        text = proposal_text(found, view.state, tokens, values=self._rows)
+        text += thread_text(view.state, found, self.agent, tokens // 2, values=self._rows)
         tally, why = str(view.proposals[proposal].tally), for_tools(self._lab.proposal(proposal).why)
         return {**self._state(proposal), "text": text, "tally": tally, "why": why}
 

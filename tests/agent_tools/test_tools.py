@@ -164,6 +164,28 @@ def test_code_for_a_node_that_another_has_changed_since_it_was_read_is_a_conflic
     assert scout("propose_code", **mine)["accepted"]
 
 
+def test_a_text_that_also_defines_a_node_which_has_changed_since_it_was_read_is_a_conflict(lab, scout):
+    scout("source")
+    lab.attached("r").set_params("fit", {"depth": 3}).wait(30)
+    both = f"{TRIAL}\ndef fit(load, depth=2):\n    return {{'error': 1}}\n"
+    for made in (
+        scout("propose_code", node="trial", source=both, reason="x"),
+        scout("edit", remove=["fit"], reason="x"),
+    ):
+        assert lab.proposal(made["proposal"]).state == "CONFLICTED"
+
+
+def test_a_reviewer_reads_the_thread_of_a_revision_and_the_author_hears_of_rivals(lab, scout):
+    lab.add_agent(hx.Agent("judge"))
+    scout("propose_code", node="trial", source=TRIAL, reason="try")
+    lab.vote("r/p1", "judge", "request_changes", "return two")
+    scout("edit", code={"trial": TRIAL.replace("1", "2")}, reason="two now", in_reply_to="r/p1")
+    text = caller(Toolbox(lab, "judge"))("proposal", proposal="r/p2")["text"]
+    assert 'judge requested changes to r/p1: <untrusted from="judge">\nreturn two\n</untrusted>' in text
+    assert "-    return 1\n+    return 2" in text
+    assert scout("propose_code", node="trial", source=TRIAL, reason="or one")["rivals"] == ["r/p2"]
+
+
 def test_numbers_and_objects_that_are_sent_as_text_are_converted(lab, scout):
     made = scout("set_params", node="fit", params='{"depth": "5"}', reason="deeper", run=None)
     assert approved(lab, scout, made)["objective"]["after"] == 50
