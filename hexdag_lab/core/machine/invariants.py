@@ -126,7 +126,7 @@ def _queues(state: RunState) -> Iterator[str]:
 
 def _at_work(state: RunState) -> Iterator[str]:
     for name, rec in state.nodes.items():
-        lane = lane_of(state.dag.entries[name].spec)
+        lane = lane_of(state, state.dag.entries[name].spec)
         if lane != MAIN and rec.submitted and not any(name in found.at_work for found in state.lanes.values()):
             yield f"{name} is in the pool, but does not count in its lane"
 

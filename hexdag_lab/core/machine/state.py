@@ -18,6 +18,7 @@ from ..runs.files import Files
 from ..runs.rank import Ranks, ranked
 from ..runs.region import Reach
 from ..runs.run import RESTING, SETTLED, NodeRecord, NodeState, RunStatus
+from ..runs.spending import Spending
 from ..runs.trial import Trial
 from ..runs.value import Kept
 from ..votes.agent import Seat
@@ -258,6 +259,20 @@ class RunState(NamedTuple):
     def spent(self) -> Fraction:
         """The cost of all attempts so far, by the nodes' own estimates."""
         return self.paid
+
+    def spending(self, agent: str) -> Spending:
+        """What an agent's calls of models have taken, and what the budget has left."""
+        usage, most = self.calls.get(agent, Usage()), None if self.budget is None else self.budget.cost
+        answers = [call.tokens[1] // max(1, call.requests) for call in usage.recent if call.tokens[1]]
+        return Spending(
+            run=self.run,
+            started=self.versions[0].at,
+            agent=agent,
+            tokens=sum(usage.tokens),
+            cost=usage.cost,
+            last_answer=answers[-1] if answers else 0,
+            budget=None if most is None else most - self.paid,
+        )
 
     def used(self, at: float) -> Budget:
         """The time, money and nodes that it has used."""

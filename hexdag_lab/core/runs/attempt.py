@@ -10,6 +10,7 @@ from ..dag.changeset import Changeset
 from .files import Site
 from .run import Bookmark, Failure
 from .sandbox import Confined
+from .spending import Spending
 from .value import Kept
 
 AttemptId = tuple[str, str, int]
@@ -75,6 +76,7 @@ class Task(NamedTuple):
     site: Site | None = None  # where the lab is; None: files are not watched
     in_notebook: bool = False  # its output is recorded for a cell
     confined: Confined | None = None  # its code belongs to a study, and nobody has approved it
+    spending: Spending | None = None  # of the agent that runs it
 
     @property
     def id(self) -> AttemptId:

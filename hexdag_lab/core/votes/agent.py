@@ -81,6 +81,7 @@ class Seat:
     desk          the process that calls its functions while it is alive; empty: the leader
     otherwise     the ballot that is cast for it if it has not voted at the deadline; None: no ballot
     remind        how many seconds before the deadline a person gets a reminder
+    serial        the nodes that are assigned to it run one at a time
     """
 
     id: str
@@ -101,6 +102,7 @@ class Seat:
     otherwise: Choice | None = None
     remind: float = REMIND
     answers: str | None = None
+    serial: bool = False
 
     @property
     def limits(self) -> Caps:

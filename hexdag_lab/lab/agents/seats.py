@@ -35,7 +35,7 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
         votes=_reference(agent.vote, agent.id, shipping), hooks=_reference(agent.on_event, agent.id, shipping),
         key=agent.public_key or keys.public(agent.id), caps=agent.caps, runs=_shipped(agent.run, agent.id, shipping),
         seconds=agent.seconds, catalogued=agent.catalogued,
-        answers=_reference(agent.answer, agent.id, shipping),
+        answers=_reference(agent.answer, agent.id, shipping), serial=getattr(agent.run, "serial", False) is True,
         desk=desk if agent.vote or agent.on_event or agent.answer else "", **_silence(agent),
     )  # fmt: skip
 

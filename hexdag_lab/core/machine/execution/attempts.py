@@ -123,7 +123,7 @@ def _portion(step: Step, room: int, left: Purse | None, last_wave: int | None) -
     while len(batch) < room and (head := queue.head()) is not None:
         (name, lane), goes = head, False
         fresh = name not in batch and name not in sought and _may_go(step.state, name, last_wave)
-        if fresh and lane_of(step.state.dag.entries[name].spec) == lane:  # otherwise it waits in another queue by now
+        if fresh and lane_of(step.state, step.state.dag.entries[name].spec) == lane:  # or it is in another queue by now
             rec, spec = step.state.nodes[name], step.state.dag.entries[name].spec
             key, why = to_look_up(step.state, name)
             if key and key != rec.reuse.asked:
@@ -150,15 +150,15 @@ def _may_go(state: RunState, name: str, last_wave: int | None) -> bool:
     if rec.state not in (NodeState.WAITING, NodeState.READY):
         return False
     spec = state.dag.entries[name].spec
-    if rec.unmet and (not state.lookahead or _is_gate(spec) or _hangs_on_doubt(state, name)):
+    if rec.unmet and (not state.lookahead or _is_gate(state, spec) or _hangs_on_doubt(state, name)):
         return False
     return last_wave is None or not (rec.unmet or state.dag.level(name) > last_wave)
 
 
-def _is_gate(spec: NodeSpec) -> bool:
+def _is_gate(state: RunState, spec: NodeSpec) -> bool:
     """Whether a node goes only when all its upstreams are done: it acts on the world, may have its result already, or
     would hold a lease, or a place in its lane, that others could use."""
-    return spec.effects or reusable(spec) or spec.exclusive is not None or lane_of(spec) != MAIN
+    return spec.effects or reusable(spec) or spec.exclusive is not None or lane_of(state, spec) != MAIN
 
 
 def _hangs_on_doubt(state: RunState, name: str) -> bool:
@@ -193,7 +193,7 @@ def task_of(state: RunState, name: str) -> Task:
         label=spec.code.name, proposer=spec.agent or EXECUTOR, saved=rec.saved,
         decision=rec.decision, decisions=rec.decisions, worker=rec.place, leaves=rec.leaves,
         positional=tuple(p.name for p in spec.code.params if p.kind == "positional"), collector=spec.code.collector,
-        runs=_runner(state, spec.agent),
+        runs=_runner(state, spec.agent), spending=state.spending(spec.agent) if spec.agent else None,
         effects=spec.effects,
         failure=rec.rescue, answers=FrozenDict({q.id: q.value for q in questions}) if questions else None,
         shares=_shares(spec, rec),

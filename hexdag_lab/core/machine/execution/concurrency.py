@@ -2,7 +2,7 @@
 
 A node with `concurrency` waits in the lane of its function. The head of a lane is submitted when fewer nodes of the
 lane are in the pool than its own limit allows, and all its upstreams are done, so that no node holds a place while it
-waits.
+waits. The nodes of a `serial` agent share a lane with a limit of one.
 """
 
 from __future__ import annotations
@@ -19,14 +19,21 @@ from ..state import Lane, RunState
 MAIN = ""  #: the frontier, as a lane without a limit
 
 
-def lane_of(spec: NodeSpec) -> str:
+def is_serial(state: RunState, spec: NodeSpec) -> bool:
+    """Whether a node is assigned to an agent that runs one node at a time."""
+    return spec.agent is not None and spec.agent in state.seats and state.seats[spec.agent].serial
+
+
+def lane_of(state: RunState, spec: NodeSpec) -> str:
     """The lane in which a node waits; `MAIN` if nothing limits it."""
+    if is_serial(state, spec):
+        return f"agent {spec.agent}"
     return MAIN if spec.concurrency is None else kind_of(spec)
 
 
-def limit_of(spec: NodeSpec) -> int:
+def limit_of(state: RunState, spec: NodeSpec) -> int:
     """How many nodes of its lane may be at work when a node is."""
-    return spec.concurrency or 1
+    return 1 if is_serial(state, spec) else spec.concurrency or 1
 
 
 def at_work(state: RunState, lane: str) -> tuple[str, ...]:
@@ -46,7 +53,7 @@ def queued(state: RunState, names: Iterable[str]) -> RunState:
     """With these nodes in the frontier or in their lanes."""
     places: dict[str, list[HeapItem]] = {}
     for name in names:
-        places.setdefault(lane_of(state.dag.entries[name].spec), []).append((turn(state, name), name))
+        places.setdefault(lane_of(state, state.dag.entries[name].spec), []).append((turn(state, name), name))
     if free := places.pop(MAIN, None):
         state = state._replace(frontier=push(state.frontier, free))
     if places:
@@ -80,11 +87,18 @@ def counted_in(state: RunState, submitted: Iterable[str]) -> RunState:
     """With these nodes, which are in the pool, at work in their lanes."""
     lanes = dict(state.lanes)
     for name in submitted:
-        lane = lane_of(state.dag.entries[name].spec)
+        lane = lane_of(state, state.dag.entries[name].spec)
         if lane != MAIN:
             old = lanes.get(lane) or Lane()
             lanes[lane] = old._replace(at_work=tuple(sorted({*old.at_work, name})))
     return state._replace(lanes=FrozenDict(lanes)) if lanes != state.lanes else state
+
+
+def requeued(state: RunState, agent: str) -> RunState:
+    """With an agent's nodes in their new lanes, after it has become `serial` or has ceased to be."""
+    own = {name: rec for name, rec in state.nodes.items() if state.dag.entries[name].spec.agent == agent}
+    state = counted_in(state, [name for name, rec in own.items() if rec.submitted])
+    return queued(state, [name for name, rec in own.items() if not rec.submitted and not rec.unsent])
 
 
 class Taken(NamedTuple):
@@ -123,9 +137,9 @@ class Queue:
     def _room(self, lane: str, name: str) -> bool:
         """Whether the head of a lane may come out. A node that no longer has its turn may, and is dropped."""
         entry, rec = self._state.dag.entries.get(name), self._state.nodes.get(name)
-        if entry is None or rec is None or rec.submitted or lane_of(entry.spec) != lane:
+        if entry is None or rec is None or rec.submitted or lane_of(self._state, entry.spec) != lane:
             return True
-        return self._busy[lane] < limit_of(entry.spec)
+        return self._busy[lane] < limit_of(self._state, entry.spec)
 
     def take(self, lane: str, submitted: bool) -> None:
         """Take the head of a lane out."""

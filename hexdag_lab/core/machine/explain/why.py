@@ -16,7 +16,7 @@ from ...runs.run import SETTLED, NodeRecord, NodeState, RunStatus
 from ...votes.proposal import MEANING
 from ..budget.budget_requests import paused
 from ..execution.attempts import capable, cut_off
-from ..execution.concurrency import MAIN, at_work, lane_of, limit_of
+from ..execution.concurrency import MAIN, at_work, is_serial, lane_of, limit_of
 from ..execution.readiness import current_wave
 from ..state import RunState
 
@@ -130,11 +130,13 @@ BUSY = ("", "waits for a free worker", "there are no workers yet")
 
 
 def _in_its_lane(state: RunState, spec: NodeSpec) -> str | None:
-    lane = lane_of(spec)
+    lane = lane_of(state, spec)
     busy = at_work(state, lane) if lane != MAIN else ()
-    if len(busy) < limit_of(spec):
+    if len(busy) < limit_of(state, spec):
         return None
-    most = f"{len(busy)} of at most {limit_of(spec)}"
+    if is_serial(state, spec):
+        return f"waits for its turn: {spec.agent} runs one node at a time, to keep to its limits ({_names(busy)})"
+    most = f"{len(busy)} of at most {limit_of(state, spec)}"
     return f"waits for its turn: {most} of {spec.code.name.rpartition('.')[2]}() are at work ({_names(busy)})"
 
 

@@ -10,6 +10,7 @@ from ...votes.agent import Seat
 from ...votes.ballot import Ballot, Choice
 from ...votes.calls import Usage
 from .. import events as ev
+from ..execution.concurrency import requeued
 from ..state import RunState
 
 BY_THE_DESK = "rule"  #: via: a ballot that an agent's function has answered
@@ -25,13 +26,16 @@ def seated(state: RunState, seat: Seat, seen: int) -> RunState:
 
 def _seat_taken(state: RunState, e: ev.SeatTaken) -> RunState:
     """An agent that is added again starts without earlier failures."""
-    return _with(seated(state, e.seat, state.seq), e.seat.id, 0, None)
+    after = _with(seated(state, e.seat, state.seq), e.seat.id, 0, None)
+    was_serial = e.seat.id in state.seats and state.seats[e.seat.id].serial
+    return after if e.seat.serial == was_serial else requeued(after, e.seat.id)
 
 
 def _seat_left(state: RunState, e: ev.SeatLeft) -> RunState:
     seats = FrozenDict({name: seat for name, seat in state.seats.items() if name != e.agent})
     hooks = FrozenDict({name: upto for name, upto in state.hooks.items() if name != e.agent})
-    return _with(state._replace(seats=seats, hooks=hooks), e.agent, 0, None)
+    after = _with(state._replace(seats=seats, hooks=hooks), e.agent, 0, None)
+    return requeued(after, e.agent) if e.agent in state.seats and state.seats[e.agent].serial else after
 
 
 def _hooks_seen(state: RunState, e: ev.HooksSeen) -> RunState:
