@@ -1,35 +1,51 @@
 """`LLMAgent`: an agent with a language model. It votes, proposes changes from the lab's catalog, and runs nodes.
 
-The lab writes the prompt: a summary of the run, the change as computed, the checks, the estimate. Text from others
-comes last, marked as untrusted. The answer has to fit a schema. So a prompt injection can cause a wrong vote, or a
-proposal of registered operations, but it cannot bypass a check, add code, or act as another agent.
+The lab writes the prompt: a summary of the run, the code and columns near the change, its diff, checks and estimate.
+Text from others is marked as untrusted. The answer has to fit a schema. So a prompt injection can cause a wrong vote,
+or a proposal of registered operations, but it cannot bypass a check, add code, or act as another agent.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable
+import warnings
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
+from functools import partial
 from typing import Any, ClassVar, Literal, NamedTuple, get_type_hints
 
 from .agents.agent import Agent
 from .agents.answers import MAX_STEPS, BallotAnswer, change_form, change_of, objections
-from .agents.model_config import ANSWER, SECONDS, Endpoint, Mind, ModelQuestion, check_extra
-from .agents.prompt_context import brief, diff_text, framed, neighbourhood, proposal_text
+from .agents.model_config import ANSWER, SECONDS, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer, check_extra
+from .agents.prompt_context import (
+    added_operations,
+    brief,
+    code_of,
+    diff_text,
+    framed,
+    framed_lines,
+    nearest,
+    neighbourhood,
+    proposal_text,
+)
 from .core.base.errors import HexdagError, SchemaError
 from .core.dag.changeset import Changeset
+from .core.dag.node import NodeSpec
 from .core.machine.events import AnyEvent
 from .core.machine.explain.story import sentence
 from .core.machine.state import RunState
+from .core.runs.spending import Spending
 from .core.votes.ballot import Ballot
 from .lab import Run
 from .runtime.agents.agent_runner import Context
-from .runtime.publish.run_view import RunView
+from .runtime.publish.run_view import ProposalView, RunView
 from .worker.context import context as node_context
+from .worker.results.preview import Preview, parts_of
 
 GRACE = 5.0  #: seconds that the lab waits longer than the agent's own timeout
 INPUT = 2000  #: characters of a node's input, or of a person's request, that the prompt includes
+DIFF_TOKENS = 30_000  #: of the diff that a reviewer gets; the prompt says how many lines are beyond it
 _WORD = re.compile(r"[\w-]+")
 
 RULES = """You take part in a lab where a graph of functions is changed by vote while it runs.
@@ -72,14 +88,15 @@ class LLMAgent(Agent):
         price: The price of a million tokens as (in, out), if it is not publicly known.
         output: How the schema of the answer is sent; see `Endpoint`.
         answer_tokens: The longest answer, including the model's reasoning.
-        context_tokens: The most tokens for each description of the graph in a prompt.
+        context_tokens: The most tokens for each description of the graph in a prompt. Code gets twice as many.
         temperature: The sampling temperature. None leaves it to the model.
         record: A file to record answers in.
         rehearse: A file to replay answers from, instead of asking a model.
 
     Raises:
-        ImportError: If the extra is not installed.
-        SchemaError: If an option is invalid.
+        ImportError: If the extra or the provider's package is not installed.
+        SchemaError: If an option is invalid, or the key is not set. If a fallback can be used, or the agent only runs
+            nodes on workers that may have the key, a missing key or package is a warning.
 
     Example:
         >>> lab.add_agent(hx.LLMAgent("reviewer", model="openai:…", trust=0.6, goal="a low error at low cost"))
@@ -121,6 +138,7 @@ class LLMAgent(Agent):
             self.answer_tokens, self.context_tokens, self.temperature, self.tokens, self.cost,
             None if self.record is None else str(self.record), None if self.rehearse is None else str(self.rehearse),
         )  # fmt: skip
+        self._check_access()
         self.seconds = seconds + GRACE
         if self.votes and self.vote is None:
             self.vote = Votes(mind)
@@ -133,6 +151,16 @@ class LLMAgent(Agent):
             self.family = f"{first.host}/{first.name}"
         self.capabilities = frozenset({*self.capabilities, "llm"})
         super(LLMAgent, self).__post_init__()  # `dataclass(slots=True)` replaces the class, so name it
+
+    def _check_access(self) -> None:
+        """Name a missing key or package now, and not at the first question."""
+        if self.rehearse is not None:
+            return
+        problems = [problem for endpoint in self.mind.endpoints if (problem := _problem_with(endpoint)) is not None]
+        if len(problems) == len(self.mind.endpoints) and (self.votes or self.proposes or not self.runs):
+            raise problems[0]
+        for problem in problems:
+            warnings.warn(f"{self.id}: {problem}", stacklevel=4)
 
     async def suggest(self, request: str, run: Run | None = None) -> Changeset:
         """Draft a change that a person describes in words, without proposing it.
@@ -164,6 +192,22 @@ class LLMAgent(Agent):
         return await _drafted(self.mind, context, occasion, self.may == "edit")
 
 
+def _problem_with(endpoint: Endpoint) -> HexdagError | None:
+    """Why an endpoint cannot be asked from this process; None if it can."""
+    try:
+        if endpoint.url is not None:
+            endpoint.secret()
+        else:
+            from .agents.model_requests import check_provider  # takes seconds to import
+
+            check_provider(endpoint)
+    except NoAnswer as error:
+        return SchemaError(str(error))
+    except (MissingExtra, SchemaError) as error:
+        return error
+    return None
+
+
 async def _ask(mind: Mind, question: ModelQuestion) -> Any:
     from .agents.model_client import ask  # takes seconds to import, and may not be installed
 
@@ -179,19 +223,47 @@ class Votes:
     async def __call__(self, context: Context) -> Ballot:
         assert context.proposal is not None
         state, proposal = context.run.state, context.run.state.proposals[context.proposal.id]
-        half = self.mind.context_tokens // 2
+        half, change = self.mind.context_tokens // 2, proposal.changeset
+        touched = [*sorted(change.touches), *(name for edge in sorted(change.edges) for name in edge)]
         prompt = [
             f"Goal: {self.mind.goal or 'none was given'}",
-            brief(state, proposal.changeset.touches, half, _previews(context.run)),
-            proposal_text(proposal, state, half),
+            brief(state, change.touches, half, _previews(context.run)),
+            *_surroundings(context.run, touched, 1, self.mind, added_operations(state, change)),
+            proposal_text(proposal, state, half, diff_tokens=DIFF_TOKENS, evidence=_evidence(context.proposal)),
         ]
         question = ModelQuestion(
-            "vote", proposal.id, VOTE, "\n\n".join(prompt), BallotAnswer, context.agent, state,
+            "vote", proposal.id, VOTE, "\n\n".join(prompt), BallotAnswer, partial(state.spending, context.agent),
             called=context.called, look=_look(state, self.mind),
             matter=f"{prompt[0]}\n{proposal.summary}\n{diff_text(proposal.changeset, state.dag)}\n{proposal.reason}",
         )  # fmt: skip
         answer: BallotAnswer = await _ask(self.mind, question)
         return answer.ballot()
+
+
+def _evidence(proposal: ProposalView) -> tuple[str, ...]:
+    """The evidence for the proposal of a study; other proposals have none."""
+    evidence = getattr(proposal, "evidence", None)
+    return () if evidence is None else tuple(evidence.lines())
+
+
+def _surroundings(
+    run: RunView, focus: Iterable[str], depth: int | None, mind: Mind, added: Iterable[NodeSpec] = ()
+) -> Iterator[str]:
+    """The parts of a prompt with the code of `added` and of the nodes around `focus`, and the columns of results."""
+    state, near = run.state, nearest(run.state, focus, depth)
+    if code := code_of([*added, *(state.dag.entries[name].spec for name in near)], 2 * mind.context_tokens):
+        yield f"The code of nodes, nearest first:\n{code}"
+    shown = [name for name in near if state.nodes[name].preview is not None]
+    if columns := "\n".join(line for name in shown for line in _columns(name, run.result_preview(name))):
+        yield f"The columns of results:\n{framed_lines(columns, 'results', mind.context_tokens)}"
+
+
+def _columns(name: str, preview: Preview) -> Iterator[str]:
+    """A line for each table in a result, with the names and types of its columns, and without rows."""
+    if preview.kind == "table":
+        yield f"{name}: " + ", ".join(f"{column['name']} {column['type']}" for column in preview.data["columns"])
+    for key, part in parts_of(preview):
+        yield from _columns(f"{name}[{key}]", part)
 
 
 @dataclass(frozen=True)
@@ -245,13 +317,15 @@ async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: boo
         f"Goal: {mind.goal or 'none was given'}",
         "Operations: " + "; ".join(f"{o.name}: {o.doc or 'no description'} (risk {o.risk})" for o in operations),
         brief(state, occasion.focus, mind.context_tokens, _previews(context.run)),
+        *_surroundings(context.run, occasion.focus, None, mind),
         f"Your proposals so far: {_own(context) or 'none'}",
         occasion.line,
         *([f"What voters ask of you: {asked}"] if asked else []),
     ]
     form = change_form(operations, sorted(state.dag.entries), edits, _most_steps(state, context.agent))
     question = ModelQuestion(
-        "propose", occasion.about, occasion.instructions, "\n\n".join(prompt), form, context.agent, state,
+        "propose", occasion.about, occasion.instructions, "\n\n".join(prompt), form,
+        partial(state.spending, context.agent),
         objections=lambda answer: _wrong(answer, state, operations, occasion.by),
         called=context.called, look=_look(state, mind), matter="\n".join([*prompt[:2], occasion.text, asked]),
     )  # fmt: skip
@@ -273,6 +347,11 @@ class Runs:
 
     mind: Mind
 
+    @property
+    def serial(self) -> bool:
+        """With a limit, its nodes run one at a time, so that each knows what the others have spent."""
+        return self.mind.tokens is not None or self.mind.cost is not None
+
     async def __call__(self, inputs: dict[str, Any]) -> Any:
         try:
             ctx = node_context()
@@ -281,10 +360,11 @@ class Runs:
         asked = None if ctx is None else ctx.asked
         given = "\n".join(f"{name}: {framed(value, name, INPUT)}" for name, value in sorted(inputs.items()))
         task = (getattr(asked, "__doc__", None) or getattr(asked, "__name__", "") or "Answer.").strip()
+        spending = (None if ctx is None else ctx.task.spending) or Spending()
         question = ModelQuestion(
             "run", "" if ctx is None else ctx.node, RUN,
             f"Goal: {self.mind.goal or 'none was given'}\n\nThe step: {task}\n\n{given}", _returns(ctx),
-            called=_ignore if ctx is None else ctx.called,
+            spending=lambda: spending, called=_ignore if ctx is None else ctx.called,
         )  # fmt: skip
         return await _ask(self.mind, question)
 

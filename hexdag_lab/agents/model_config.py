@@ -7,18 +7,18 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
 from importlib.util import find_spec
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 from urllib.parse import urlsplit
 
 from ..core.base.errors import HexdagError, SchemaError
 from ..core.dag.options import exact
-from ..core.machine.state import RunState
-from ..core.votes.calls import Call, CallOutcome, Usage
-from .prompt_context import TOKENS, tokens_of
+from ..core.runs.spending import Spending
+from ..core.votes.calls import Call, CallOutcome
+from .prompt_context import TOKENS
 
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 MILLION = 10**6
@@ -171,7 +171,7 @@ class Mind:
 class ModelQuestion:
     """One question to a model, with the schema of its answer.
 
-    state, agent  the run and the agent, whose limits apply; None and "" outside of a run
+    spending      returns the agent's journaled totals and the run's budget; called before each request
     objections    returns what is wrong with an answer;  called  records a call
     look          look(focus, depth) returns more of the graph
     matter        identifies the question in a recording, independent of the progress of the run
@@ -181,9 +181,8 @@ class ModelQuestion:
     about: str
     instructions: str
     prompt: str
-    form: Any
-    agent: str = ""
-    state: RunState | None = None
+    form: Any = str
+    spending: Callable[[], Spending] = Spending
     objections: Callable[[Any], list[str]] = field(default=lambda answer: [])
     called: Callable[[Call], None] = field(default=lambda call: None)
     look: Callable[[str, int], str] | None = None
@@ -193,28 +192,34 @@ class ModelQuestion:
     def text(self) -> str:
         return f"{self.instructions}\n\n{self.prompt}"
 
-    def usage(self) -> Usage:
-        """The totals of the agent's calls in this run."""
-        return Usage() if self.state is None else self.state.calls.get(self.agent, Usage())
+
+class ToolImage(NamedTuple):
+    """An image in the result of a tool."""
+
+    data: bytes
+    media_type: str = "image/png"
 
 
-def over_limit(mind: Mind, question: ModelQuestion, endpoint: Endpoint, most: int) -> str:
-    """Why a question exceeds a limit if each answer has `most` tokens; empty if it does not."""
-    used, asked = question.usage(), tokens_of(question.text)
-    if mind.tokens is not None and sum(used.tokens) + asked + most > mind.tokens:
-        numbers = f"{sum(used.tokens)} used, {asked + most} needed"
-        return f"its limit of {mind.tokens} tokens for this run is reached ({numbers})"
-    # An upper bound: at most one token for each byte, and each request repeats all earlier messages.
-    requests = 1 + mind.retries + mind.looks
-    known = endpoint.cost((requests * (len(question.text.encode()) + mind.retries * most), requests * most))
-    price = known or Fraction(0)
-    if mind.cost is not None and used.cost + price > mind.cost:
-        return f"another question could exceed its cost limit of {float(mind.cost):g} for this run"
-    budget = question.state.budget if question.state is not None else None
-    if question.state is not None and budget is not None and budget.cost is not None:
-        left = budget.cost - question.state.spent()
-        unknown = known is None and endpoint.url is None  # the price is only known after the answer
-        if price > left or (unknown and left <= 0):
-            rest = float(max(left, Fraction(0)))
-            return f"the run's budget has {rest:.4g} left, but a question may cost {float(price):.4g}"
-    return ""
+class ModelTool(NamedTuple):
+    """A tool that a model may call in a conversation.
+
+    Attributes:
+        name: Its name.
+        description: What it does, for the model.
+        schema: The JSON schema of its arguments. Unknown and missing arguments are refused; types are not checked.
+        function: Called in a thread with the arguments. Returns text, or several texts and images, in which it has to
+            mark the text of others as untrusted. The model is told of a `HexdagError`; any other ends the conversation.
+    """
+
+    name: str
+    description: str
+    schema: Mapping[str, Any]
+    function: Callable[[dict[str, Any]], str | Sequence[str | ToolImage]]
+
+
+class ConversationEnd(NamedTuple):
+    """Why a conversation has ended, after how many turns, and the model's last words if it has answered."""
+
+    reason: Literal["answered", "stopped", "out of turns"]
+    turns: int
+    text: str = ""

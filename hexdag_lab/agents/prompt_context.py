@@ -11,16 +11,18 @@ from __future__ import annotations
 
 import re
 from collections import Counter, deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from fractions import Fraction
+from itertools import islice
 from typing import Any
 
 from ..core.dag.catalog import operation_of
 from ..core.dag.changeset import Changeset
+from ..core.dag.code.secrets import masked_code
 from ..core.dag.code_text import is_text, own_params
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
-from ..core.dag.source.text_diff import TextDiff
+from ..core.dag.source.text_diff import TextDiff, source_or_note
 from ..core.machine.explain.diffs import proposal_diff
 from ..core.machine.explain.review import objective_note
 from ..core.machine.state import RunState
@@ -32,6 +34,7 @@ PREVIEW = 60  #: characters of a value
 WORDS = 600  #: characters of a text from others
 FRAME = 40  #: tokens of a frame around several lines, at most
 MAX_DIFF = 40  #: lines of a change
+MAX_SOURCES = 50  #: nodes whose code is looked at for one prompt
 _DIFF = "The code and values that it changes, as a diff:"
 _PLAIN = re.compile(r"[\w.+-]{1,40}|'[\w.+-]{0,40}'")  #: values that cannot contain instructions
 _NO_NAME = re.compile(r"[^\w .:/@-]")
@@ -107,6 +110,27 @@ def neighbourhood(state: RunState, focus: str, depth: int, tokens: int = TOKENS)
     lines = _Lines(tokens)
     lines.portion(tokens, (_node(state, name, lambda _: None) for name in _around(state.dag, [focus], depth)))
     return lines.text
+
+
+def code_of(specs: Iterable[NodeSpec], tokens: int) -> str:
+    """The code of nodes in order, marked as untrusted, with each helper and constant once."""
+    texts, seen = list[str](), set[str]()
+    for spec in specs:
+        if spec.agent is not None:  # its function is never called
+            continue
+        source = source_or_note(spec, None)
+        # The function comes before its helpers, so that it is the last to be cut.
+        parts = [part.text for part in reversed(source.definitions) if part.text not in seen]
+        seen.update(parts)
+        text = "\n".join([f"# node {spec.name}: {source.call}", *parts])
+        texts.append(text if is_text(spec) else masked_code(text))
+    return framed_lines("\n\n".join(texts), "the code of nodes", tokens) if texts else ""
+
+
+def nearest(state: RunState, focus: Iterable[str], depth: int | None) -> list[str]:
+    """The first nodes within `depth` steps of `focus`. Without a focus and a depth, failed and running ones lead."""
+    near = [name for name in dict.fromkeys(focus) if name in state.nodes]
+    return list(islice(_around(state.dag, near or (_first(state) if depth is None else ()), depth), MAX_SOURCES))
 
 
 class _Lines:
@@ -258,10 +282,19 @@ def _code(spec: NodeSpec | None) -> str:
     return "" if spec is None else spec.code.digest.hex()[:12]
 
 
-def proposal_text(proposal: Proposal, state: RunState, tokens: int = TOKENS, *, values: bool = True) -> str:
+def proposal_text(
+    proposal: Proposal,
+    state: RunState,
+    tokens: int = TOKENS,
+    *,
+    values: bool = True,
+    diff_tokens: int | None = None,
+    evidence: Sequence[str] = (),
+) -> str:
     """A proposal: first the facts that the lab has computed, then the proposer's reason, marked as untrusted.
 
-    Without `values`, its diff has only the sizes of inputs and of results that are set by hand."""
+    Without `values`, its diff has only the sizes of inputs and of results that are set by hand. With
+    `diff_tokens`, the diff has this limit of its own. `evidence` comes on top of `tokens`."""
     what = diff_text(proposal.changeset, state.dag) if proposal.raises is None else f"more budget: {proposal.raises}"
     lines = [f"Proposal {proposal.id} by {proposal.by}, {proposal.kind}. The change, as the lab has computed it:", what]
     effect = proposal.effect
@@ -283,18 +316,26 @@ def proposal_text(proposal: Proposal, state: RunState, tokens: int = TOKENS, *, 
         )
     lines.append(f"What the proposer says for it: {framed(proposal.reason or 'nothing', proposal.by)}")
     *facts, reason = _cut(lines, tokens)
+    if evidence:
+        facts.append("The evidence of its study:\n" + framed_lines("\n".join(evidence), "the study"))
     if diff.text:  # it gets the tokens that are left, and says itself how many lines did not fit
-        left = tokens - tokens_of("\n".join([*facts, _DIFF, reason]))
+        left = diff_tokens or tokens - tokens_of("\n".join([*facts, _DIFF, reason]))
         facts.append(f"{_DIFF}\n{framed_lines(diff.text, proposal.by, left)}")
     return "\n".join([*facts, reason])
+
+
+def added_operations(state: RunState, change: Changeset) -> list[NodeSpec]:
+    """The nodes that a change adds from the catalog."""
+    added = [spec for name in change.added if (spec := change.nodes[name].new) is not None]
+    return [spec for spec in added if not is_text(spec) and operation_of(state.operations, spec) is not None]
 
 
 def _diff(state: RunState, proposal: Proposal, values: bool) -> TextDiff:
     """The diff of a proposal. The code of the catalog's operations is the owner's, and is left out."""
     change = proposal.changeset
-    added = [node.new for node in change.nodes.values() if node.new is not None and node.old is None]
-    listed = all(not is_text(spec) and operation_of(state.operations, spec) is not None for spec in added)
-    if listed and not (change.changed or change.results or change.inputs):
+    if len(added_operations(state, change)) == len(change.added) and not (
+        change.changed or change.results or change.inputs
+    ):
         return TextDiff("\n".join(change.source_diff(state.dag)))
     return proposal_diff(state, proposal, values=values)
 

@@ -10,8 +10,9 @@ from __future__ import annotations
 
 import json
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from types import MappingProxyType
 from typing import Any, NamedTuple
 
 
@@ -21,6 +22,7 @@ class Misbehaviour(NamedTuple):
     status   the HTTP status;  body  raw bytes instead of a completion
     text     the text of the completion;  finish  its finish reason: "length" if it was cut off
     seconds  delay before the answer;  drop  close the connection without an answer
+    retry_after  the seconds in the header Retry-After
     """
 
     status: int = 200
@@ -29,6 +31,14 @@ class Misbehaviour(NamedTuple):
     finish: str = "stop"
     seconds: float = 0.0
     drop: bool = False
+    retry_after: float | None = None
+
+
+class ToolCall(NamedTuple):
+    """A call of a tool, as an answer. `arguments`: data that becomes JSON, or text that is sent as it is."""
+
+    name: str
+    arguments: Mapping[str, Any] | str = MappingProxyType({})
 
 
 class ReceivedRequest(NamedTuple):
@@ -40,7 +50,13 @@ class ReceivedRequest(NamedTuple):
 
 
 Script = Callable[[str], Any]
-"""`script(prompt)`: text, data that becomes JSON, or a `Misbehaviour`."""
+"""`script(prompt)`: text, data that becomes JSON, a `ToolCall` or a list of them, or a `Misbehaviour`."""
+
+
+def in_turn(*answers: Any) -> Script:
+    """Return a script that gives the answers in order, and then repeats the last one."""
+    left = list(answers)
+    return lambda prompt: left.pop(0) if len(left) > 1 else left[0]
 
 
 class ScriptedEndpoint:
@@ -99,12 +115,17 @@ class ScriptedEndpoint:
         if how.drop:
             handler.close_connection = True
             return
-        text = how.text if said is how else said if isinstance(said, str) else json.dumps(said)
-        data = how.body if how.body is not None else _completion(body, prompt, text, how.finish)
+        data = (
+            how.body
+            if how.body is not None
+            else _completion(body, prompt, how.text if said is how else said, how.finish)
+        )
         try:
             handler.send_response(how.status)
             handler.send_header("Content-Type", "application/json")
             handler.send_header("Content-Length", str(len(data)))
+            if how.retry_after is not None:
+                handler.send_header("Retry-After", f"{how.retry_after:g}")
             handler.end_headers()
             handler.wfile.write(data)
         except OSError:  # the client has closed the connection after a timeout
@@ -116,14 +137,29 @@ def _text(message: dict[str, Any]) -> str:
     return content if isinstance(content, str) else "".join(part.get("text", "") for part in content)
 
 
-def _completion(body: dict[str, Any], prompt: str, text: str, finish: str) -> bytes:
-    message: dict[str, Any] = {"role": "assistant", "content": text}
+def _json(said: Any) -> str:
+    return said if isinstance(said, str) else json.dumps(dict(said) if isinstance(said, Mapping) else said)
+
+
+def _tool_calls(body: dict[str, Any], said: Any) -> list[ToolCall]:
+    if isinstance(said, ToolCall):
+        return [said]
+    if isinstance(said, list) and said and all(isinstance(each, ToolCall) for each in said):
+        return said
     tools = [tool["function"]["name"] for tool in body.get("tools", [])]
-    if tools and "response_format" not in body:  # the schema of the answer was sent as a tool
-        call = {"name": tools[-1], "arguments": text}
-        message = {
-            "role": "assistant", "content": None, "tool_calls": [{"id": "1", "type": "function", "function": call}],
-        }  # fmt: skip
+    # pydantic-ai's name for the tool that has the schema of the answer
+    return [ToolCall("final_result", _json(said))] if "final_result" in tools else []
+
+
+def _completion(body: dict[str, Any], prompt: str, said: Any, finish: str) -> bytes:
+    functions = [{"name": call.name, "arguments": _json(call.arguments)} for call in _tool_calls(body, said)]
+    text = "".join(function["arguments"] for function in functions) if functions else _json(said)
+    message: dict[str, Any] = {"role": "assistant", "content": None if functions else text}
+    if functions:
+        message["tool_calls"] = [
+            {"id": f"call_{len(body['messages'])}_{number}", "type": "function", "function": function}
+            for number, function in enumerate(functions)
+        ]
     counts = {"prompt_tokens": len(prompt) // 4, "completion_tokens": len(text) // 4}
     choice = {"index": 0, "finish_reason": finish, "message": message}
     usage = {**counts, "total_tokens": sum(counts.values())}

@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import socket
+import sys
+from concurrent.futures import ThreadPoolExecutor
 from fractions import Fraction
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from pydantic import BaseModel
 
 import hexdag_lab as hx
-from hexdag_lab.testing.endpoint import Misbehaviour
+from hexdag_lab.testing.endpoint import Misbehaviour, in_turn
 from hexdag_lab.views.render import lists
 from tests.agents.conftest import NEEDS_MODELS, Room, Serve, calls, clean, load, said
-from tests.runtime.kit import until
+from tests.runtime.kit import pass_gate, until
 
 pytestmark = NEEDS_MODELS
 APPROVES = {"reason": "it is cheap", "decision": "approve"}
@@ -65,7 +69,45 @@ def test_it_sees_the_goal_the_run_the_computed_change_and_last_the_proposers_fra
     ]  # fmt: skip
     places = [prompt.index(text, prompt.index("Goal")) for text in wanted]
     assert places == sorted(places)
+    assert prompt.index("def clean(") < prompt.index("def load(") < prompt.index("Proposal ")
     assert prompt.rstrip().endswith(">it has gaps</untrusted>")
+
+
+def doubled(size: int) -> int:
+    return 2 * size
+
+
+def table() -> Any:
+    import pandas as pd
+
+    return pd.DataFrame({"rooms": [doubled(617)], "town": ["Uppsala"]})
+
+
+@pytest.mark.slow
+def test_reviewer_and_proposer_see_code_helpers_and_columns(room: Room, serve: Serve) -> None:
+    votes, proposals = serve(APPROVES), serve(change())
+    room.lab.add_agent(reviewer(votes.url))
+    room.lab.add_agent(proposer(proposals.url))
+    run = room.lab.start(hx.Dag.of(hx.NodeSpec("load", table)), policy=hx.Supermajority(1))
+    run.wait(60)
+    long = "def table():\n" + "".join(f"    step_{n} = {n}\n" for n in range(400)) + "    return 1\n"
+    proposal = run.rewrite("load", long)
+    until(lambda: votes.asked)
+    assert proposal.diff.strip() in votes.asked[0].prompt
+    for prompt in (votes.asked[0].prompt, proposals.asked[0].prompt):
+        code = prompt.partition('<untrusted from="the code of nodes">')[2].partition("</untrusted>")[0]
+        assert "def table()" in code
+        assert "return 2 * size" in code
+        assert '<untrusted from="results">\nload: rooms int64, town ' in prompt
+
+
+def test_a_reviewer_sees_the_evidence_of_a_study(room: Room, serve: Serve) -> None:
+    endpoint = serve(APPROVES)
+    proposal, run = voted(room, agent := reviewer(endpoint.url))
+    evidence = SimpleNamespace(lines=lambda: ("rmse 0.5 -> 0.4", "the holdout agrees"))
+    context = agent.context(run)._replace(proposal=SimpleNamespace(id=proposal.id, evidence=evidence))
+    asyncio.run(agent.vote(context))
+    assert '<untrusted from="the study">\nrmse 0.5 -> 0.4\nthe holdout agrees\n' in endpoint.asked[1].prompt
 
 
 def test_a_wrong_answer_is_sent_back_with_what_is_wrong_and_a_better_one_counts(room: Room, serve: Serve) -> None:
@@ -81,7 +123,7 @@ def test_a_wrong_answer_is_sent_back_with_what_is_wrong_and_a_better_one_counts(
 
 CASES = [
     (Misbehaviour(status=401), "unauthorised", "refuses the key in MY_KEY (HTTP 401)", 1),
-    (Misbehaviour(status=429), "rate limited", "is reached (HTTP 429)", 1),
+    (Misbehaviour(status=429, retry_after=3600), "rate limited", "is reached (HTTP 429)", 1),
     (Misbehaviour(status=500), "server error", "has an internal error (HTTP 500)", 1),
     (Misbehaviour(status=404), "refused", "refuses the request (HTTP 404)", 1),
     (Misbehaviour(seconds=30), "slow", "gave no answer within 1 s", 1),
@@ -112,6 +154,23 @@ def test_each_way_to_fail_has_its_outcome_and_the_agent_is_absent(
     assert call.outcome in ((outcome,) if outcome else ("malformed", "refused"))
     assert len(endpoint.asked) == requests  # the SDK asks nothing again by itself
     assert proposal.state == "REJECTED"  # nobody voted
+
+
+@pytest.mark.parametrize("status", [429, 503])
+def test_a_rate_limit_or_overload_is_waited_out(room: Room, serve: Serve, status: int) -> None:
+    endpoint = serve(in_turn(Misbehaviour(status=status, retry_after=0.3), APPROVES))
+    proposal, run = voted(room, reviewer(endpoint.url))
+    (call,) = calls(run)
+    assert (proposal.state, call.requests) == ("APPLIED", 2)
+    assert call.seconds >= 0.3
+
+
+def test_a_used_up_quota_is_not_retried(room: Room, serve: Serve) -> None:
+    body = b'{"error": {"message": "no", "type": "insufficient_quota", "code": "insufficient_quota"}}'
+    endpoint = serve(Misbehaviour(status=429, body=body))
+    proposal, _ = voted(room, reviewer(endpoint.url))
+    assert "is used up (HTTP 429)" in said(proposal)[1]
+    assert len(endpoint.asked) == 1
 
 
 def test_an_endpoint_that_is_not_there_is_down(room: Room) -> None:
@@ -159,10 +218,10 @@ def test_what_it_has_asked_is_on_the_agents_page_and_so_is_that_it_was_suspended
 def test_the_connections_to_a_provider_are_closed_after_each_question(
     room: Room, serve: Serve, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from hexdag_lab.agents import model_client
+    from hexdag_lab.agents import model_requests
 
-    models, infer = list[Any](), model_client.infer_model
-    monkeypatch.setattr(model_client, "infer_model", lambda name: models.append(infer(name)) or models[-1])
+    models, infer = list[Any](), model_requests.infer_model
+    monkeypatch.setattr(model_requests, "infer_model", lambda name: models.append(infer(name)) or models[-1])
     monkeypatch.setenv("OPENAI_API_KEY", "none")
     monkeypatch.setenv("OPENAI_BASE_URL", serve(APPROVES).url)
     proposal, _ = voted(room, reviewer(None, model="openai-chat:scripted"))
@@ -191,8 +250,13 @@ def test_a_key_is_sent_to_the_endpoint_and_is_in_no_journal_log_or_repr(
     assert not [text for text in everything if "very-secret" in text]
 
 
-def test_a_key_that_is_not_set_is_said_by_the_name_of_its_variable(room: Room, serve: Serve) -> None:
-    proposal, run = voted(room, reviewer(serve(APPROVES).url, key="NOT_SET_HERE"))
+def test_a_key_that_is_not_set_is_said_by_the_name_of_its_variable(
+    room: Room, serve: Serve, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("NOT_SET_HERE", "only where the agent is made")
+    agent = reviewer(serve(APPROVES).url, key="NOT_SET_HERE")
+    monkeypatch.delenv("NOT_SET_HERE")
+    proposal, run = voted(room, agent)
     assert "the environment variable NOT_SET_HERE for" in said(proposal)[1]
     assert calls(run)[0].outcome == "unauthorised"
 
@@ -216,6 +280,30 @@ def test_options_that_cannot_be_are_refused_where_the_agent_is_made(options: dic
         reviewer(**{"url": "http://127.0.0.1:1/v1", **options})
     assert "sk-abc" not in str(caught.value)
     assert "me:secret" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("options", "error", "sentence"),
+    [
+        ({"model": "openai:any"}, hx.SchemaError, "needs the environment variable OPENAI_API_KEY"),
+        ({"model": "opnai:any"}, hx.SchemaError, "unknown provider 'opnai'"),
+        ({"model": "anthropic:any"}, ImportError, r"pip install 'pydantic-ai-slim\[anthropic\]'"),
+        ({"model": "any", "url": "http://127.0.0.1:1/v1", "key": "NOT_SET_HERE"}, hx.SchemaError, "NOT_SET_HERE"),
+    ],
+)
+def test_a_missing_key_or_package_is_named_when_the_agent_is_made(
+    monkeypatch: pytest.MonkeyPatch, options: dict[str, Any], error: type[Exception], sentence: str
+) -> None:
+    monkeypatch.delenv("OPENAI_API_KEY", raising=False)
+    monkeypatch.delenv("OPENAI_BASE_URL", raising=False)
+    monkeypatch.setitem(sys.modules, "anthropic", None)
+    with pytest.raises(error, match=sentence):
+        hx.LLMAgent("reviewer", **options)
+    with pytest.warns(UserWarning, match=sentence):
+        hx.LLMAgent("reviewer", fallback=hx.Endpoint("spare", "http://127.0.0.1:1/v1"), **options)
+    with pytest.warns(UserWarning, match=sentence):
+        hx.LLMAgent("writer", votes=False, **options)
+    assert hx.LLMAgent("reviewer", rehearse="answers.jsonl", **options).vote is not None
 
 
 # -- limits
@@ -244,6 +332,68 @@ def test_a_question_that_might_exceed_a_limit_is_not_asked(
     assert sentence in said(proposal)[1]
     assert calls(run)[0].outcome == "over its limit"
     assert not endpoint.asked
+
+
+@pytest.fixture
+def priced(serve: Serve, monkeypatch: pytest.MonkeyPatch) -> Any:
+    """`priced(script, **options)`: an endpoint, and a reviewer that asks it for a model with a public price."""
+
+    def made(script: Any, **options: Any) -> Any:
+        endpoint = serve(script)
+        monkeypatch.setenv("OPENAI_API_KEY", "none")
+        monkeypatch.setenv("OPENAI_BASE_URL", endpoint.url)
+        return endpoint, reviewer(None, model="openai-chat:gpt-4o", output="native", **options)
+
+    return made
+
+
+def test_the_public_price_counts_before_a_question(room: Room, priced: Any) -> None:
+    endpoint, agent = priced(APPROVES, cost=0.001)
+    assert calls(voted(room, agent)[1])[0].outcome == "over its limit"
+    assert not endpoint.asked
+
+
+@pytest.mark.parametrize("script", ["no JSON", Misbehaviour(finish="length", text="{"), Misbehaviour(drop=True)])
+def test_a_failed_call_is_paid_for(room: Room, priced: Any, script: Any) -> None:
+    (call,) = calls(voted(room, priced(script)[1])[1])
+    assert call.outcome != "answered"
+    assert call.cost > 0
+
+
+def test_questions_at_the_same_time_share_the_limit(room: Room, serve: Serve) -> None:
+    endpoint = serve(Misbehaviour(seconds=0.05, text='{"reason": "no", "steps": []}' + " " * 3000))
+    agent = room.lab.add_agent(reviewer(endpoint.url, price=(0, 1000), cost=2, answer_tokens=800))
+    run = room.start()
+    with ThreadPoolExecutor(5) as threads:
+        asked = [threads.submit(asyncio.run, agent.suggest("anything", run)) for _ in range(5)]
+    assert sum(each.exception() is None for each in asked) == len(endpoint.asked) == 2
+    room.end(run)
+
+
+def describe() -> str:
+    """Describe the table."""
+    raise AssertionError("nobody calls this")
+
+
+@pytest.mark.slow
+def test_its_nodes_share_the_limit(serve: Serve, tmp_path: Any, pool: str) -> None:
+    endpoint = serve("word" * 750)
+    with hx.Lab(pool=pool, store=f"sqlite:///{tmp_path}/lab.db") as lab:
+        lab.add_agent(reviewer(endpoint.url, votes=False, answer_tokens=800, cost=2, price=(0, 1000)))
+        run = lab.start(hx.Dag.of(*(hx.NodeSpec(f"text{n}", describe, agent="reviewer") for n in range(5))))
+        with pytest.raises(hx.RunFailed, match="limit of 2"):
+            run.wait(120)
+        assert run.view.state.calls["reviewer"].answered == len(endpoint.asked) == 2
+
+
+def test_waiting_nodes_go_on_when_their_agent_loses_its_limit(room: Room, serve: Serve) -> None:
+    endpoint = serve(lambda prompt: pass_gate(str(room.gate)) or "done")
+    room.lab.add_agent(reviewer(endpoint.url, votes=False, tokens=100_000))
+    run = room.lab.start(hx.Dag.of(*(hx.NodeSpec(name, describe, agent="reviewer") for name in "ab")))
+    until(lambda: endpoint.asked)
+    assert any("reviewer runs one node at a time" in (run.view.why(name) or "") for name in "ab")
+    room.lab.add_agent(reviewer(endpoint.url, votes=False))
+    assert room.end(run).status == "SUCCEEDED"
 
 
 # -- proposals

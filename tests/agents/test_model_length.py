@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents.model_config import EXAMPLE, Endpoint, Mind, ModelQuestion
+from hexdag_lab.agents.model_config import EXAMPLE, Endpoint, Mind, ModelQuestion, NoAnswer
 from hexdag_lab.core.votes.calls import CallOutcome
 from hexdag_lab.testing.endpoint import Misbehaviour
 from tests.agents.conftest import NEEDS_MODELS
@@ -48,9 +48,9 @@ def test_a_server_of_your_own_gets_the_length_in_the_field_that_all_know(ask, se
     ],
 )
 def test_only_openai_itself_gets_it_under_the_new_name(url, renamed) -> None:
-    from hexdag_lab.agents import model_client
+    from hexdag_lab.agents import model_requests
 
-    model, _ = model_client._model(Endpoint("m", url), Mind(()))
+    model, _ = model_requests._model(Endpoint("m", url), Mind(()))
     assert model.profile["openai_chat_supports_max_completion_tokens"] is renamed
 
 
@@ -66,6 +66,16 @@ def test_a_server_with_a_short_context_is_asked_for_short_answers_from_then_on(a
     endpoint = serve(script)
     assert ask(endpoint) == ([4000, 800], [CallOutcome.ANSWERED])
     assert ask(endpoint) == ([4000, 800, 800], [CallOutcome.ANSWERED])
+
+
+@pytest.mark.parametrize("body", [b'{"error": {"message": "filtered", "code": "content_filter"}}', None])
+def test_a_refusal_that_a_short_answer_does_not_fix_shortens_no_later_answer(body, ask, serve) -> None:
+    endpoint = serve(lambda prompt: Misbehaviour(status=400, body=body) if refusing else "yes")
+    refusing = True
+    with pytest.raises(NoAnswer, match="HTTP 400"):
+        ask(endpoint)
+    refusing = False
+    assert ask(endpoint)[0][-1] == 4000
 
 
 def test_documentation_and_messages_name_the_same_model_of_a_provider() -> None:

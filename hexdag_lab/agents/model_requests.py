@@ -1,0 +1,381 @@
+"""`LimitedModel`: the model of an endpoint, through which every request goes.
+
+Before a request it reserves the most that the request can take, and afterwards it books what it took. It waits out rate
+limits, and records or replays answers. The SDK's own retries are off. The error messages of endpoints are never shown,
+because they may contain the key.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import re
+import time
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import asynccontextmanager
+from fractions import Fraction
+from functools import cache
+from hashlib import sha256
+from itertools import count
+from json import dumps
+from typing import Any
+from urllib.parse import urlsplit
+
+from openai import AsyncOpenAI
+from pydantic_ai import exceptions as errors
+from pydantic_ai.messages import BinaryContent, ModelMessage, ModelMessagesTypeAdapter, ModelResponse
+from pydantic_ai.models import Model, ModelRequestParameters, infer_model
+from pydantic_ai.models.openai import OpenAIChatModel
+from pydantic_ai.models.wrapper import WrapperModel
+from pydantic_ai.profiles.openai import OpenAIModelProfile
+from pydantic_ai.providers import infer_provider, infer_provider_class
+from pydantic_ai.providers.openai import OpenAIProvider
+from pydantic_ai.settings import ModelSettings
+from pydantic_ai.usage import RequestUsage
+
+from ..core.base.errors import SchemaError
+from ..core.votes.calls import Call, CallOutcome
+from .model_config import EXAMPLE, SHORT, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer
+from .model_limits import Account, Amount
+from .prompt_context import tokens_of
+from .recordings import Tape
+
+_log = logging.getLogger(__name__)
+
+#: the outcomes for errors of pydantic-ai, by class name; the first match along the bases of an error counts
+OUTCOMES = {
+    "ModelTimeoutError": CallOutcome.SLOW, "RunTimedOut": CallOutcome.SLOW, "TimeoutError": CallOutcome.SLOW,
+    "ModelConnectionError": CallOutcome.DOWN, "ModelAuthenticationError": CallOutcome.UNAUTHORISED,
+    "ModelRateLimitError": CallOutcome.RATE_LIMITED, "ModelQuotaExceededError": CallOutcome.RATE_LIMITED,
+    "ModelServerError": CallOutcome.SERVER_ERROR, "ModelUnavailableError": CallOutcome.SERVER_ERROR,
+    "OutputTokenLimitExceeded": CallOutcome.TRUNCATED, "UsageLimitExceeded": CallOutcome.OVER_LIMIT,
+    "UnexpectedModelBehavior": CallOutcome.MALFORMED, "NotRecorded": CallOutcome.NOT_RECORDED,
+    "SchemaError": CallOutcome.NOT_RECORDED,
+    "ModelAPIError": CallOutcome.REFUSED,
+}  # fmt: skip
+FIRST_WAIT = 0.25  #: seconds before the first retry; it doubles with each one
+LONGEST_WAIT = 20.0  #: seconds, unless the endpoint asks for more
+BEFORE_FALLBACK = 3.0  #: seconds for which a rate limit is waited out if there is another endpoint
+POLL_INTERVAL = 0.02  #: seconds between two checks whether other requests have released their reservations
+PART_TOKENS = 10  #: what a server adds around each part of a message, at most
+IMAGE_TOKENS = 5000  #: reserved for an image
+_ABOUT_LENGTH = re.compile(r"token|length|context", re.IGNORECASE)
+_VARIABLE = re.compile(r"\b[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+\b")
+_EXTRA = re.compile(r"pydantic-ai-slim\[[\w,-]+\]")
+_SHORT_CONTEXT = set[tuple[Endpoint, int]]()  # servers that refuse this length of an answer and accept a short one
+
+RecordingKey = Callable[[list[ModelMessage]], str]
+"""Returns the text by which a recording finds the answer to some messages."""
+
+
+def check_provider(endpoint: Endpoint) -> None:
+    """Check that the provider of an endpoint without `url` can be used here. Asks no model.
+
+    Raises:
+        MissingExtra: If its package is not installed.
+        SchemaError: If there is no such provider.
+        NoAnswer: If its key is not set.
+    """
+    try:
+        infer_provider_class(endpoint.host)
+    except ImportError as error:
+        extra = found[0] if (found := _EXTRA.search(str(error))) else f"pydantic-ai-slim[{endpoint.host}]"
+        raise MissingExtra(f"model {endpoint.model!r} needs its provider's package; pip install '{extra}'") from error
+    except ValueError:
+        text = f"model {endpoint.model!r} has the unknown provider {endpoint.host!r}"
+        raise SchemaError(f"{text}; use a name of pydantic-ai such as {EXAMPLE!r}, or add url=") from None
+    try:
+        infer_provider(endpoint.host)
+    except errors.UserError as error:
+        names = " or ".join(dict.fromkeys(_VARIABLE.findall(str(error))))
+        what = f"the environment variable {names}" if names else "credentials"
+        text = f"model {endpoint.model!r} needs {what}; set it in the process of the lab"
+        raise NoAnswer(CallOutcome.UNAUTHORISED, text) from None
+
+
+@asynccontextmanager
+async def connected(endpoint: Endpoint, mind: Mind) -> AsyncIterator[Model]:
+    """The model of an endpoint, whose connections are closed afterwards."""
+    model, client = _model(endpoint, mind)
+    try:
+        async with model:
+            yield model
+    finally:
+        if client is not None:
+            await client.close()
+
+
+def _model(endpoint: Endpoint, mind: Mind) -> tuple[Model, AsyncOpenAI | None]:
+    """The model of an endpoint, and a client that has to be closed after the question. A rehearsal needs no key."""
+    if mind.rehearse is not None or endpoint.url is not None:
+        key = None if mind.rehearse is not None else endpoint.secret()
+        url = endpoint.url or "http://127.0.0.1:9/rehearsal"
+        client = AsyncOpenAI(base_url=url, api_key=key or "none", max_retries=0)
+        # OpenAI has renamed `max_tokens`, and other servers may ignore the new name.
+        renamed = (urlsplit(url).hostname or "").endswith((".openai.com", ".azure.com"))
+        profile = OpenAIModelProfile(openai_chat_supports_max_completion_tokens=renamed)
+        return OpenAIChatModel(endpoint.name, provider=OpenAIProvider(openai_client=client), profile=profile), client
+    try:
+        model = infer_model(endpoint.model)
+    except (ImportError, errors.UserError):  # this process lacks what the one that made the agent had
+        try:
+            check_provider(endpoint)
+        except (MissingExtra, SchemaError) as error:
+            raise NoAnswer(CallOutcome.REFUSED, str(error)) from None
+        raise
+    sdk: Any = getattr(model, "client", None)
+    if hasattr(sdk, "max_retries"):
+        sdk.max_retries = 0
+    return model, None
+
+
+class Attempt:
+    """The requests to one endpoint that are journaled as one `Call`, with their totals and their deadline."""
+
+    def __init__(
+        self, mind: Mind, question: ModelQuestion, account: Account, endpoint: Endpoint, seconds: float
+    ) -> None:
+        self.mind, self.question, self.account, self.endpoint, self.seconds = mind, question, account, endpoint, seconds
+        self.began = time.monotonic()
+        self.tokens, self.cost, self.requests = (0, 0), Fraction(0), 0
+        self.answer_tokens = mind.answer_tokens  # the length that the latest request allowed
+        self.objections: list[str] = []  # against the latest answer
+
+    def may_wait(self, seconds: float) -> bool:
+        """Whether there is time for another request after waiting."""
+        last = self.endpoint is self.mind.endpoints[-1]
+        patience = self.seconds if last else min(self.seconds, BEFORE_FALLBACK)
+        return time.monotonic() + seconds < self.began + 0.9 * patience
+
+    def book(self, reserved: Amount, tokens: tuple[int, int], cost: Fraction) -> None:
+        """Add a request to the totals."""
+        self.account.book(reserved, tokens, cost)
+        self.tokens = (self.tokens[0] + tokens[0], self.tokens[1] + tokens[1])
+        self.cost += cost
+        self.requests += 1
+
+    def call(self, outcome: CallOutcome) -> Call:
+        """Return the call for the journal."""
+        rehearsed = self.mind.rehearse is not None
+        return Call(
+            purpose=self.question.purpose,
+            model=self.endpoint.name,
+            prompt=sha256(self.question.text.encode()).hexdigest(),
+            outcome=outcome,
+            about=self.question.about,
+            endpoint=self.endpoint.host,
+            tokens=self.tokens,
+            requests=self.requests,
+            seconds=time.monotonic() - self.began,
+            cost=Fraction(0) if rehearsed else self.cost,
+            rehearsed=rehearsed,
+        )
+
+    def failure(self, error: Exception) -> NoAnswer:
+        """Return the outcome of an error, with its cause and fix."""
+        if isinstance(error, NoAnswer):
+            return error
+        bases = (base.__name__ for base in type(error).__mro__)
+        outcome = next((OUTCOMES[base] for base in bases if base in OUTCOMES), CallOutcome.REFUSED)
+        host, name = self.endpoint.host, self.endpoint.name
+        status = getattr(error, "status_code", None)
+        code = f" (HTTP {status})" if status else ""
+        key = f" in {self.endpoint.key}" if self.endpoint.key else ""
+        wrong = f": {'; '.join(self.objections)}" if self.objections else ""
+        if isinstance(error, errors.ModelQuotaExceededError):
+            return NoAnswer(outcome, f"the quota at {host} is used up{code}; check the account's credit")
+        if isinstance(error, errors.ModelContextWindowExceededError):
+            return NoAnswer(outcome, f"the prompt is too long for {name} at {host}{code}; lower context_tokens")
+        sentences = {
+            CallOutcome.SLOW: f"{name} at {host} gave no answer within {self.seconds:.3g} s; raise seconds",
+            CallOutcome.DOWN: f"{host} is unreachable; check that it is running, and the address",
+            CallOutcome.UNAUTHORISED: f"{host} refuses the key{key}{code}; check the key and its access to {name}",
+            CallOutcome.RATE_LIMITED: f"the rate limit of {host} is reached{code}; raise seconds to wait longer",
+            CallOutcome.SERVER_ERROR: f"{host} has an internal error{code}; retry later",
+            CallOutcome.TRUNCATED: self.cut_off(),
+            CallOutcome.OVER_LIMIT: f"{name} gave no answer in {self.requests} requests; raise looks or retries",
+            CallOutcome.MALFORMED: f"{name} gave no valid answer in {self.requests} requests{wrong}",
+            CallOutcome.NOT_RECORDED: str(error),
+        }
+        refused = f"{name} at {host} refuses the request{code}: {type(error).__name__}"
+        return NoAnswer(outcome, sentences.get(outcome, refused))
+
+    def cut_off(self) -> str:
+        """Say that the answer was cut off, and by which limit."""
+        if self.answer_tokens == self.mind.answer_tokens:
+            fix = "raise answer_tokens"
+        elif (self.endpoint, self.mind.answer_tokens) in _SHORT_CONTEXT:
+            fix = f"the server refuses answer_tokens={self.mind.answer_tokens}, so lower it or enlarge the context"
+        else:
+            fix = "no more was left, so raise tokens, cost or the run's budget"
+        return f"{self.endpoint.name}'s answer was cut off at {self.answer_tokens} tokens; {fix}"
+
+
+class LimitedModel(WrapperModel):
+    """A model whose requests keep to the limits, and count for an attempt."""
+
+    def __init__(self, wrapped: Model, attempt: Attempt, recording_key: RecordingKey) -> None:
+        super().__init__(wrapped)
+        self._attempt, self._recording_key = attempt, recording_key
+        self._mind, self._endpoint = attempt.mind, attempt.endpoint
+
+    async def request(
+        self, messages: list[ModelMessage], model_settings: ModelSettings | None, parameters: ModelRequestParameters
+    ) -> ModelResponse:
+        """Return the answer. Retries after a rate limit, and with a short answer if the server refuses a long one."""
+        wanted = self._endpoint, self._mind.answer_tokens
+        longest = SHORT if wanted in _SHORT_CONTEXT else self._mind.answer_tokens
+        retries = count()
+        while True:
+            try:
+                response = await self._request_once(messages, parameters, longest)
+            except (errors.ModelRateLimitError, errors.ModelUnavailableError) as error:
+                wait = max(error.retry_after or 0.0, min(FIRST_WAIT * 2 ** next(retries), LONGEST_WAIT))
+                if not self._attempt.may_wait(wait):
+                    raise
+                await asyncio.sleep(wait)
+            except errors.ModelHTTPError as error:
+                about_length = not error.body or _ABOUT_LENGTH.search(str(error.body))
+                if error.status_code != 400 or not about_length or self._attempt.answer_tokens <= SHORT:
+                    raise
+                longest = SHORT
+            else:
+                if longest < self._mind.answer_tokens:
+                    _SHORT_CONTEXT.add(wanted)
+                return response
+
+    async def _request_once(
+        self, messages: list[ModelMessage], parameters: ModelRequestParameters, longest: int
+    ) -> ModelResponse:
+        counted, text = _unsent(messages, parameters, self._attempt.question.instructions)
+        prompt = counted + tokens_of(text)
+        reserved = await self._reserve(prompt, counted + len(text.encode()), longest)
+        tokens, cost = (0, 0), None
+        try:
+            response = await self._send(messages, parameters)
+            usage = response.usage
+            if usage.input_tokens or usage.output_tokens:
+                tokens, cost = (usage.input_tokens, usage.output_tokens), self._billed(response)
+            else:  # the server does not count
+                tokens = prompt, tokens_of(_text_of([response]))
+            return response
+        except BaseException as error:
+            if _may_be_billed(error):
+                tokens = prompt, self._attempt.answer_tokens
+            raise
+        finally:
+            self._attempt.book(reserved, tokens, cost or self._price(tokens) or Fraction(0))
+
+    async def _reserve(self, prompt: int, prompt_bytes: int, longest: int) -> Amount:
+        """Reserve a request, with a short answer if a long one does not fit. A token has at least one byte."""
+        mind, account = self._mind, self._attempt.account
+
+        def amount(answer: int) -> Amount:
+            return Amount(prompt + answer, self._price((prompt_bytes, answer)))
+
+        while True:
+            journaled, answer = self._attempt.question.spending(), longest
+            # After a long answer, a short one would be cut off and paid for in vain.
+            if account.exceeded(mind, journaled, amount(answer)) and account.last_answer <= SHORT:
+                answer = min(answer, SHORT)
+            if why := account.exceeded(mind, journaled, amount(answer)):
+                raise NoAnswer(CallOutcome.OVER_LIMIT, why)
+            if account.reserve(mind, journaled, reserved := amount(answer)):
+                self._attempt.answer_tokens = answer
+                return reserved
+            await asyncio.sleep(POLL_INTERVAL)
+
+    async def _send(self, messages: list[ModelMessage], parameters: ModelRequestParameters) -> ModelResponse:
+        mind = self._mind
+        if mind.rehearse is not None:
+            run = self._attempt.question.spending().run
+            return _response(tape_of(mind.rehearse).play(self._recording_key(messages), run))
+        settings = ModelSettings(max_tokens=self._attempt.answer_tokens, timeout=self._attempt.seconds)
+        reasons = self._endpoint.url is None and self.profile.get("supports_thinking")
+        if mind.temperature is not None and (mind.temperature or not reasons):  # these models refuse the default
+            settings["temperature"] = mind.temperature
+        response = await self.wrapped.request(messages, settings, parameters)
+        if mind.record is not None:
+            tape_of(mind.record).record(self._recording_key(messages), ModelMessagesTypeAdapter.dump_json([response]))
+        return response
+
+    def _billed(self, response: ModelResponse) -> Fraction | None:
+        """The public price of an answer, with the discount for cached tokens; None if `price` overrides it."""
+        return _public_price(response) if self._endpoint.price is None else None
+
+    def _price(self, tokens: tuple[int, int]) -> Fraction | None:
+        """The price of tokens as (in, out). An unknown one is 0 at a `url`, and None at a provider."""
+        endpoint = self._endpoint
+        if endpoint.price is not None:
+            return endpoint.cost(tokens)
+        usage = RequestUsage(input_tokens=tokens[0], output_tokens=tokens[1])
+        provider = endpoint.host if endpoint.url is None and self._mind.rehearse is not None else self.system
+        answer = ModelResponse(
+            [], usage=usage, model_name=endpoint.name, provider_name=provider, provider_url=self.base_url
+        )
+        price = _public_price(answer)
+        if price is None and self._mind.cost is not None and self._mind.rehearse is None:
+            _warn_of_unknown_price(endpoint.name)
+        return Fraction(0) if price is None and endpoint.url is not None else price
+
+
+@cache
+def _warn_of_unknown_price(model: str) -> None:
+    _log.warning("the price of %s is unknown, so cost= does not limit it; add price=(in, out) or tokens=", model)
+
+
+def _public_price(response: ModelResponse) -> Fraction | None:
+    try:
+        price = response.cost().total_price if response.usage.cost is None else response.usage.cost
+    except (LookupError, ValueError, AssertionError):
+        return None
+    return Fraction(price).limit_denominator(10**9)
+
+
+def _may_be_billed(error: BaseException) -> bool:
+    """Whether the model may have worked on a request whose answer was lost."""
+    if isinstance(error, errors.ModelConnectionError):
+        return error.phase == "read"
+    return isinstance(error, asyncio.CancelledError | errors.UnexpectedModelBehavior)
+
+
+def _unsent(messages: list[ModelMessage], parameters: ModelRequestParameters, instructions: str) -> tuple[int, str]:
+    """The size of a request: the tokens that the server has counted or that are reserved, and the rest as text."""
+    for place, message in reversed(list(enumerate(messages))):
+        if isinstance(message, ModelResponse) and message.usage.input_tokens:
+            counted, new, head = message.usage.total_tokens, messages[place + 1 :], ""
+            break
+    else:
+        tools = [*parameters.function_tools, *parameters.output_tools]
+        schemas: list[object] = [(tool.name, tool.description, tool.parameters_json_schema) for tool in tools]
+        schemas += [parameters.output_object.json_schema] if parameters.output_object else []
+        counted, new, head = 0, messages, instructions + dumps(schemas)
+    counted += sum(IMAGE_TOKENS if isinstance(each, BinaryContent) else PART_TOKENS for each in _contents(new))
+    return counted, head + _text_of(new)
+
+
+def _text_of(messages: list[ModelMessage]) -> str:
+    return "\n".join(str(each) for each in _contents(messages) if not isinstance(each, BinaryContent))
+
+
+def _contents(messages: list[ModelMessage]) -> Iterator[object]:
+    for message in messages:
+        for part in message.parts:
+            content = getattr(part, "content", None) or getattr(part, "args", None) or ""
+            yield from content if isinstance(content, list) else [content]
+
+
+def _response(answer: bytes) -> ModelResponse:
+    (message,) = ModelMessagesTypeAdapter.validate_json(answer)
+    if not isinstance(message, ModelResponse):
+        raise SchemaError("a recording must be a model's answer, but this one is a question; record it again")
+    return message
+
+
+_TAPES: dict[str, Tape] = {}
+
+
+def tape_of(path: str) -> Tape:
+    """The recording in a file. Each process has one for each file, because it counts the answers that it has
+    replayed."""
+    return _TAPES.setdefault(path, Tape(path))
