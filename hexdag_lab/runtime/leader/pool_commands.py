@@ -41,10 +41,15 @@ async def serve(
                 text = f"no worker has the package {', '.join(lacking)}"
                 answer = Refused(text, rule="package", fix="use what is installed, or ask the owner to install it")
         case store_schema.NeedSandbox():
-            why = await pool.cannot_confine() if isinstance(pool, Confining) else NOT_CONFINING
-            if why := await asyncio.to_thread(obstacle) if why is None else why:
+            if why := await _cannot_confine(pool):
                 answer = Refused(why, rule="sandbox")
     put(item._replace(message=answer))
+
+
+async def _cannot_confine(pool: Pool) -> str:
+    """Without a worker that answers, this machine answers for the pool."""
+    said = await pool.cannot_confine() if isinstance(pool, Confining) else NOT_CONFINING
+    return await asyncio.to_thread(obstacle) if said is None else said
 
 
 async def drained(pool: Pool, worker: str) -> None:

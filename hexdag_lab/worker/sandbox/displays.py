@@ -26,9 +26,10 @@ def _png(text: str) -> str:
 SafeText = Annotated[str, AfterValidator(safe)]
 _Short = Annotated[str, Field(max_length=5000), AfterValidator(safe)]
 _Png = Annotated[str, AfterValidator(_png)]
-_Count = Annotated[int, Field(ge=0, lt=2**63)]
+_Size = Annotated[int, Field(ge=0, lt=2**63)]
 _Scalar = bool | Annotated[int, Field(gt=-(2**1000), lt=2**1000)] | float | _Short | None
 _Metric = float | Literal["nan", "inf", "-inf"]
+_Piece = _Short | Annotated[list[_Short], Field(min_length=1, max_length=1)]  # of an outline
 
 
 class Checked(BaseModel):
@@ -40,7 +41,7 @@ class Checked(BaseModel):
 class _ColumnHead(Checked):
     name: _Short
     type: _Short
-    missing: _Count = 0
+    missing: _Size = 0
     min: _Scalar = None
     max: _Scalar = None
 
@@ -51,7 +52,7 @@ class _RowLabels(Checked):
 
 
 class _TableData(Checked):
-    shape: list[_Count]
+    shape: list[_Size]
     columns: list[_ColumnHead]
     rows: list[list[_Scalar]]
     index: _RowLabels = _RowLabels(names=[], rows=[])
@@ -64,7 +65,7 @@ class _ImageData(Checked):
 
 
 class _OutlineData(Checked):
-    outline: list[_Short]
+    outline: list[_Piece]
     numeric: bool = False
 
 
@@ -76,9 +77,9 @@ class _ShownPart(Checked):
 
 
 class _PartsData(Checked):
-    outline: list[_Short]
+    outline: list[_Piece]
     parts: list[_ShownPart] = Field(min_length=1)
-    more: _Count
+    more: _Size
 
 
 class _WholePreview(_ShownPart):
@@ -118,6 +119,8 @@ def _shown(part: _ShownPart, depth: int) -> dict[str, Any]:
     elif isinstance(valid, _TableData):
         if any(("min" in column) != ("max" in column) for column in data["columns"]):
             raise ValueError("half of a range")
+        if valid.series and not valid.columns:
+            raise ValueError("a series without its column")
         if "index" in data and len(valid.index.rows) != len(valid.rows):
             raise ValueError("the index does not fit the rows")
     return {"kind": part.kind, "text": part.text, "data": data}

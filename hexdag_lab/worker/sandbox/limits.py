@@ -30,7 +30,7 @@ def default_memory() -> int:
     return total // 2
 
 
-class Usage:
+class GroupUsage:
     """Watches the process group of one attempt."""
 
     def __init__(self, group: int, folder: Path, seconds: float | None, memory: int) -> None:

@@ -41,7 +41,7 @@ msgget msgrcv msgsnd perf_event_open process_vm_readv process_vm_writev ptrace r
 semtimedop setns shmat shmctl shmget syslog unshare userfaultfd"""
 #: These succeed and do nothing, so that `shutil.copy` works, and no process leaves the group that is killed at the end.
 _IGNORED = """chmod chown fchmod fchmodat fchown fchownat fremovexattr fsetxattr futimesat ioprio_set lchown
-lremovexattr lsetxattr removexattr setpgid setpriority setsid setxattr utime utimensat utimes"""
+lremovexattr lsetxattr removexattr setpgid setpriority setsid setxattr utime utimes"""
 _SCHEDULING = "sched_setaffinity sched_setattr sched_setparam sched_setscheduler"
 _SIGNALS = "kill tkill tgkill rt_sigqueueinfo rt_tgsigqueueinfo"
 #: Calls from this number on, such as io_uring and clone3, seem not to exist, and libraries fall back to older ones.
@@ -83,6 +83,7 @@ def _rules(abi: int, network: bool) -> Iterator[tuple[str, Program]]:
     yield _DENIED, _answer(_DENY)
     yield _IGNORED, _answer(_IGNORE)
     yield _RECENT_ALLOWED, _answer(_ALLOW)
+    yield "utimensat", _by_argument(2, (0,), _DENY, _IGNORE)  # `Path.touch` creates a file only if this fails
     yield "memfd_create", _answer(_FAIL | errno.ENOSYS)  # memory that no limit would count
     yield "fallocate", _answer(_FAIL | errno.EOPNOTSUPP)  # it could fill the disk between two checks
     yield "socket", _by_argument(0, (socket.AF_INET, socket.AF_INET6) if network else (), _ALLOW, _DENY)

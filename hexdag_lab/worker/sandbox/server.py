@@ -24,7 +24,7 @@ from pathlib import Path
 from . import child, libraries
 from .access import installation
 from .libc import PR_SET_CHILD_SUBREAPER, prctl
-from .limits import INTERVAL, Limit, Usage
+from .limits import INTERVAL, Limit, GroupUsage
 from .servers import DESCRIPTORS, REQUEST, kill_group, remove_tree
 
 IDLE = 300.0  #: seconds without an attempt after which the server ends
@@ -34,7 +34,7 @@ PATIENCE = 5.0  #: seconds to wait for killed processes
 @dataclass(slots=True)
 class _Forked:
     control: socket.socket
-    usage: Usage
+    usage: GroupUsage
     limit: Limit | None = None
     code: int | None = None
     killed: float | None = None
@@ -101,7 +101,7 @@ class _ForkServer:
             os.setpgid(pid, pid)
         for descriptor in descriptors[1:]:
             os.close(descriptor)
-        self._children[pid] = _Forked(control, Usage(pid, self._folder / str(pid), seconds or None, memory))
+        self._children[pid] = _Forked(control, GroupUsage(pid, self._folder / str(pid), seconds or None, memory))
         self._selector.register(control, selectors.EVENT_READ, pid)
         _tell(control, pid)
         return True

@@ -1,0 +1,174 @@
+"""Code that does not end well fails its own attempt, and leaves nothing behind."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import psutil
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.worker.sandbox import limits
+from hexdag_lab.worker.sandbox.servers import warm_server
+from tests.worker.attempts import Blobs
+from tests.worker.sandbox.confined import MARKS, confined, is_gone
+
+pytestmark = MARKS
+
+
+def until(met: Callable[[], Any]) -> Any:
+    deadline = time.monotonic() + 60
+    while not (found := met()):
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+    return found
+
+
+def loops() -> None:
+    print("begun")
+    while True:
+        pass
+
+
+def allocates() -> None:
+    held = [b"x" * 10**7 for _ in range(100)]
+    time.sleep(len(held))
+
+
+def allocates_in_forks() -> None:
+    os.fork()
+    os.fork()
+    held = b"x" * 10**8
+    time.sleep(len(held))
+
+
+def forks() -> None:
+    for _ in range(limits.MOST_PROCESSES + 5):
+        os.posix_spawnp("sleep", ["sleep", "60"], {"PATH": os.defpath})
+    time.sleep(60)
+
+
+def prints() -> None:
+    for _ in range(1000):
+        print("x" * 10**6)
+
+
+def writes_a_huge_file() -> None:
+    with tempfile.TemporaryFile() as file:
+        file.truncate(limits.MOST_FILE + 1)
+
+
+def hides_its_files() -> None:
+    os.chdir(tempfile.gettempdir())
+    for _ in range(40):
+        Path("d" * 200).mkdir()
+        os.chdir("d" * 200)
+    time.sleep(60)
+
+
+@pytest.mark.parametrize(
+    ("fn", "words"),
+    [
+        (allocates, "MemoryError: it was stopped at 300 MB of memory; use less, or allow more with hx.Sandbox(memory="),
+        (allocates_in_forks, "stopped at 300 MB"),
+        (forks, "more than 64 processes"),
+        (prints, "printed more than 100 MB"),
+        (writes_a_huge_file, "a file in the sandbox has at most 2 GB"),
+        (hides_its_files, "its temporary folder grew"),
+        (lambda: sys.exit(3), "the code called exit(3); return a value"),
+        (lambda: os._exit(0), "exited with code 0 before the node returned"),
+        (lambda: os.kill(os.getpid(), signal.SIGSEGV), "crashed (Segmentation fault)"),
+    ],
+)
+def test_the_failure_says_what_has_happened(fn: Any, words: str) -> None:
+    reported = confined(fn, sandbox=hx.Sandbox(memory="300MB"))
+    assert words in str(reported.failure)
+    assert sum(map(len, reported.blobs.kept.values())) < 100_000
+    server = warm_server((), os.environ)
+    assert psutil.Process(server.process.pid).children() == []
+    assert not [entry for entry in server.folder.iterdir() if entry.name.isdigit()]
+
+
+def test_a_loop_is_stopped_and_its_output_is_kept() -> None:
+    reported = confined(loops, timeout=1.0)
+    assert str(reported.failure).startswith("TimeoutError: it was stopped after 1 s")
+    assert reported.read(reported.failure.output) == [{"stream": "stdout", "text": "begun\n"}]
+
+
+@pytest.mark.parametrize("sandbox", [hx.Sandbox(), None])
+def test_no_process_and_no_file_outlives_an_attempt(sandbox: hx.Sandbox | None) -> None:
+    def leaves(detached: bool) -> list[Any]:
+        (folder := Path(tempfile.gettempdir(), "locked")).mkdir(mode=0)
+        (folder.parent / "file").touch()
+        assert (folder.parent / "file").exists()
+        return [subprocess.Popen(["sleep", "60"], start_new_session=detached).pid, str(folder.parent)]
+
+    pid, folder = confined(leaves, {"detached": sandbox is not None}, sandbox=sandbox).value
+    assert not psutil.pid_exists(pid)
+    assert not Path(folder).exists()
+
+
+def test_attempts_run_side_by_side_and_share_nothing() -> None:
+    def draws() -> list[Any]:
+        import random
+
+        import numpy as np
+
+        seen = hasattr(np, "mark")
+        np.mark = True
+        return [seen, os.getpid(), random.random(), float(np.random.rand())]
+
+    with ThreadPoolExecutor(4) as threads:
+        seen, *others = zip(*threads.map(lambda _: confined(draws).value, range(8)), strict=True)
+    assert not any(seen)
+    assert [len(set(values)) for values in others] == [8, 8, 8]
+
+
+def test_a_server_that_dies_takes_its_attempts_along_and_is_replaced() -> None:
+    confined(lambda: 1)
+    server, reports = psutil.Process(warm_server((), os.environ).process.pid), []
+
+    def starts() -> None:
+        subprocess.run(["sleep", "60"], check=False)
+
+    thread = threading.Thread(target=lambda: reports.append(confined(starts)))
+    thread.start()
+    family = until(lambda: len(found := server.children(recursive=True)) == 2 and found)
+    server.kill()
+    thread.join()
+    assert "supervises the sandbox has died" in reports[0].failure.message
+    until(lambda: all(is_gone(process.pid) for process in family))
+    assert confined(lambda: 2).value == 2
+
+
+def test_nothing_outlives_a_worker_that_is_killed(tmp_path: Path) -> None:
+    program = (
+        "import subprocess; from tests.worker.sandbox.confined import confined\n"
+        "confined(lambda: subprocess.call(['sleep', '60']))"
+    )
+    environment = {**os.environ, "TMPDIR": str(tmp_path)}
+    with subprocess.Popen([sys.executable, "-c", program], env=environment, cwd=Path(__file__).parents[3]) as worker:
+        family = until(lambda: len(found := psutil.Process(worker.pid).children(recursive=True)) == 3 and found)
+        worker.kill()
+    until(lambda: all(is_gone(process.pid) for process in family))
+    assert not list(tmp_path.glob("hexdag-*"))
+
+
+def test_a_full_disk_fails_the_attempt() -> None:
+    def writes() -> None:
+        raise OSError(28, os.strerror(28))
+
+    full = Blobs()
+    full.full = True
+    assert "the disk is full" in confined(lambda: "x" * 5000, blobs=full).failure.message
+    assert "the disk is full; free some space" in confined(writes).failure.message
