@@ -46,6 +46,7 @@ from .worker.results.preview import Preview, parts_of
 GRACE = 5.0  #: seconds that the lab waits longer than the agent's own timeout
 INPUT = 2000  #: characters of a node's input, or of a person's request, that the prompt includes
 DIFF_TOKENS = 30_000  #: of the diff that a reviewer gets; the prompt says how many lines are beyond it
+REQUESTS = 8000  #: characters of all requests for changes in one prompt
 _WORD = re.compile(r"[\w-]+")
 
 RULES = """You take part in a lab where a graph of functions is changed by vote while it runs.
@@ -417,4 +418,4 @@ def _own(context: Context) -> str:
 
 def _feedback(context: Context) -> str:
     asked = [request for requests in context.feedback.values() for request in requests][-5:]
-    return " ".join(framed(request.text, request.by, 200) for request in asked)
+    return " ".join(framed(request.text, request.by, REQUESTS // len(asked)) for request in asked)

@@ -447,6 +447,17 @@ def test_it_is_told_what_the_labs_checks_have_against_its_change_and_may_put_it_
     assert "load has finished" in endpoint.asked[1].prompt
 
 
+def test_it_reads_the_whole_of_a_long_request_for_changes(room: Room, serve: Serve) -> None:
+    endpoint, review = serve(change()), "it leaks the target. " * 100 + "Drop the column."
+    agent = proposer(endpoint.url)
+    room.lab.add_agent(agent)
+    run = room.start(hx.HumanApproval())
+    made = run.propose(hx.Changeset.on(run.dag).add_node(hx.NodeSpec("clean", clean)), by=agent)
+    made.vote(room.lab.owner, "request_changes", review)
+    room.end(run)  # `held` succeeds, so the model is asked again
+    assert review in endpoint.asked[-1].prompt
+
+
 def test_an_answer_without_steps_proposes_nothing(room: Room, serve: Serve) -> None:
     run = proposed(room, proposer(serve(change()).url))
     assert not run.proposals
