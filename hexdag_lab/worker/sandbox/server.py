@@ -24,7 +24,7 @@ from pathlib import Path
 from . import child, libraries
 from .access import installation
 from .libc import PR_SET_CHILD_SUBREAPER, prctl
-from .limits import INTERVAL, Limit, GroupUsage
+from .limits import INTERVAL, GroupUsage, Limit
 from .servers import DESCRIPTORS, REQUEST, kill_group, remove_tree
 
 IDLE = 300.0  #: seconds without an attempt after which the server ends
