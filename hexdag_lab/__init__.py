@@ -51,13 +51,14 @@ if TYPE_CHECKING:
     from .core.votes.agent import Caps
     from .core.votes.ballot import Ballot
     from .core.votes.budget import Budget
+    from .core.votes.evidence import Evidence
     from .core.votes.policies.delegate import Delegate
     from .core.votes.policies.log_odds import LogOdds
     from .core.votes.policies.people import HumanApproval, OwnerDecides, Owners, Veto
     from .core.votes.policies.weights import Majority, Quorum, Supermajority, Unanimous
     from .core.votes.policy import Deadline, Policy
     from .core.votes.proposal import ProposalState
-    from .lab import Lab, ProposalHandle, Run, SharedDraft
+    from .lab import Experiment, Lab, ProposalHandle, Run, SharedDraft, Study
     from .lab.tools.imports import from_delayed, from_functions, from_hexdag
     from .llm import LLMAgent
     from .runtime.agents.webhook import Webhook
@@ -67,13 +68,13 @@ __version__ = "0.1.0"
 
 __all__ = [
     "Agent", "AlreadyDecided", "Ballot", "Budget", "Caps", "Catalog", "Changeset", "Conflict", "CycleError", "Dag",
-    "DagError", "Deadline", "Delegate", "Diff", "DuplicateNode", "Endpoint", "FrozenNode", "HexdagError",
-    "HumanAgent", "HumanApproval", "InvalidAnswer", "InvalidName", "LLMAgent", "Lab", "LabInUse", "LogOdds",
-    "Majority", "NoRetry", "Node", "NodeSpec", "NodeState", "NotAllowed", "NotFinished", "Note", "Operation",
+    "DagError", "Deadline", "Delegate", "Diff", "DuplicateNode", "Endpoint", "Evidence", "Experiment", "FrozenNode",
+    "HexdagError", "HumanAgent", "HumanApproval", "InvalidAnswer", "InvalidName", "LLMAgent", "Lab", "LabInUse",
+    "LogOdds", "Majority", "NoRetry", "Node", "NodeSpec", "NodeState", "NotAllowed", "NotFinished", "Note", "Operation",
     "OwnerDecides", "Owners", "Policy", "PoolUnavailable", "ProposalHandle", "ProposalState", "Quorum", "Refused",
     "Run", "RunContext", "RunFailed", "RunStatus", "Sandbox", "SchemaError", "SharedDraft", "StaleBase", "StaleWarning",
-    "StoreUnavailable", "Supermajority", "TypeMismatch", "Unanimous", "UnboundParameter", "UnknownNode", "Veto",
-    "Webhook", "WouldBlock", "context", "diff", "from_delayed", "from_functions", "from_hexdag", "node",
+    "StoreUnavailable", "Study", "Supermajority", "TypeMismatch", "Unanimous", "UnboundParameter", "UnknownNode",
+    "Veto", "Webhook", "WouldBlock", "context", "diff", "from_delayed", "from_functions", "from_hexdag", "node",
     "python_source", "question",
 ]  # fmt: skip
 
@@ -104,7 +105,8 @@ _NAMES = {
     ".core.votes.policy": "Deadline Policy",
     ".core.votes.proposal": "ProposalState",
     ".core.votes.policies.weights": "Majority Quorum Supermajority Unanimous",
-    ".lab": "Lab ProposalHandle Run SharedDraft",
+    ".lab": "Experiment Lab ProposalHandle Run SharedDraft Study",
+    ".core.votes.evidence": "Evidence",
     ".lab.tools.imports": "from_delayed from_functions from_hexdag",
     ".runtime.agents.webhook": "Webhook",
     ".worker": "Note RunContext context question",

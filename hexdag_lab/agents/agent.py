@@ -1,9 +1,10 @@
-"""`Agent`: a name, a role, a trust, and up to four plain functions.
+"""`Agent`: a name, a role, a trust, and up to five plain functions.
 
     vote(context)             -> True | False | "approve" | "reject" | "abstain" | "request_changes" | Ballot
     on_event(event, context)  -> Changeset | None
     answer(question)          -> the answer to a question of a node; None: it has none. It can also take the context
     run(inputs)               -> the result of a node that is assigned to it: `@hx.node(agent="writer")`
+    experiment(study)         -> the arguments of `study.submit`; None: it has no idea now
 
 They may be `async`. `run` runs on a worker, the others in the process that leads the lab. They should keep no
 state of their own, because after a crash they are called in a new process. Wherever a name of an agent is expected, you
@@ -57,6 +58,8 @@ class Agent:
         seconds: The timeout for one vote or event, after which the agent counts as absent. Defaults to two minutes.
         catalogued: Whether it may only add nodes of the lab's catalog.
         answer: `answer(question)` returns the answer to a node's question, or None. It can also take the context.
+        experiment: `experiment(study)` returns the arguments of `Study.submit` as a dict, or None. In a study that
+            names the agent, it is called whenever a worker is free; after None, when the next experiment has ended.
 
     Raises:
         ValueError: If a value is invalid, or `public_key` is combined with `vote`, `on_event` or `answer`.
@@ -80,6 +83,7 @@ class Agent:
     catalogued: bool = False
     bench: Bench | None = field(default=None, repr=False)
     answer: Callable[..., Any] | None = field(default=None, kw_only=True)
+    experiment: Callable[..., Any] | None = field(default=None, kw_only=True)
 
     human = False
 
@@ -97,12 +101,12 @@ class Agent:
         self.capabilities = frozenset(self.capabilities)
         if self.public_key is not None:
             self.public_key = key_of(self.public_key, self.id)
-            if self.vote or self.on_event or self.answer:
+            if self.vote or self.on_event or self.answer or self.experiment:
                 text = "with public_key, the lab cannot sign for vote, on_event or answer; leave out one of them"
                 raise ValueError(f"{self.id}: {text}")
         if self.seconds is not None and not 0 < self.seconds < inf:
             raise ValueError(f"{self.id}: seconds must be a number above 0, not {self.seconds!r}")
-        for name in ("vote", "on_event", "run", "answer"):
+        for name in ("vote", "on_event", "run", "answer", "experiment"):
             function = getattr(self, name)
             if function is not None and not callable(function):
                 raise TypeError(f"{self.id}: {name} must be a function, not {function!r}")

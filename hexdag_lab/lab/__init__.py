@@ -4,5 +4,7 @@ from .drafts.draft import SharedDraft
 from .lab import Lab
 from .proposal import ProposalHandle
 from .run import Run
+from .study.experiment import Experiment
+from .study.study import Study
 
-__all__ = ["Lab", "ProposalHandle", "Run", "SharedDraft"]
+__all__ = ["Experiment", "Lab", "ProposalHandle", "Run", "SharedDraft", "Study"]

@@ -33,7 +33,6 @@ from ..core.votes.policies.presets import Preset, policy_of
 from ..core.votes.policy import Policy
 from ..core.votes.trust import Standing
 from ..ports import Blobs, Durability, Pool, Store
-from ..runtime.agents.agent_runner import Functions
 from ..runtime.agents.notifier import Notifier
 from ..runtime.agents.webhook import Webhook
 from ..runtime.artifacts.shipping import Shipping
@@ -45,7 +44,7 @@ from ..runtime.publish.feed import Feed
 from . import runs
 from .agent_bench import bench_of
 from .agents.invitation import Invitation, command_of, invite, seat_guests
-from .agents.seats import EXECUTOR, seat_of, seats_of
+from .agents.seats import EXECUTOR, seated, seats_of
 from .connection import registry
 from .connection.client import LabClient
 from .connection.connect import Entrance
@@ -64,6 +63,7 @@ from .proposal import BallotOptions, ProposalHandle, Voted
 from .question import QuestionHandle
 from .run import Run
 from .run_index import GOING_ON, RunRow, checked_id, run_rows
+from .study.experimenters import keep_experimenting
 from .waiting import told_left, undecided
 
 if TYPE_CHECKING:
@@ -313,6 +313,7 @@ class Lab:
             Refused: If there is no such run.
         """
         runs.attach(self._connection, run_id)
+        keep_experimenting(self._connection)
         return self._watch_cells(Run(self._connection, run_id))
 
     def open_run(self, run_id: str) -> Run:
@@ -384,18 +385,16 @@ class Lab:
         if not isinstance(agent, Agent):
             raise TypeError(f"add_agent takes an Agent or a HumanAgent, not {type(agent).__name__}")
         connection = self._connection
-        connection.must_be_led("add an agent")
-        seat = seat_of(agent, connection.shipping, connection.keys, connection.client.desk_id)
-        connection.agents[agent.id] = agent
+        seat = seated(connection, agent)
         if agent == self.owner:
             self.owner = agent
         agent.bench = bench_of(connection, agent.id)
-        connection.register(agent.id, Functions(agent.vote, agent.on_event, agent.seconds, agent.answer))
         joins = ms.Join(time.time(), seat, past and agent.on_event is not None)
         unfinished = connection.held.unfinished()
         late = [run for run in unfinished if agent.id not in connection.feed(run).state.hooks]
         for run in unfinished:
             connection.command(run, joins)
+        keep_experimenting(connection)
         if late and agent.on_event is not None and not past and in_kernel():
             print(f"{agent.id} hears events from now on; lab.add_agent(agent, past=True) starts with the earlier ones")
         return agent
@@ -563,7 +562,7 @@ class Lab:
         connection = self._connection
         led = connection.client.runs() if connection.leads else ()
         states = connection.held.states() | {run: connection.feed(run).state for run in led}
-        return [state for state in states.values() if state.started]
+        return [state for state in states.values() if state.started and state.study is None]
 
     def dashboard(self) -> Any:
         """Return the dashboard's pages as a widget for a cell. `hexdag-lab serve` shows the same in a browser."""

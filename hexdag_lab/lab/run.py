@@ -39,7 +39,9 @@ from ..core.machine.explain.code import version_code
 from ..core.machine.explain.story import story
 from ..core.machine.proposals import other_results
 from ..core.machine.state import RunState, Version
+from ..core.runs.metrics import Direction
 from ..core.runs.run import RunStatus
+from ..core.runs.sandbox import Sandbox
 from ..core.runs.worker import Worker
 from ..core.votes.agent import Seat
 from ..core.votes.budget import Budget
@@ -64,6 +66,9 @@ from .question import QuestionHandle
 from .results import STORED_WITHIN, outcome, remake_lost, warn_of_outdated
 from .run_changes import changeset_of, state_after
 from .source_change import TextEditor, source_of, stored_functions, with_params
+from .study.opening import agents_for, open_study
+from .study.study import Study, studies_of
+from .study.terms import StudyRequest
 from .waiting import await_previews, awaited, people_only, wait
 
 if TYPE_CHECKING:
@@ -581,6 +586,75 @@ class Run:
         return self.propose(
             replace(change, handling=handling), by=by, reason=reason or f"without {name}", in_reply_to=in_reply_to
         )
+
+    # -- studies
+
+    def improve(
+        self,
+        objective: NodeRef,
+        *,
+        may_change: Iterable[NodeRef] | str,
+        best: Direction | None = None,
+        holdout: NodeRef | None = None,
+        agents: Iterable[Agent | str] | None = None,
+        goal: str = "",
+        experiments: int = 100,
+        seconds: float = 8 * 3600,
+        timeout: float = 600,
+        sandbox: Sandbox | bool = True,
+        by: Agent | str | None = None,
+    ) -> Study:
+        """Propose a study: agents try code and parameters beside the run, in a sandbox and without a vote.
+
+        The run's policy decides on the opening, once. At its end the study makes one proposal, with its evidence. This
+        prints what is not isolated or does not count, and the cut of the graph that would fix it.
+
+        Args:
+            objective: The node that returns the score, or "node.key". A sequence counts by its mean.
+            may_change: The nodes that experiments may change. They may also add nodes between them.
+            best: Whether "min" or "max" is better. Defaults to the node's `best=`; else "min" for the name of a loss.
+            holdout: A node like the objective, on other data. It is computed once, when the study has ended.
+            agents: Who may experiment besides you. Defaults to the agents that have an `experiment` function, and the
+                invited assistants.
+            goal: What the agents should know and try.
+            experiments: The most experiments.
+            seconds: How long the study stays open.
+            timeout: The most seconds of work for one experiment.
+            sandbox: What the code may reach. With False it runs unconfined, and every card says so.
+            by: The person who proposes it. Defaults to the lab's owner.
+
+        Returns:
+            The study. While the vote on its opening waits, `study.open` is False.
+
+        Raises:
+            Refused: If the run has no current, successful baseline, the nodes do not fit, the objective gives no
+                number, or the workers cannot confine code.
+
+        Example:
+            >>> study = run.improve("evaluate.rmse", may_change=["features", "model"], holdout="final")
+        """
+        if not isinstance(sandbox, Sandbox | bool):
+            raise TypeError(f"sandbox must be hx.Sandbox(…), True or False, not {sandbox!r}")
+        if live_graph_of(self._connection, self.id) is not None and in_cell():
+            wait(self.feed, lambda state: not state.left, None, people_only)  # the cells above may still be running
+        asked = StudyRequest(
+            objective=composed(node_name(objective)),
+            may_change=tuple(dict.fromkeys(names_of([may_change] if isinstance(may_change, str) else may_change))),
+            best=best,
+            holdout="" if holdout is None else composed(node_name(holdout)),
+            agents=agents_for(self._connection, self.id, agents),
+            goal=goal,
+            experiments=experiments,
+            seconds=seconds,
+            timeout=timeout,
+            sandbox=Sandbox() if sandbox is True else sandbox or None,
+        )
+        return open_study(self._connection, self.id, asked, name_of(by or self._connection.owner))
+
+    @property
+    def studies(self) -> list[Study]:
+        """The run's studies, the latest last."""
+        return studies_of(self._connection, self.id)
 
     # -- changing results
 

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from ..core.base.errors import Refused
 from ..core.base.serial import loads
 from ..core.machine.proposals.voter_outcomes import lessons
+from ..core.votes.study import is_study
 from ..core.votes.trust import Lesson
 from ..ports import Store
 from ..runtime.journal import store_schema
@@ -41,11 +42,18 @@ class RunRow(NamedTuple):
     led: bool
 
 
-async def run_rows(store: Store, here: set[str] | None) -> list[RunRow]:
-    """All runs, the latest last. `here`: the active runs of this process; None if it does not lead."""
+async def run_ids(store: Store, *, studies: bool = False) -> list[str]:
+    """The ids of all runs, the latest last."""
+    found = (row.data.decode() for row in await store.read(store_schema.RUNS, 0, 1_000_000))
+    return [id_ for id_ in found if studies or not is_study(id_)]
+
+
+async def run_rows(store: Store, here: set[str] | None, *, studies: bool = False) -> list[RunRow]:
+    """All runs, the latest last. `here`: the active runs of this process; None if it does not lead. `studies`: include
+    the unlisted runs of studies."""
     holder = await store.holder(store_schema.LEADER)
     rows = []
-    ids = [row.data.decode() for row in await store.read(store_schema.RUNS, 0, 1_000_000)]
+    ids = await run_ids(store, studies=studies)
     summaries = await values_of(store, [store_schema.summary(id_) for id_ in ids])
     for id_, found in zip(ids, summaries, strict=True):
         if found is not None:
@@ -62,7 +70,7 @@ async def lessons_of(store: Store, journal: Journal, here: Mapping[str, tuple[Le
 
     A finished run has them in the store; for others, the journal is folded."""
     found = list[Lesson]()
-    runs = [row.data.decode() for row in await store.read(store_schema.RUNS, 0, 1_000_000)]
+    runs = await run_ids(store)
     for run, written in zip(runs, await values_of(store, [store_schema.lessons(run) for run in runs]), strict=True):
         if run in here:
             found += here[run]
@@ -75,7 +83,7 @@ async def lessons_of(store: Store, journal: Journal, here: Mapping[str, tuple[Le
 
 async def free_id(store: Store) -> str:
     """The next name "run-N" that no run has."""
-    number = len(await store.read(store_schema.RUNS, 0, 1_000_000)) + 1
+    number = len(await run_ids(store)) + 1
     while await store.get(store_schema.summary(f"run-{number}")) is not None:
         number += 1
     return f"run-{number}"

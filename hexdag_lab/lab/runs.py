@@ -14,6 +14,7 @@ from ..core.machine import messages as ms
 from ..core.machine.proposals.other_results import restored
 from ..core.machine.proposals.voter_outcomes import lessons
 from ..core.machine.state import RunState
+from ..core.machine.studies.opening import opened
 from ..core.runs.run import NodeState, Outcome
 from ..core.runs.value import Kept
 from ..core.votes.agent import Seat
@@ -127,8 +128,20 @@ def attach(connection: Connection, run_id: str) -> None:
     _adopt(connection, run_id, hold=True)
     connection.resume(run_id)
     connection.held.add(run_id)
+    for study in opened(connection.feed(run_id).state):
+        with suppress(Refused):  # the run was imported without it
+            if connection.run(summary_of(connection.store, study))["status"] in GOING_ON:
+                connection.held.add(study)
+                connection.keep_going(run_id)
     seat_guests(connection, [run_id])
     check_files(connection, run_id)
+
+
+def continue_study(connection: Connection, study: str) -> None:
+    """Lead a study and its run, if nobody does and this process may."""
+    connection.lead_if_free()
+    if connection.leads:
+        connection.run(connection.client.adopt(study, connection.owner.id), 60)
 
 
 def _adopt(connection: Connection, run_id: str, *, hold: bool = False) -> None:

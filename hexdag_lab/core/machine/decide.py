@@ -25,7 +25,8 @@ from .questions import questions
 from .questions.questions import unanswered
 from .reuse import reuse
 from .state import RunState
-from .step import Step
+from .step import Sign, Step, unsigned
+from .studies import opening, study
 from .trials import trials
 
 
@@ -36,16 +37,19 @@ def decide(state: RunState, message: ms.Message) -> tuple[list[ev.AnyEvent], lis
 
 
 def apply(
-    state: RunState, message: ms.Message, least: float = 0.0
+    state: RunState, message: ms.Message, least: float = 0.0, sign: Sign = unsigned
 ) -> tuple[RunState, list[ev.AnyEvent], list[ef.Effect]]:
     """`decide`, and the state after its events. `least`: their earliest time."""
-    step = _decided(state, message, least)
+    step = _decided(state, message, least, sign)
     return step.state, step.events, step.effects
 
 
-def _decided(state: RunState, message: ms.Message, least: float = 0.0) -> Step:
-    step = Step(state, message.at, least)
-    if not state.started and not isinstance(message, ms.StartRun):
+def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sign = unsigned) -> Step:
+    step = Step(state, message.at, least, sign)
+    if state.study is not None:
+        study.decide(step, message)
+        return step
+    if not state.started and not isinstance(message, ms.StartRun | ms.StartStudy):
         if isinstance(message, ms.COMMANDS):
             step.reply(Refused("there is no such run", rule="unknown-run", fix="see lab.runs()"))
         return step
@@ -75,7 +79,9 @@ def recover(state: RunState) -> list[ef.Effect]:
     voted.
 
     Submissions follow from the next `Dispatch`, because after `Attach` nothing counts as submitted."""
-    return [] if state.resting or not state.started else [*published(state), *unasked(state), *unanswered(state)]
+    if state.resting or not state.started or state.study is not None:
+        return []
+    return [*published(state), *unasked(state), *unanswered(state)]
 
 
 def published(state: RunState) -> list[ef.Effect]:
@@ -122,6 +128,7 @@ def _join(step: Step, m: ms.Join) -> None:
     away = m.seat.hooks is not None and m.seat.id not in step.state.hooks  # as after an Attach without it
     if (step.state.seats.get(m.seat.id) != m.seat or away or m.past) and not step.state.finished:
         step.emit(ev.SeatTaken, seat=m.seat, past=m.past)
+        opening.tell_studies(step, m)
     return step.reply(m.seat.id)
 
 
@@ -134,6 +141,7 @@ def _leave(step: Step, m: ms.Leave) -> None:
         for id_ in [p.id for p in step.state.open_proposals()]:
             proposals.voter_absent(step, ms.VoterAbsent(at=m.at, proposal=id_, agent=m.agent, why=why))
         step.emit(ev.SeatLeft, agent=m.agent, by=m.by)
+        opening.tell_studies(step, m)
     step.reply(True)
 
 
@@ -173,7 +181,12 @@ def _finish(step: Step, m: ms.Finish) -> None:
         refused = Refused(text, rule="running", fix="run.wait() or run.cancel() first")
     if refused is None and not state.finished:
         step.emit(ev.RunClosed, by=m.by)
+        opening.tell_studies(step, ms.EndStudy(at=m.at, by=state.owner, why=f"{m.by} finished the run"))
     step.reply(refused or True)
+
+
+def _no_study(step: Step, m: ms.Message) -> None:
+    step.reply(Refused(f"{step.state.run} is a run, not a study", rule="study", fix="open one with run.improve(…)"))
 
 
 def _tick(step: Step, m: ms.Tick) -> None:
@@ -207,6 +220,11 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.CastBallot: proposals.cast_ballot,
     ms.AnswerQuestion: questions.answer,
     ms.TryOut: trials.try_out,
+    ms.StartStudy: study.start,
+    ms.ProposeFinding: proposals.propose_finding,
+    ms.SubmitExperiment: _no_study,
+    ms.EndStudy: _no_study,
+    ms.ExperimenterAbsent: _no_study,
     ms.Withdraw: proposals.withdraw,
     ms.Judge: voter_outcomes.judge,
     ms.VoterAbsent: proposals.voter_absent,

@@ -10,6 +10,7 @@ from ..runs.attempt import Task
 from ..runs.files import Files
 from ..runs.reuse import Recipe
 from ..runs.value import Kept
+from .messages import Message
 
 
 class Submit(NamedTuple):
@@ -93,10 +94,25 @@ class AskAnswer(NamedTuple):
     agent: str
 
 
+class Send(NamedTuple):
+    """Give another run a message. It is decided in the same commit, so a run and its study never disagree."""
+
+    run: str
+    message: Message
+
+
+class Discard(NamedTuple):
+    """Delete blobs that nothing else uses."""
+
+    blobs: tuple[str, ...]
+
+
 class Reply(NamedTuple):
     """Answer the command: an id or True, or a `Refused`."""
 
     value: Any
 
 
-Effect = Submit | Recall | Hold | Answer | Forget | Publish | LookUp | Index | AskVote | AskAnswer | Reply
+Effect = (
+    Submit | Recall | Hold | Answer | Forget | Publish | LookUp | Index | AskVote | AskAnswer | Send | Discard | Reply
+)

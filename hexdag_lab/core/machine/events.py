@@ -67,6 +67,16 @@ from .proposals.events import _Moved as _Moved
 from .questions.events import AnswerMissing as AnswerMissing
 from .questions.events import QuestionAnswered as QuestionAnswered
 from .questions.events import QuestionAsked as QuestionAsked
+from .studies.events import EvaluationChanged as EvaluationChanged
+from .studies.events import EvaluationsDropped as EvaluationsDropped
+from .studies.events import ExperimentChosen as ExperimentChosen
+from .studies.events import ExperimentEnded as ExperimentEnded
+from .studies.events import ExperimenterFailed as ExperimenterFailed
+from .studies.events import ExperimentProposed as ExperimentProposed
+from .studies.events import ExperimentSubmitted as ExperimentSubmitted
+from .studies.events import StudyAttached as StudyAttached
+from .studies.events import StudyEnded as StudyEnded
+from .studies.events import StudyOpened as StudyOpened
 from .trials.events import NodeTried as NodeTried
 from .trials.events import TrialStarted as TrialStarted
 
@@ -283,7 +293,9 @@ AnyEvent = (
     | RetryDue | WaveCompleted | BallotCast | ProposalApplied | ProposalApproved | ProposalConflicted | ProposalExpired
     | ProposalJudged | ProposalMade | ProposalOpened | ProposalRejected | ProposalRevised | ProposalSuperseded
     | ProposalWithdrawn | VersionCommitted | AnswerMissing | QuestionAnswered | QuestionAsked | NodeTried | TrialStarted
-    | FilesMarked | NodePreviewed
+    | FilesMarked | NodePreviewed | StudyOpened | StudyAttached | ExperimentSubmitted | EvaluationChanged
+    | ExperimentEnded | ExperimenterFailed | StudyEnded | ExperimentChosen | ExperimentProposed
+    | EvaluationsDropped
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these

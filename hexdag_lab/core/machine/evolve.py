@@ -28,6 +28,7 @@ from .proposals.evolve_versions import version_committed
 from .questions.evolve_questions import QUESTIONS
 from .reuse.evolve_reuse import made, node_kept, node_reused, results_missed, results_sought, tried
 from .state import RunState, Version
+from .studies.evolve_studies import STUDIES
 from .trials.evolve_trials import TRIALS, without_trials
 
 REMEMBERED = 4  #: earlier submissions of a node whose executions may still be reported
@@ -399,6 +400,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     **PROPOSALS,
     **QUESTIONS,
     **TRIALS,
+    **STUDIES,
 }
 _UNHOOKED = frozenset(ev.UNHOOKED)
 _MEASURING = frozenset(

@@ -13,6 +13,7 @@ from ..base.frozen import FrozenDict
 from ..dag.catalog import Listed
 from ..dag.changeset import Changeset
 from ..dag.dag import Dag
+from ..runs.experiment import Evaluation
 from ..runs.files import Files, Stamp
 from ..runs.region import Reach
 from ..runs.reuse import Found
@@ -24,10 +25,12 @@ from ..votes.agent import Seat
 from ..votes.ballot import Choice
 from ..votes.budget import Budget
 from ..votes.calls import Call
+from ..votes.evidence import Evidence
 from ..votes.policy import Policy
 from ..votes.question import Ask
 from ..votes.signed import Proof
 from ..votes.steer import Steer
+from ..votes.study import StudyTerms
 from ..votes.trust import Trust
 
 # -- commands
@@ -78,7 +81,7 @@ class Propose:
 
     apply_from   "now", "after:NODE", or "wave": once the wave that is worked on when it is approved is done
     raises       ask for a larger budget instead; the changeset is empty then
-    steers       ask that a node moves, or that the run ends, instead; the changeset is empty then
+    steers       ask that a node moves, the run ends, or a study opens, instead; the changeset is empty then
     in_reply_to  the proposal that this one takes the place of
     cause        the node or the proposal that moved its proposer, or `proposals.REST`
     """
@@ -219,6 +222,65 @@ class Attach:
     at: float
     by: str
     absent: tuple[str, ...] = ()
+
+
+@record
+class SubmitExperiment:
+    """Try a change of a study's baseline. `parent`: the experiment that it was made from; `look`: a new node whose
+    preview is wanted instead of a score."""
+
+    at: float
+    by: str
+    change: Changeset
+    parent: str
+    reason: str = ""
+    look: str = ""
+    proof: Proof | None = None
+
+
+@record
+class EndStudy:
+    """Stop a study. `propose`: "best" or the id of an experiment; with `if_better`, only if it beats the baseline."""
+
+    at: float
+    by: str
+    propose: str = ""
+    if_better: bool = False
+    why: str = ""
+
+
+@record
+class ExperimenterAbsent:
+    """An agent's `experiment` function has failed."""
+
+    at: float
+    agent: str
+    why: str
+
+
+# -- between a run and its study; no other process can send these
+
+
+@record
+class StartStudy:
+    """Begin a study, whose proposal `opening` was approved. `run` has its baseline."""
+
+    at: float
+    run: StartRun
+    terms: StudyTerms
+    opening: str
+
+
+@record
+class ProposeFinding:
+    """Put an experiment to the vote, with its evidence and its results."""
+
+    at: float
+    id: str
+    changeset: Changeset
+    by: str
+    evidence: Evidence
+    made: tuple[Evaluation, ...] = ()
 
 
 # -- reports
@@ -461,7 +523,7 @@ class Dispatch:
 
 Message = (
     StartRun | Join | Propose | CastBallot | AnswerQuestion | TryOut | Judge | Withdraw | Pause | Resume | Finish | Want
-    | Attach | Leave | MarkFiles
+    | Attach | Leave | MarkFiles | SubmitExperiment | EndStudy | ExperimenterAbsent | StartStudy | ProposeFinding
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | Called | Tick | Dispatch
@@ -475,5 +537,5 @@ ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Called)
 DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
-    Leave, MarkFiles,
+    Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent,
 )  # fmt: skip

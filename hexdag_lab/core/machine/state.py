@@ -24,12 +24,13 @@ from ..runs.value import Kept
 from ..votes.agent import Seat
 from ..votes.budget import Budget
 from ..votes.calls import Usage
-from ..votes.policies.people import opinion_of
+from ..votes.policies.people import deadline_of, opinion_of
 from ..votes.policies.presets import solo as _solo
 from ..votes.policy import Electorate, Policy, Verdict
 from ..votes.proposal import Proposal, ProposalState
 from ..votes.question import Question
 from ..votes.trust import Trust
+from .studies.state import StudyState
 
 AS_IN = "as in "  #: how the reasons of changes begin that come from a notebook's cells
 
@@ -124,6 +125,7 @@ class RunState(NamedTuple):
     trials       proposal -> what its nodes have come to before the vote
     cleanups     clean-up of the head version -> a node above it that is not settled; empty: none is known
     ending       how the run will rest when its clean-up has run, and who says so
+    study        makes this the unlisted run of a study
     """
 
     run: str = ""
@@ -179,6 +181,7 @@ class RunState(NamedTuple):
     trials: FrozenDict[Trial] = FrozenDict()
     cleanups: FrozenDict[str] = FrozenDict()
     ending: Ending | None = None
+    study: StudyState | None = None
 
     @property
     def started(self) -> bool:
@@ -238,6 +241,8 @@ class RunState(NamedTuple):
         """When the next `Tick` matters, in unix seconds: a retry or a deadline."""
         if self.resting:
             return None
+        if self.study is not None:
+            return None if self.study.ended else self.study.deadline
         times = [*self.dues.values(), *(moving.due for moving in self.moves.values())]
         times += [question.due for question in self.open_questions() if question.due is not None]
         if self.budget is not None and self.budget.seconds is not None and self.since is not None and self.limited:
@@ -249,11 +254,11 @@ class RunState(NamedTuple):
 
     def _deadline(self, proposal: Proposal, electorate: Electorate) -> list[float]:
         """The next deadline of an open proposal; a deadline that has passed counts until it is handled."""
-        first = self.policy.deadline(electorate)
+        first = deadline_of(self.policy, electorate)
         if first is not None and first <= self.at:
             opinion = opinion_of(self.policy, proposal.cast(), electorate, self.at)
             if opinion.verdict is Verdict.PENDING:
-                first = self.policy.deadline(electorate, self.at)
+                first = deadline_of(self.policy, electorate, self.at)
         return [] if first is None else [first]
 
     def spent(self) -> Fraction:

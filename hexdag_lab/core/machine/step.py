@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from ..runs.run import NodeRecord
+from ..runs.value import Kept
 from . import effects as ef
 from . import events as ev
 from .evolve import evolve
@@ -13,12 +14,19 @@ from .state import RunState
 
 LATE = 1.0  #: seconds of delay or clock difference after which an event also records when it happened
 
+Sign = Callable[[Kept], Kept]
+"""Signs a value with the lab's key, which the core does not have. It is a pure function."""
+
+
+def unsigned(value: Kept) -> Kept:
+    return value
+
 
 class Step:
     """A scratch pad for `decide`: `emit` records an event and evolves the state, `act` adds an effect."""
 
-    def __init__(self, state: RunState, at: float, least: float = 0.0) -> None:
-        self.state, self.at = state, max(at, state.at, least)
+    def __init__(self, state: RunState, at: float, least: float = 0.0, sign: Sign = unsigned) -> None:
+        self.state, self.at, self.sign = state, max(at, state.at, least), sign
         self.happened = at if self.at - at >= LATE else None
         self.events: list[ev.AnyEvent] = []
         self.effects: list[ef.Effect] = []

@@ -82,6 +82,7 @@ class Seat:
     otherwise     the ballot that is cast for it if it has not voted at the deadline; None: no ballot
     remind        how many seconds before the deadline a person gets a reminder
     serial        the nodes that are assigned to it run one at a time
+    experiments   the stored code of its `experiment` function, like `votes`
     """
 
     id: str
@@ -103,6 +104,7 @@ class Seat:
     remind: float = REMIND
     answers: str | None = None
     serial: bool = False
+    experiments: str | None = None
 
     @property
     def limits(self) -> Caps:

@@ -65,6 +65,7 @@ class Electorate:
         earned: The learned weights of the seats, if the policy uses them.
         risky: Its nodes of high risk, unless a person proposed them. They need a person's vote under any policy.
         wakes: Whether an agent would wake a resting run with it. This also needs a person's vote.
+        measured: Whether it comes from a study. It then needs a person's vote, and has no deadline.
     """
 
     seats: tuple[Seat, ...]
@@ -77,6 +78,7 @@ class Electorate:
     earned: Earned = Earned()
     risky: tuple[str, ...] = ()
     wakes: bool = False
+    measured: bool = False
 
 
 Ballots = dict[str, Ballot]

@@ -13,12 +13,15 @@ from ..base.codec import enum, record
 from ..base.safe_text import safe_line
 from ..dag.changeset import Changeset
 from ..dag.conflict import Conflict
+from ..runs.experiment import Evaluation
 from .ballot import Ballot, Choice
 from .budget import Budget
+from .evidence import Evidence
 from .policies.people import opinion_of
 from .policy import Ballots, Electorate, Opinion, Policy, Verdict
 from .signed import Proof
 from .steer import End, Steer
+from .study import StudyTerms
 
 
 @enum
@@ -250,7 +253,7 @@ class Proposal:
 
     base         the number of the version it was made on;  checked  that of the version it was last checked on
     raises       an increase of the budget, instead of a change of the graph
-    steers       a move of a node or the end of the run, instead of a change of the graph
+    steers       a move of a node, the end of the run or the terms of a study, instead of a change of the graph
     in_reply_to  the earlier proposal that it replaces, after its voters asked for changes
     depth        the length of the chain of proposals that led to it: 1 for a first one
     approved     seq of its approval, 0 before;  waits  the nodes that have to finish before it is applied
@@ -260,6 +263,7 @@ class Proposal:
     idle_at      the version at which the run had nothing left to do when it was made; 0 if the run had work
     first        the changeset as it was first put to the vote, if it has been revised since
     renews       the expired proposal that it is a copy of
+    evidence     what a study has measured;  made  the study's results, not signed before the proposal is applied
     """
 
     id: str
@@ -294,6 +298,8 @@ class Proposal:
     idle_at: int = 0
     first: Changeset | None = None
     renews: str = ""
+    evidence: Evidence | None = None
+    made: tuple[Evaluation, ...] = ()
 
     @property
     def changes_graph(self) -> bool:
@@ -301,8 +307,15 @@ class Proposal:
         return self.raises is None and self.steers is None
 
     @property
+    def opens(self) -> StudyTerms | None:
+        """The terms of the study that it opens, if it does."""
+        return self.steers if isinstance(self.steers, StudyTerms) else None
+
+    @property
     def kind(self) -> str:
-        """Its kind: see `kind_of`, or "budget", "move" or "cancel"."""
+        """Its kind: see `kind_of`, or "budget", "move", "cancel" or "study"."""
+        if self.opens is not None:
+            return "study"
         if self.steers is not None:
             return "cancel" if isinstance(self.steers, End) else "move"
         return "budget" if self.raises is not None else kind_of(self.changeset)

@@ -1,11 +1,12 @@
-"""Proposals other than changes of the graph: to move a node to another worker, or to end the run.
+"""Proposals other than changes of the graph: to move a node to another worker, to end the run, or to open a study.
 
-Both can destroy work in progress, so they are voted on and journaled like a change.
+They destroy work in progress or let code run, so they are voted on and journaled like a change.
 """
 
 from __future__ import annotations
 
 from ..base.codec import record
+from .study import StudyTerms
 
 GRACE = 10.0  #: seconds that a node gets to reach its next safe point
 
@@ -37,4 +38,4 @@ class End:
         return "the run ends"
 
 
-Steer = Move | End
+Steer = Move | End | StudyTerms

@@ -9,6 +9,7 @@ from ...agents import Agent, HumanAgent
 from ...core.base.errors import SchemaError
 from ...core.votes.agent import Role, Seat, weight_of
 from ...core.votes.ballot import Choice
+from ...runtime.agents.agent_runner import Functions
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.journal.agent_keys import Keys
 from ..connection.connection import Connection
@@ -28,6 +29,17 @@ def seats_of(connection: Connection) -> tuple[Seat, ...]:
     return tuple(seats[name] for name in sorted(seats))
 
 
+def seated(connection: Connection, agent: Agent) -> Seat:
+    """Make an agent one of a lab's, whose functions are called in this process. Returns its seat."""
+    connection.must_be_led("add an agent")
+    seat = seat_of(agent, connection.shipping, connection.keys, connection.client.desk_id)
+    connection.agents[agent.id] = agent
+    connection.register(agent.id, Functions(agent.vote, agent.on_event, agent.seconds, agent.answer))
+    if agent.experiment is not None:
+        connection.run(connection.client.presence())  # while this process lives, the leader does not call it
+    return seat
+
+
 def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Seat:
     """The seat of an agent that was added. `desk`: the process that calls its functions, see `Seat`."""
     return Seat(
@@ -36,7 +48,8 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
         key=agent.public_key or keys.public(agent.id), caps=agent.caps, runs=_shipped(agent.run, agent.id, shipping),
         seconds=agent.seconds, catalogued=agent.catalogued,
         answers=_reference(agent.answer, agent.id, shipping), serial=getattr(agent.run, "serial", False) is True,
-        desk=desk if agent.vote or agent.on_event or agent.answer else "", **_silence(agent),
+        experiments=_reference(agent.experiment, agent.id, shipping),
+        desk=desk if agent.vote or agent.on_event or agent.answer or agent.experiment else "", **_silence(agent),
     )  # fmt: skip
 
 

@@ -19,6 +19,7 @@ from ...core.machine.effects import Reply
 from ...core.machine.messages import DECISIONS, Message
 from ...core.machine.state import RunState
 from ...core.runs.files import Site
+from ...core.votes.study import parent_of
 from ...ports import Blobs, Store
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.follower import Remote
@@ -209,5 +210,5 @@ def refuse_unled(state: RunState, run: str, message: Message) -> None:
             raise effect.value
     if isinstance(message, DECISIONS):
         return
-    text = "no process leads this lab now, so there would be no answer"
+    text, run = "no process leads this lab now, so there would be no answer", parent_of(run)
     raise Refused(text, rule="no-leader", fix=f"lab.attach({run!r}), or: hexdag-lab attach {run}")

@@ -73,6 +73,7 @@ class Connection:
         surroundings: Shares this process's directory, variables and settings with the workers of those runs.
         names: The owner's functions, imports and constants, for code that is proposed as text.
         given: By run, the graph that `lab.start` got, if its code had changed by then.
+        idle_agents: By study and agent, how many experiments had ended when the agent last had no idea.
     """
 
     client: LabClient
@@ -95,6 +96,7 @@ class Connection:
         self.guests: dict[str, Agent] = {}
         self.held = HeldRuns(self.feed)
         self.given: dict[str, Dag] = {}
+        self.idle_agents: dict[tuple[str, str], int] = {}
         self.proposal_ids = ProposalIds()
         self.open = True
         self._functions: dict[str, Functions] = {}

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable
 
 from ...core.machine.state import RunState
+from ...core.votes.study import is_study
 from ...runtime.publish.feed import Feed, Pin
 
 KEPT_FOR = 60.0  #: seconds that a finished run stays in memory, so that its last notice is sent
@@ -37,9 +38,9 @@ class HeldRuns:
         return {run: self._feed(run).state for run, pin in list(self._pins.items()) if pin is not None}
 
     def unfinished(self) -> tuple[str, ...]:
-        """Return the runs that can still change."""
-        return tuple(run for run, state in self.states().items() if not state.finished)
+        """Return the runs that can still change, without those of studies."""
+        return tuple(run for run, state in self.states().items() if not state.finished and not is_study(run))
 
     def active(self) -> tuple[str, ...]:
-        """Return the runs that do not rest."""
-        return tuple(run for run, state in self.states().items() if not state.resting)
+        """Return the runs that do not rest, and the open studies."""
+        return tuple(run for run, state in self.states().items() if state.started and not state.resting)

@@ -53,7 +53,7 @@ class Service:
     def states(self) -> list[RunState]:
         """The states of its runs, for messages to people; none while it stands by."""
         controller = self._controller  # this is called on other threads
-        return [] if controller is None else controller.published()
+        return [] if controller is None else [state for state in controller.published() if state.study is None]
 
     def stop(self) -> None:
         """Stop leading once large results are written, or immediately if called again. A standby takes over."""
@@ -154,7 +154,11 @@ class Service:
     async def _unfinished(self) -> list[str]:
         while True:
             try:
-                return [row.id for row in await run_rows(self._entrance.store, set()) if row.status in GOING_ON]
+                return [
+                    row.id
+                    for row in await run_rows(self._entrance.store, set(), studies=True)
+                    if row.status in GOING_ON
+                ]
             except StoreAway:
                 await asyncio.sleep(AGAIN)
 

@@ -15,6 +15,7 @@ from ...core.machine.questions.questions import may_answer, unanswered
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState, RunStatus
 from ...core.votes.agent import Seat
+from ...core.votes.policies.people import deadline_of
 from ...core.votes.policy import Electorate
 from ...core.votes.proposal import Proposal, ProposalState
 from ...core.votes.question import Question
@@ -64,7 +65,7 @@ def notices(state: RunState, now: float, since: float = inf) -> Iterator[Notice]
         electorate = proposal.electorate
         if proposal.state is not ProposalState.OPEN or electorate is None:
             continue
-        due = state.policy.deadline(electorate, now)
+        due = deadline_of(state.policy, electorate, now)
         for seat in needed(state, proposal, electorate, now):
             yield _notice(NoticeKind.NEEDED, state, proposal, seat, now, due)
             if due is not None and now >= remind_at(seat, electorate.opened_at, due):

@@ -172,6 +172,8 @@ class Shipping:
     def check(self, task: Task) -> None:
         """Raises `NotAllowed` if an attempt would run code or load a pickle that is not signed with the lab's key."""
         self._seal.code_digest(task.code)
+        if task.confined is not None:  # its inputs are only loaded in a sandbox
+            return
         for wanted in task.inputs:
             if wanted.kept is not None and wanted.kept.where != "pool":
                 what = f"the result of {wanted.up}" if wanted.up else f"the input {wanted.param!r}"

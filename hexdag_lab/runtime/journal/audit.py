@@ -22,9 +22,14 @@ from ...core.machine.evolve import evolve
 from ...core.machine.proposals.renewal import is_copy
 from ...core.machine.proposals.signatures import Signable, refused
 from ...core.machine.state import RunState
+from ...core.machine.studies.evolve_studies import study_of
+from ...core.machine.studies.experiments import barred, closed
+from ...core.machine.studies.opening import opened, openings
+from ...core.machine.studies.scope import overstep
 from ...core.votes.agent import Seat
 from ...core.votes.ballot import BY_DEFAULT, Ballot, Choice
 from ...core.votes.policies.custom import own_parts
+from ...core.votes.policies.people import deadline_of
 from ...core.votes.policy import Verdict
 from ...core.votes.proposal import Proposal
 from ...core.votes.signed import Proof, is_canonical, whole
@@ -276,6 +281,8 @@ class _Audit:
                 m = ms.TryOut(event.at, event.proposal, event.by, event.via, "", event.sample, event.proof)
                 proof = self._signature(event.seq, m, event.at)
                 self.votes.append(_vote(event.proposal, event.by, "tried", event.at, event.via, proof, event.proof))
+            case ev.ExperimentSubmitted():
+                self._experiment(event)
             case ev.ProposalApproved():
                 self._approved(event)
             case ev.VersionCommitted():
@@ -300,10 +307,32 @@ class _Audit:
             steers=p.steers,
         )  # fmt: skip
         asks = p.by == ASKER and p.raises is not None and p.proof is None
-        proof = "made by the run" if asks else self._signature(seq, m, p.at)
+        if p.evidence is not None:
+            proof = self._by_study(seq, p, p.evidence.study)
+        else:
+            proof = "made by the run" if asks else self._signature(seq, m, p.at)
         if p.sent is not None and _net(sent, self.state) != p.changeset.digest:
             self.wrong(seq, f"the change of {p.id} differs from the one that {p.by} has signed")
         self.votes.append(_vote(p.id, p.by, "proposed", p.at, "", proof, p.proof))
+
+    def _by_study(self, seq: int, p: Proposal, study: str) -> str:
+        """The proposal of a study has no signature of its own: the approved opening covers it."""
+        if study not in opened(self.state):
+            self.wrong(seq, f"{p.id} claims to come from the study {study}, which was never opened")
+            return "forged"
+        return f"made by study {study}, opened by {openings(self.state)[study].id}"
+
+    def _experiment(self, event: ev.ExperimentSubmitted) -> None:
+        """Name the approval under which an experiment ran, and check that it stayed within it."""
+        state, one = self.state, event.experiment
+        study = study_of(state)
+        m = ms.SubmitExperiment(one.at, one.by, one.change, one.parent, one.reason, one.look, event.proof)
+        proof = self._signature(event.seq, m, event.at) if one.by in state.seats else "named by the study"
+        outside = barred(state, one.by) or closed(state, bool(one.look))
+        if (outside := outside or overstep(study.terms, state.dag, state.inputs, one.change, one.look)) is not None:
+            self.wrong(event.seq, f"{one.id} is outside of what {study.opening} allows: {outside.message}")
+        verb = "looked" if one.look else "experimented"
+        self.votes.append(_vote(study.opening, one.by, f"{verb} ({one.id})", event.at, "", proof, event.proof))
 
     def _renewal(self, seq: int, p: Proposal) -> None:
         """A renewal has no signature of its own: that of the expired proposal covers it."""
@@ -342,7 +371,7 @@ class _Audit:
         default."""
         b, electorate = event.ballot, self.state.proposals[event.proposal].electorate
         seat = next((seat for seat in electorate.seats if seat.id == b.voter), None) if electorate else None
-        due = self.state.policy.deadline(electorate) if electorate else None
+        due = deadline_of(self.state.policy, electorate) if electorate else None
         if seat is not None and seat.otherwise == b.choice and due is not None and b.at >= due:
             return "default of its voter"
         self.wrong(event.seq, f"the ballot of {b.voter}: the deadline had not passed, or the voter had no such default")

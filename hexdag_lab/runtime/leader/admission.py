@@ -43,16 +43,16 @@ def admit(message: ms.Message, item: Item, state: RunState, shipping: Shipping, 
     match message:
         case ms.StartRun():
             shipping.know(message.policy)
-        case ms.Succeeded() | ms.ResultKept():
+        case ms.Succeeded() | ms.ResultKept() if state.study is None:  # those of a study stay in quarantine
             sealed = shipping.seal(message.result)
             return message if sealed is message.result else replace(message, result=sealed)
-        case ms.Failed():
+        case ms.Failed() if state.study is None:  # confined code could name any file in its trace
             return replace(message, failure=replace(message.failure, trace=with_sources(message.failure.trace)))
         case ms.Suspended() | ms.Checkpointed() if message.saved is not None:
             return replace(message, saved=shipping.seal(message.saved))
         case ms.Propose() if item.reply is None and not item.command:  # from one of the lab's own workers
             return _signed(replace(message, changeset=shipping.sign(message.changeset)), state, item, keys)
-        case ms.Propose() | ms.CastBallot() | ms.AnswerQuestion() | ms.TryOut():
+        case ms.Propose() | ms.CastBallot() | ms.AnswerQuestion() | ms.TryOut() | ms.SubmitExperiment():
             return _signed(message, state, item, keys)
     return message
 

@@ -18,6 +18,7 @@ from ...core.machine.events import AnyEvent
 from ...core.machine.messages import Message
 from ...core.machine.proposals.voter_outcomes import lessons
 from ...core.machine.state import RunState
+from ...core.machine.step import Sign, unsigned
 from ...worker.failures import message_of
 from ..artifacts import cache
 from ..journal import hash_chain, store_schema
@@ -35,9 +36,13 @@ class Batch:
     """The decisions of one step over the states of all runs. `least`: the earliest time for the events of a run."""
 
     def __init__(
-        self, states: dict[str, RunState], least: Callable[[str, RunState], float] = lambda run, state: 0.0
+        self,
+        states: dict[str, RunState],
+        least: Callable[[str, RunState], float] = lambda run, state: 0.0,
+        sign: Sign = unsigned,
     ) -> None:
-        self._before, self._least = states, least
+        self._before, self._least, self._sign = states, least, sign
+        self.sent: list[Item] = []  #: messages from one run to another, which are not decided yet
         self.states: dict[str, RunState] = {}
         self.touched: dict[str, None] = {}
         self.started: list[str] = []
@@ -57,7 +62,7 @@ class Batch:
     def apply(self, run: str, message: Message, item: Item | None) -> None:
         """Decide a message; `item` gets the answer."""
         before = self.state(run)
-        state, events, effects = apply(before, message, self._least(run, before))
+        state, events, effects = apply(before, message, self._least(run, before), self._sign)
         rows = [dumps(event) for event in events]  # a message whose events cannot be written counts as not decided
         if not before.started and state.started:
             self.started.append(run)
@@ -71,6 +76,8 @@ class Batch:
             if isinstance(effect, ef.Reply):
                 if item is not None:
                     self.replies.append((item, effect.value))
+            elif isinstance(effect, ef.Send):
+                self.sent.append(Item(effect.run, effect.message))
             elif isinstance(effect, ef.Index):
                 self.found |= cache.entries(run, effect)
             elif isinstance(effect, ef.Forget):

@@ -367,19 +367,27 @@ class Controller:
         ]
 
     def _decided(self, items: list[Item], error: SchemaError | None) -> Batch:
-        batch = Batch(self._runs.states, self._timers.least)
+        batch = Batch(self._runs.states, self._timers.least, self._shipping.seal)
         for item in items:
             if (failed := error or self._try_to_decide(batch, item)) is not None:
                 batch.replies.append((item, failed))
                 if (other := substitute(item.message, failed)) is not None:
                     self._try_to_decide(batch, Item(item.run, other))
             batch.offset = max(batch.offset, item.offset)
-        for run in list(batch.touched):
-            try:
-                batch.apply(run, ms.Dispatch(time.time()), None)
-            except Exception:  # the same: one run must not stop the others
-                _log.exception("run %s: what to do next could not be decided", run)
+        while batch.sent or batch.touched:
+            while batch.sent:
+                self._try_to_decide(batch, batch.sent.pop(0))
+            touched, batch.touched = batch.touched, {}
+            for run in touched:
+                self._dispatch(batch, run)
         return batch
+
+    def _dispatch(self, batch: Batch, run: str) -> None:
+        try:
+            batch.apply(run, ms.Dispatch(time.time()), None)
+        except Exception:  # one run must not stop the others
+            _log.exception("run %s: what to do next could not be decided", run)
+        batch.touched.pop(run, None)
 
     def _try_to_decide(self, batch: Batch, item: Item) -> Exception | None:
         """Decide a message, or return the error that prevents it. No message may stop the controller."""
@@ -421,7 +429,7 @@ class Controller:
             batch.apply(item.run, self._runs.offered, None)  # a resting run gets no news of workers
         if item.command and isinstance(message, ms.ANSWERS):
             batch.replies.append((item, True))  # nobody waits for it, but the next leader must not decide it again
-        if isinstance(message, ms.StartRun) and self._runs.offered is not None:
+        if isinstance(message, ms.StartRun | ms.StartStudy) and self._runs.offered is not None:
             batch.apply(item.run, self._runs.offered, None)
 
     async def _commit(self, batch: Batch) -> None:

@@ -23,7 +23,7 @@ from ...core.machine.state import RunState
 from ...core.runs.attempt import Task
 from ...core.runs.files import Site
 from ...core.runs.run import NodeRecord, NodeState
-from ...ports import Pool
+from ...ports import ListedBlobs, Pool
 from ...worker.failures import failure_of
 from ..agents.agent_runner import Desk
 from ..artifacts.cache import Cache
@@ -86,6 +86,8 @@ class EffectHandlers:
                     await self._pool.answer(run, effect)
                 case ef.Forget():
                     await self._pool.forget(run, effect.attempts)
+                case ef.Discard() if isinstance(blobs := self._shipping.blobs, ListedBlobs):
+                    await asyncio.to_thread(lambda: [blobs.remove(name) for name in effect.blobs])
                 case ef.LookUp():
                     await self._look_up(run, effect)
         except Exception:  # a pool is the edge of the world

@@ -10,11 +10,13 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 from typing import Any
 
-from ...core.base.errors import HexdagError, Refused
+from ...core.base.errors import HexdagError, Refused, SchemaError
 from ...core.machine import messages as ms
 from ...core.machine.messages import Message
 from ...core.machine.state import RunState
+from ...core.machine.studies.opening import opened
 from ...core.runs.run import RESTING
+from ...core.votes.study import parent_of
 from ...ports import Store, StoreAway
 from ..agents.agent_runner import Desk
 from ..artifacts.shipping import Shipping
@@ -111,7 +113,26 @@ class RunLoader:
         self._consumer, self._desk, self._inbox, self._command = consumer, desk, inbox, command
 
     async def adopt(self, run: str, by: str) -> None:
-        """Continue a run whose controller has ended."""
+        """Continue a run whose controller has ended. A run and its unfinished studies are always led together."""
+        parent = parent_of(run)
+        await self._adopt(parent, by)
+        for study in opened(self._runs.states[parent]):
+            if study == run:
+                await self._adopt(study, by)
+            elif study not in self._runs.states and await self._rests(study) is False:
+                try:
+                    await self._adopt(study, by)
+                except (Refused, SchemaError) as error:  # the run itself is whole
+                    _log.warning("study %s cannot continue: %s", study, error)
+        if run not in self._runs.states:
+            raise Refused(f"there is no study {run!r} in this store", rule="unknown-run", fix="see run.studies")
+
+    async def _rests(self, run: str) -> bool | None:
+        """Whether a run of the store rests; None if there is no such run."""
+        summary = await self._store.get(store_schema.summary(run))
+        return None if summary is None else json.loads(summary.data)["status"] in RESTING
+
+    async def _adopt(self, run: str, by: str) -> None:
         if run in self._runs.states:
             return
         state, past = await self._past(run)
@@ -147,8 +168,7 @@ class RunLoader:
         """Load a run that another process asks something of, if it rests."""
         while True:
             try:
-                summary = await self._store.get(store_schema.summary(run))
-                if summary is not None and json.loads(summary.data)["status"] in RESTING:
+                if await self._rests(parent_of(run)):
                     await self.adopt(run, by)
             except StoreAway:  # the command stays in the inbox, so it counts once the store answers
                 await asyncio.sleep(AGAIN)

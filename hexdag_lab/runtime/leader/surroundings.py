@@ -9,6 +9,7 @@ from contextlib import suppress
 from ...core.base.errors import StoreUnavailable
 from ...core.base.field_types import checked
 from ...core.runs.surroundings import RunNotice
+from ...core.votes.study import parent_of
 from ...ports import Pool, Store, Surrounding
 from ..artifacts.surroundings import holder_of, pack_notices
 from ..journal import store_schema
@@ -42,7 +43,7 @@ class RunSurroundings:
             return
         self._read_at[run] = now
         with suppress(StoreUnavailable):
-            holder, _ = await holder_of(self._store, run, self._seal)
+            holder, _ = await holder_of(self._store, parent_of(run), self._seal)
             if holder is not None:
                 if self._holders.get(run) != holder.process:
                     self._holders[run], self._notices[run] = holder.process, {}

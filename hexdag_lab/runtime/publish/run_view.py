@@ -28,12 +28,16 @@ from ...core.machine.explain.why import why
 from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.proposals.other_results import stale
 from ...core.machine.state import RunState, Version
+from ...core.machine.studies.opening import evidence_now
 from ...core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus
 from ...core.runs.trial import Tried
 from ...core.runs.value import DATA_CODECS, Kept
 from ...core.votes.agent import Seat
 from ...core.votes.budget import Budget
+from ...core.votes.evidence import Evidence
+from ...core.votes.policies.people import deadline_of
 from ...core.votes.proposal import Check, Effect, Judgement, Proposal, ProposalState, Request, Tally
+from ...core.votes.study import StudyTerms
 from ...worker.metrics import Metrics, numbers_from_json
 from ...worker.results.preview import NONE, Preview, preview_of
 from .settings import defaults_of, flat, input_shown, inputs_of
@@ -176,7 +180,7 @@ class ProposalView:
 
     @property
     def kind(self) -> str:
-        """One of add_node, add_subgraph, replace_node, remove, rewire, composite, results and budget."""
+        """add_node, add_subgraph, replace_node, remove, rewire, composite, results, budget, move, cancel or study."""
         return self._proposal.kind
 
     @property
@@ -188,6 +192,16 @@ class ProposalView:
     def raises(self) -> Budget | None:
         """The increase of the budget that it asks for, instead of a change of the graph."""
         return self._proposal.raises
+
+    @property
+    def evidence(self) -> Evidence | None:
+        """What a study has measured about the change; None unless a study has proposed it."""
+        return evidence_now(self._state, self._proposal)
+
+    @property
+    def terms(self) -> StudyTerms | None:
+        """What the study that it opens may do; None unless it opens one."""
+        return self._proposal.opens
 
     @property
     def apply_from(self) -> str:
@@ -287,7 +301,7 @@ class ProposalView:
     def deadline(self) -> float | None:
         """When it is decided automatically, in unix seconds."""
         electorate = self._proposal.electorate
-        return None if electorate is None else self._state.policy.deadline(electorate)
+        return None if electorate is None else deadline_of(self._state.policy, electorate)
 
     @property
     def at(self) -> float:

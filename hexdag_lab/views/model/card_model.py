@@ -18,7 +18,7 @@ from ...core.machine.state import RunState
 from ...core.runs.plan import plan
 from ...core.runs.run import is_set_by_hand
 from ...core.votes.ballot import Ballot
-from ...core.votes.policies.people import opinion_of
+from ...core.votes.policies.people import deadline_of, opinion_of
 from ...core.votes.policies.weights import ORCHESTRATORS, voting_weight
 from ...core.votes.policy import Policy, Verdict
 from ...core.votes.proposal import ENVELOPE, MEANING, Effect, Proposal, ProposalState, covered
@@ -357,7 +357,7 @@ def _deadline(state: RunState, proposal: Proposal, now: float) -> tuple[float | 
     electorate = proposal.electorate
     if electorate is None or proposal.state is not ProposalState.OPEN:
         return None, ""
-    at = state.policy.deadline(electorate)
+    at = deadline_of(state.policy, electorate)
     if at is None:
         return None, ""
     verdict = opinion_of(state.policy, proposal.cast(), electorate, at).verdict

@@ -13,6 +13,7 @@ from ...core.dag.code_text import own_params
 from ...core.machine.explain.conversation import rivals
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
+from ...core.votes.policies.people import deadline_of
 from ...core.votes.proposal import Effect, Proposal, ProposalState
 from . import card_model, tally, wording
 from .shown_diff import review
@@ -27,7 +28,7 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
     shown = card_model.card(state, proposal, now, viewer)
     risk, share, electorate = tally.risk(state, proposal), tally.share(state, proposal, viewer), proposal.electorate
     voters = [seat.id for seat in electorate.seats] if electorate else []
-    deadline = state.policy.deadline(electorate) if electorate and shown.seconds_left is not None else None
+    deadline = deadline_of(state.policy, electorate) if electorate and shown.seconds_left is not None else None
     open_ = not proposal.terminal
     return {
         "id": shown.id, "run": state.run, "title": shown.title, "heading": heading(proposal), "kind": shown.kind,

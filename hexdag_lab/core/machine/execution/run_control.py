@@ -12,7 +12,7 @@ from __future__ import annotations
 from ...runs.run import SETTLED, NodeRecord, NodeState, RunStatus
 from ...votes.budget import Budget
 from ...votes.proposal import Check, Proposal
-from ...votes.steer import End, Move, Steer
+from ...votes.steer import End, Move
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
@@ -22,7 +22,7 @@ from .attempt_failures import lost
 from .cleanup import to_clean_up
 
 
-def steer_checks(state: RunState, steers: Steer) -> tuple[Check, ...]:
+def steer_checks(state: RunState, steers: Move | End) -> tuple[Check, ...]:
     """The facts that speak for or against it; no vote can overrule them."""
     if isinstance(steers, End):
         return ()
@@ -40,14 +40,12 @@ def steer_checks(state: RunState, steers: Steer) -> tuple[Check, ...]:
     return (Check("movable", True, "it goes on from its last safe point" if rec.movable else "it can restart"),)
 
 
-def steer(step: Step, proposal: Proposal, by: str) -> None:
-    """Apply an approved proposal that steers the run; its checks hold."""
-    assert proposal.steers is not None
-    step.emit(ev.ProposalApplied, proposal=proposal.id, why=step.state.proposals[proposal.id].why, by=by)
-    if isinstance(proposal.steers, End):
+def steer(step: Step, proposal: Proposal, steers: Move | End) -> None:
+    """Carry out an approved proposal that steers the run; its checks hold."""
+    if isinstance(steers, End):
         end_run(step, proposal.by, RunStatus.CANCELLED, "the run was cancelled")
     else:
-        _move(step, proposal.steers, proposal.id)
+        _move(step, steers, proposal.id)
 
 
 def end_run(step: Step, by: str, status: RunStatus, why: str) -> None:

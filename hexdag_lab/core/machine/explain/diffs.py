@@ -18,6 +18,7 @@ from ...runs.run import Outcome
 from ...runs.value import Kept
 from ...votes.proposal import Proposal
 from ..state import RunState
+from ..studies.evolve_studies import study_of
 from .conversation import previous
 
 
@@ -89,6 +90,21 @@ def versions_diff(
     return differ.result()
 
 
+def experiment_diff(state: RunState, id_: str, *, earlier: FunctionText | None = None) -> TextDiff:
+    """Return the diff of an experiment against its parent. `state` is that of its study."""
+    experiments = study_of(state).experiments
+    new = experiments[id_]
+    old = experiments[new.parent or id_]
+    one, two = state.dag.apply(old.change), state.dag.apply(new.change)
+    differ = Differ((old.id, new.id), partial(_is_baselines, state), earlier, by_owner=False)
+    differ.graph(one, Changeset.between(one, two))
+    return differ.result()
+
+
+def _is_baselines(state: RunState, name: str, value: Any) -> bool:
+    return any(entry.spec.data.get(name) == value for entry in state.versions[0].dag.entries.values())
+
+
 def _add_inputs(differ: Differ, old: Mapping[str, Kept], new: Mapping[str, Kept | None], values: bool) -> None:
     for name, kept in sorted(new.items()):
         was = old.get(name)
@@ -149,7 +165,7 @@ def is_json(kept: Kept) -> bool:
 
 def _is_owners(state: RunState, name: str, value: Any) -> bool:
     """Whether the owner was the first to give a parameter of this name this value."""
-    if any(entry.spec.data.get(name) == value for entry in state.versions[0].dag.entries.values()):
+    if _is_baselines(state, name, value):
         return True
     giving = (
         proposal

@@ -96,6 +96,27 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:
             return f"the run ended: {event.status}" + (f", by {event.by}" if event.by else "")
         case ev.RunEnding():
             return f"{event.by} ends the run: it is {event.status} once it has cleaned up"
+        case ev.StudyOpened():
+            return f"{event.opening} of {event.by} opens the study"
+        case ev.StudyAttached():
+            return "another controller goes on with the study"
+        case ev.ExperimentSubmitted():
+            return f"{event.experiment.by} submits {event.experiment.id}, based on {event.experiment.parent}"
+        case ev.EvaluationChanged():
+            return f"an evaluation of {event.evaluation.node} is {event.evaluation.state}"
+        case ev.ExperimentEnded():
+            outcome = "has ended" if event.score is None else f"scores {event.score:g}"
+            return f"{event.experiment} {outcome if event.failure is None else f'failed: {event.failure}'}"
+        case ev.ExperimenterFailed():
+            return f"{event.agent} made no experiment: {event.why}"
+        case ev.StudyEnded():
+            return f"the study ends: {event.why}"
+        case ev.ExperimentChosen():
+            return f"{event.experiment} is chosen"
+        case ev.ExperimentProposed():
+            return f"{event.experiment} is proposed as {event.id}"
+        case ev.EvaluationsDropped():
+            return "the results of the other experiments are deleted"
         case ev.RunWoken():
             return "the run goes on"
         case ev.RunClosed():

@@ -14,6 +14,8 @@ from ...dag.conflict import Conflict
 from ...runs.inputs import readers
 from ...runs.run import SETTLED, NodeState, RunStatus
 from ...votes.proposal import Check, Effect, Proposal, ProposalState, asked_again
+from ...votes.steer import Steer
+from ...votes.study import StudyTerms
 from .. import effects as ef
 from .. import events as ev
 from ..execution.readiness import current_wave
@@ -21,6 +23,7 @@ from ..execution.run_control import steer, steer_checks
 from ..execution.suspension import resume
 from ..state import RunState
 from ..step import Step
+from ..studies.opening import open_study, opening_checks, take_over
 from ..trials.trials import use_results
 from .checks import CHECKS, examine
 from .impact import busy
@@ -102,12 +105,21 @@ def apply(step: Step, id_: str, by: str) -> None:
     return None
 
 
+def steering_checks(state: RunState, steers: Steer) -> tuple[Check, ...]:
+    """The facts about a proposal that moves a node, ends the run or opens a study."""
+    return opening_checks(state, steers) if isinstance(steers, StudyTerms) else steer_checks(state, steers)
+
+
 def _steer(step: Step, proposal: Proposal, by: str) -> None:
     assert proposal.steers is not None
-    broken = [check for check in steer_checks(step.state, proposal.steers) if not check.ok]
+    broken = [check for check in steering_checks(step.state, proposal.steers) if not check.ok]
     if broken:
         return end(step, ev.ProposalRejected, proposal.id, f"since the vote, {said(broken[0])}", CHECKS)
-    steer(step, proposal, by)
+    step.emit(ev.ProposalApplied, proposal=proposal.id, why=step.state.proposals[proposal.id].why, by=by)
+    if isinstance(proposal.steers, StudyTerms):
+        open_study(step, proposal, proposal.steers)
+    else:
+        steer(step, proposal, proposal.steers)
     if not step.state.resting:
         resume(step, proposal.id, ProposalState.APPLIED)
     return None
@@ -149,6 +161,7 @@ def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: 
         scored=bool(proposal.ballots) and reaches_objective(step.state.dag, rebased, effect),
     )  # fmt: skip
     step.act(ef.Publish(step.state.version, rebased))
+    take_over(step, proposal)
     use_results(step, proposal.id)
     resume(step, proposal.id, ProposalState.APPLIED)
 

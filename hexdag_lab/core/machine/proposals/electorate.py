@@ -12,19 +12,22 @@ from ...votes.proposal import Proposal
 from ...votes.steer import Move
 from ...votes.trust import Earned
 from ..state import RunState
+from ..studies.opening import terms_of
 from .voter_outcomes import trust_now
 
 
 def electorate_of(state: RunState, proposal: Proposal) -> Electorate:
     """All seats except observers and the proposer, with their earned trust if the policy uses it."""
+    authors = {proposal.by, *_agents_of_study(state, proposal)}
     seats = tuple(
-        seat for name, seat in sorted(state.seats.items()) if seat.role is not Role.OBSERVER and name != proposal.by
+        seat for name, seat in sorted(state.seats.items()) if seat.role is not Role.OBSERVER and name not in authors
     )
     earned = trust_now(state).earned(seats) if state.policy.learns() else Earned()
     changeset, effect, raises = proposal.changeset, proposal.effect, proposal.raises
     if not proposal.changes_graph:
         cost = raises.cost or Fraction(0) if raises is not None else Fraction(0)
         touches = (proposal.steers.node,) if isinstance(proposal.steers, Move) else ()
+        touches = tuple(sorted(proposal.opens.may_change)) if proposal.opens is not None else touches
         return Electorate(seats, proposal.by, state.owner, proposal.at, cost, False, touches, earned)
     new = set(changeset.added)
     additive = new.issuperset(changeset.nodes) and all(down in new for _, down in changeset.edges)
@@ -32,8 +35,14 @@ def electorate_of(state: RunState, proposal: Proposal) -> Electorate:
     cost = effect.cost if effect is not None else Fraction(0)
     return Electorate(
         seats, proposal.by, state.owner, proposal.at, cost, additive, changeset.touches, earned,
-        _risky(state, proposal),
+        _risky(state, proposal), measured=proposal.evidence is not None,
     )  # fmt: skip
+
+
+def _agents_of_study(state: RunState, proposal: Proposal) -> list[str]:
+    """The proposal of a study belongs to all its agents. People among them still decide on it."""
+    names = () if proposal.evidence is None else terms_of(state, proposal.evidence.study).agents
+    return [name for name in names if name in state.seats and not state.seats[name].human]
 
 
 def _risky(state: RunState, proposal: Proposal) -> tuple[str, ...]:

@@ -12,6 +12,7 @@ from ...votes.calls import Usage
 from .. import events as ev
 from ..execution.concurrency import requeued
 from ..state import RunState
+from ..studies.evolve_studies import without_agent
 
 BY_THE_DESK = "rule"  #: via: a ballot that an agent's function has answered
 
@@ -34,7 +35,7 @@ def _seat_taken(state: RunState, e: ev.SeatTaken) -> RunState:
 def _seat_left(state: RunState, e: ev.SeatLeft) -> RunState:
     seats = FrozenDict({name: seat for name, seat in state.seats.items() if name != e.agent})
     hooks = FrozenDict({name: upto for name, upto in state.hooks.items() if name != e.agent})
-    after = _with(state._replace(seats=seats, hooks=hooks), e.agent, 0, None)
+    after = _with(without_agent(state, e.agent)._replace(seats=seats, hooks=hooks), e.agent, 0, None)
     return requeued(after, e.agent) if e.agent in state.seats and state.seats[e.agent].serial else after
 
 

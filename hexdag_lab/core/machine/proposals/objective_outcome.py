@@ -31,6 +31,9 @@ def reaches_objective(dag: Dag, change: Changeset, effect: Effect) -> bool:
 
 def measured(state: RunState, proposal: Proposal) -> Measured | None:
     """Compare the objective before and after an applied proposal; None if it has no objective to be judged by."""
+    if (evidence := proposal.evidence) is not None:
+        held = f", and the holdout was {evidence.verdict}" if evidence.verdict in ("better", "worse") else ""
+        return Measured(evidence.good, _went(evidence.objective, evidence.before, evidence.after) + held)
     number = proposal.version
     if number is None or number > state.version or not state.versions[number - 1].scored:
         return None

@@ -14,18 +14,19 @@ from ...dag.conflict import Conflict
 from ...votes.agent import Role, Seat
 from ...votes.ballot import BY_DEFAULT, Ballot, Choice
 from ...votes.budget import Budget
-from ...votes.policies.people import opinion_of
+from ...votes.policies.people import deadline_of, opinion_of
 from ...votes.policy import Electorate, Verdict
 from ...votes.proposal import Proposal, ProposalState
-from ...votes.steer import End
+from ...votes.steer import End, Move
+from ...votes.study import StudyTerms
 from .. import events as ev
 from .. import messages as ms
-from ..execution.run_control import steer_checks
 from ..state import RunState
 from ..step import Step
+from ..studies.opening import terms_of
 from . import signatures
 from .agent_suspension import suspend
-from .apply_proposal import MOVED, apply, ask, conflict, end, said, voters, waiting, waits_of
+from .apply_proposal import MOVED, apply, ask, conflict, end, said, steering_checks, voters, waiting, waits_of
 from .checks import CHECKS, cap_checks, examine, landing_check
 from .electorate import electorate_of
 from .other_results import forged
@@ -42,12 +43,15 @@ def propose(step: Step, m: ms.Propose) -> None:
         return step.reply(barred)
     if isinstance(seat, Refused):
         return step.reply(seat)
+    if isinstance(m.steers, StudyTerms) and not seat.human:
+        text = f"only a person may open a study, not {m.by}"
+        return step.reply(NotAllowed(text, rule="person", fix=f"ask {state.owner} to open it"))
     if (unsigned := signatures.refused(state, m, step.at)) is not None:
         return step.reply(unsigned)
     if m.id in state.proposals:
         other = Refused(f"proposal {m.id} is another change", rule="id-taken", fix="choose another id")
         return step.reply(m.id if _is_said_again(m, state.proposals[m.id]) else other)
-    if state.finished or (m.steers is not None and state.resting):
+    if state.finished or (isinstance(m.steers, Move | End) and state.resting):
         return step.reply(at_rest(state))
     version = state.version_of(m.changeset.base)
     refused = _unfit(state, m) if version is not None else _STALE
@@ -65,12 +69,39 @@ def propose(step: Step, m: ms.Propose) -> None:
     if proposal.changes_graph:
         _check_and_open(step, proposal, seat, wakes)
     else:
-        facts = () if m.steers is None else (*steer_checks(state, m.steers), *cap_checks(state, seat, proposal))
+        facts = () if m.steers is None else (*steering_checks(state, m.steers), *cap_checks(state, seat, proposal))
         open_vote(step, replace(proposal, checks=facts), wakes)
     if m.in_reply_to and step.state.proposals[m.id].state in _STANDS:
         _take_place(step, m.in_reply_to, m.id, m.by)
     step.reply(m.id)
     return None
+
+
+def propose_finding(step: Step, m: ms.ProposeFinding) -> None:
+    """Put the experiment that a study has chosen to the vote. The study's opening has allowed this."""
+    state, evidence = step.state, m.evidence
+    if state.finished or m.id in state.proposals:
+        return
+    terms = terms_of(state, evidence.study)
+    if evidence.holdout in state.nodes:
+        earlier = [p.evidence for p in state.proposals.values() if p.evidence is not None]
+        others = sum(2 for one in earlier if one.holdout == evidence.holdout and one.study != evidence.study)
+        uses = evidence.holdout_uses + others + state.nodes[evidence.holdout].started
+        evidence = replace(evidence, holdout_uses=uses)
+    reason = terms.goal or f"{'lower' if terms.best == 'min' else 'raise'} {terms.label}"
+    proposal = Proposal(
+        id=m.id,
+        by=m.by,
+        changeset=m.changeset,
+        base=terms.version,
+        reason=reason,
+        at=step.at,
+        checked=state.version,
+        idle_at=state.version if _is_idle(state) else 0,
+        evidence=evidence,
+        made=m.made,
+    )
+    _check_and_open(step, proposal, Seat(m.by, human=True), wakes=False)  # the study's limits stand in for caps
 
 
 _STALE = StaleBase(
@@ -364,7 +395,7 @@ def _settle_late(step: Step, id_: str, at: float) -> None:
     proposal = step.state.proposals.get(id_)
     if proposal is None or proposal.electorate is None:
         return
-    due = step.state.policy.deadline(proposal.electorate)
+    due = deadline_of(step.state.policy, proposal.electorate)
     if due is not None and due <= at:
         settle(step, id_)
 
@@ -373,7 +404,7 @@ def _silent(step: Step, proposal: Proposal, electorate: Electorate, at: float) -
     """The default ballots of agents that have not voted when a deadline passes.
 
     They count before the deadline itself, which decides everything that is still pending."""
-    due = step.state.policy.deadline(electorate)
+    due = deadline_of(step.state.policy, electorate)
     if due is None or at < due:
         return []
     cast = proposal.cast()

@@ -13,9 +13,8 @@ from ...base.limits import many_open
 from ...dag.conflict import Conflict
 from ...votes.agent import Role
 from ...votes.proposal import Proposal, ProposalState
-from ..execution.run_control import steer_checks
 from ..state import RunState
-from .apply_proposal import MOVED
+from .apply_proposal import MOVED, steering_checks
 from .checks import cap_checks, examine
 from .electorate import electorate_of
 
@@ -71,7 +70,7 @@ def is_copy(state: RunState, new: Proposal) -> bool:
 
 def _obstacle(state: RunState, old: Proposal) -> str:
     """What has happened since a proposal was made that rules out its renewal; empty if nothing has."""
-    if state.finished or (old.steers is not None and state.resting):
+    if state.finished or (old.steers is not None and old.opens is None and state.resting):
         return f"run {state.run} has ended"
     seat = state.seats.get(old.by)
     if old.by == MOVED:
@@ -122,7 +121,7 @@ def _checked(state: RunState, new: Proposal) -> Proposal | str:
         effect, checks = examine(state, rebased, new.id, new.at)
         new = replace(new, changeset=rebased, effect=effect, checks=checks)
     elif new.steers is not None:
-        new = replace(new, checks=tuple(steer_checks(state, new.steers)))
+        new = replace(new, checks=steering_checks(state, new.steers))
     if (seat := state.seats.get(new.by)) is not None:
         new = replace(new, checks=(*new.checks, *cap_checks(state, seat, new)))
     return next((check.message for check in new.checks if not check.ok), new)

@@ -16,11 +16,11 @@ from ...base.errors import NotAllowed, Refused
 from ...dag.changeset import Changeset
 from ...votes.agent import Seat
 from ...votes.proposal import Proposal, effect_digest
-from ...votes.signed import ANSWER, BALLOT, PROPOSAL, TRIAL, Claims, Proof
+from ...votes.signed import ANSWER, BALLOT, EXPERIMENT, PROPOSAL, TRIAL, Claims, Proof
 from .. import messages as ms
 from ..state import RunState
 
-Signable = ms.Propose | ms.CastBallot | ms.AnswerQuestion | ms.TryOut
+Signable = ms.Propose | ms.CastBallot | ms.AnswerQuestion | ms.TryOut | ms.SubmitExperiment
 
 _ELSEWHERE = "sign it for this run and this proposal"
 _EDITED = "sign what you mean, and send just that"
@@ -57,6 +57,9 @@ def claims(state: RunState, m: Signable) -> Claims:
         asked |= {} if m.steers is None else {"steers": signable(m.steers).decode()}
         asked |= {"in_reply_to": m.in_reply_to} if m.in_reply_to else {}
         return {"type": PROPOSAL, **who, "proposal": m.id, "reason": m.reason, "priority": m.priority, **text, **asked}
+    if isinstance(m, ms.SubmitExperiment):
+        change = {"digest": m.change.digest.hex(), "parent": m.parent, "look": m.look}
+        return {"type": EXPERIMENT, **who, "reason": m.reason, **change}
     if isinstance(m, ms.AnswerQuestion):
         question = state.questions[m.question]
         digest = hash_of((question.id, question.number, signable(question.ask))).hex()
@@ -76,7 +79,7 @@ def claims(state: RunState, m: Signable) -> Claims:
 def voted_on(proposal: Proposal) -> str:
     """The digest that a ballot is signed for, 64 hexadecimal digits: it covers everything that its voter is shown."""
     effect = effect_digest(proposal.changeset, proposal.effect) if proposal.effect else b""
-    asked = [signable(ask) for ask in (proposal.raises, proposal.steers) if ask is not None]
+    asked = [signable(ask) for ask in (proposal.raises, proposal.steers, proposal.evidence) if ask is not None]
     return hash_of((proposal.id, proposal.by, proposal.reason, effect, *asked)).hex()
 
 

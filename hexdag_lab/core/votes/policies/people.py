@@ -98,11 +98,11 @@ class PersonForRisk(Policy):
 
     def evaluate(self, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
         opinion = self.policy.evaluate(ballots, electorate, now)
-        if not (electorate.risky or electorate.wakes) or opinion.verdict is Verdict.NO:
+        if not _needs_person(electorate) or opinion.verdict is Verdict.NO:
             return opinion
         person = _one_of(ballots, tuple(s.id for s in electorate.seats if s.human and s.id != electorate.proposer))
         why = f"{', '.join(electorate.risky)}: high risk" if electorate.risky else "an agent wants to wake this run"
-        risk = f"{why}, {person.text}"
+        risk = f"{'it comes from a study' if electorate.measured else why}, {person.text}"
         if person.verdict is Verdict.YES:
             return joined(opinion.verdict, [opinion, person])
         if person.verdict is Verdict.PENDING and any(d.fired(electorate, now) for d in _deadlines(self.policy)):
@@ -126,8 +126,18 @@ class PersonForRisk(Policy):
 def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
     """What a run's policy says. Without a person, an agent adds no code as text, and wakes no run that rests: else it
     could keep it going for ever."""
-    needs_person = (electorate.wakes or electorate.risky) and not isinstance(policy, PersonForRisk)
-    return (PersonForRisk(policy) if needs_person else policy).evaluate(ballots, electorate, now)
+    wrapped = _needs_person(electorate) and not isinstance(policy, PersonForRisk)
+    at = electorate.opened_at if electorate.measured else now  # so no deadline passes
+    return (PersonForRisk(policy) if wrapped else policy).evaluate(ballots, electorate, at)
+
+
+def deadline_of(policy: Policy, electorate: Electorate, after: float = -inf) -> float | None:
+    """The next deadline of a vote. The proposal of a study has none: it waits for the morning."""
+    return None if electorate.measured else policy.deadline(electorate, after)
+
+
+def _needs_person(electorate: Electorate) -> bool:
+    return bool(electorate.wakes or electorate.risky or electorate.measured)
 
 
 def _deadlines(policy: Policy) -> list[Deadline]:

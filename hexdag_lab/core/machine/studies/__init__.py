@@ -1,0 +1,1 @@
+"""Studies. Each is journaled as an unlisted run, whose experiments run beside its graph as trials do."""

@@ -1,0 +1,95 @@
+"""The events in the journal of a study: see `events`."""
+
+from __future__ import annotations
+
+from ...base.codec import record
+from ...runs.experiment import Evaluation, ExperimentRecord
+from ...runs.run import Failure
+from ...runs.value import Kept
+from ...votes.signed import Proof
+from ...votes.study import StudyTerms
+from ..event import Event
+
+
+@record
+class StudyOpened(Event):
+    """A study began, because the proposal `opening` of the person `by` was approved in its run."""
+
+    terms: StudyTerms
+    opening: str
+    by: str
+
+
+@record
+class StudyAttached(Event):
+    """Another controller continues a study."""
+
+    by: str
+
+
+@record
+class ExperimentSubmitted(Event):
+    """An experiment, or a look at the data, was accepted."""
+
+    experiment: ExperimentRecord
+    proof: Proof | None = None
+
+
+@record
+class EvaluationChanged(Event):
+    """An evaluation was started for an experiment, has ended, or has to start again."""
+
+    evaluation: Evaluation
+    experiment: str = ""
+
+
+@record
+class ExperimentEnded(Event):
+    """An experiment has its score, a look has its preview, or the node `failed` has a failure."""
+
+    experiment: str
+    score: float | None = None
+    failed: str = ""
+    failure: Failure | None = None
+    preview: Kept | None = None
+    outputs: tuple[tuple[str, Kept], ...] = ()
+
+
+@record
+class ExperimenterFailed(Event):
+    """An agent's `experiment` function raised an error, or what it returned was refused."""
+
+    agent: str
+    why: str
+
+
+@record
+class StudyEnded(Event):
+    """A study takes no more experiments."""
+
+    why: str
+    by: str = ""
+
+
+@record
+class ExperimentChosen(Event):
+    """An experiment is to be proposed, after its holdout has been computed."""
+
+    experiment: str
+    by: str = ""
+
+
+@record
+class ExperimentProposed(Event):
+    """An experiment was sent to the study's run, as the proposal with this id."""
+
+    experiment: str
+    id: str
+
+
+@record
+class EvaluationsDropped(Event):
+    """All evaluations but some were dropped, and their results deleted from the blob store."""
+
+    kept: tuple[str, ...]
+    blobs: tuple[str, ...] = ()

@@ -1,0 +1,181 @@
+"""Decisions about experiments: which are accepted, which evaluations start, and what their reports mean."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...base.errors import AlreadyDecided, DagError, NotAllowed, Refused
+from ...base.limits import long_reason
+from ...runs.experiment import Evaluation, ExperimentRecord
+from ...runs.run import Failure, NodeState
+from ...runs.sandbox import Measure
+from ...runs.value import Kept
+from ...votes.agent import Role
+from ...votes.study import listed
+from .. import effects as ef
+from .. import events as ev
+from .. import messages as ms
+from ..proposals import signatures
+from ..state import RunState
+from ..step import Step
+from .evolve_studies import study_of
+from .progress import Progress, measure_of, progress, task_for
+from .scope import overstep
+
+MOST_LOST = 2  #: attempts of one evaluation that may end without an answer before it fails
+LOOKS_EACH = 10  #: looks at the data for each experiment that a study may make
+#: failures that say nothing about the code, so that an equal experiment runs again
+_PASSING = frozenset({"AttemptLost", "OSError", "StoreUnavailable", "StoreAway"})
+
+
+def barred(state: RunState, by: str) -> NotAllowed | None:
+    """Return why somebody may not work in a study; None if they may."""
+    study, seat = study_of(state), state.seats.get(by)
+    allowed = dict.fromkeys((*study.terms.agents, study.opener, state.owner))
+    if by not in allowed:
+        text = f"{by!r} is not one of this study's agents, which are {listed(list(allowed))}"
+        return NotAllowed(text, rule="stranger", fix=f"ask {state.owner} to open a study that names {by}")
+    if (seat is None and by in study.gone) or (seat is not None and seat.role is Role.OBSERVER):
+        text = f"{by} may no longer propose changes to this run"
+        return NotAllowed(text, rule="observer", fix=f"ask {state.owner} for an invitation")
+    return None
+
+
+def closed(state: RunState, look: bool) -> AlreadyDecided | None:
+    """Return why a study takes no more experiments, or no more looks; None if it does."""
+    study = study_of(state)
+    most = LOOKS_EACH * max(study.terms.experiments, 10)
+    if study.ended:
+        why = f"has ended: {study.ended}"
+    elif study.looks >= most if look else study.full:
+        why = f"has had its {most:,} looks" if look else f"has all its {study.terms.experiments:,} experiments"
+    else:
+        return None
+    return AlreadyDecided(f"study {state.run} {why}", rule="study-over", fix=f"{state.owner} can open another one")
+
+
+def submit(step: Step, m: ms.SubmitExperiment) -> None:
+    """Accept an experiment or a look, if its author and its change are within the study's terms."""
+    state, study = step.state, study_of(step.state)
+    refused = barred(state, m.by) or closed(state, bool(m.look)) or long_reason(m.reason)
+    refused = refused or (signatures.refused(state, m, step.at) if m.by in state.seats else None) or _unfit(state, m)
+    if refused is not None:
+        return step.reply(refused)
+    id_ = f"look{study.looks + 1}" if m.look else f"e{study.tried + 1}"
+    new = ExperimentRecord(id_, m.by, m.change, m.parent, m.reason, step.at, m.look)
+    step.emit(ev.ExperimentSubmitted, experiment=new, proof=m.proof)
+    found = progress(step.state, new, _target(step.state, new))
+    if found.failed is not None and found.failed.failure is not None and found.failed.failure.kind in _PASSING:
+        step.emit(ev.EvaluationChanged, evaluation=Evaluation(found.failed.key, found.failed.node, NodeState.READY))
+    else:
+        _end_if_done(step, new, found)  # an answer from the record does not wait for a worker
+    return step.reply(id_)
+
+
+def _unfit(state: RunState, m: ms.SubmitExperiment) -> Refused | None:
+    study = study_of(state)
+    parent = study.experiments.get(m.parent)
+    if parent is None or parent.look:
+        fix = 'use "best", "baseline" or the id of an experiment, such as "e1"'
+        return Refused(f"there is no experiment {m.parent!r} in this study", rule="unknown-experiment", fix=fix)
+    if m.change.base != state.dag.digest or (m.look and m.look not in m.change.added):
+        return Refused("this change is not based on the study's baseline", rule="stale-base", fix="submit it again")
+    try:
+        return overstep(study.terms, state.dag, state.inputs, m.change, m.look)
+    except DagError as error:
+        return Refused(str(error), rule="may-change", fix="submit a change that gives a valid graph")
+
+
+def _target(state: RunState, experiment: ExperimentRecord) -> str:
+    return experiment.look or study_of(state).terms.objective
+
+
+def advance(step: Step) -> None:
+    """End the experiments that are done, and start the next evaluations of the first ones in the queue.
+
+    Only a few more experiments than there are workers are looked at, so a long queue costs nothing."""
+    place = 0
+    while place < min(len(queue := study_of(step.state).queue), 2 * max(1, step.state.slots)):
+        experiment = study_of(step.state).experiments[queue[place]]
+        found = progress(step.state, experiment, _target(step.state, experiment))
+        if not _end_if_done(step, experiment, found):
+            start(step, experiment, found)
+            place += 1
+
+
+def start(step: Step, experiment: ExperimentRecord, found: Progress, against: Kept | None = None) -> None:
+    """Start the evaluations of an experiment that have their inputs."""
+    tasks = []
+    for name, key in found.ready.items():
+        earlier, fence = study_of(step.state).evaluations.get(key), -(step.state.seq + 1)
+        running = Evaluation(key, name, NodeState.RUNNING, fence, earlier.lost if earlier else 0)
+        step.emit(ev.EvaluationChanged, evaluation=running, experiment=experiment.id)
+        tasks.append(task_for(step.state, experiment, found, name, fence, against))
+    if tasks:
+        step.act(ef.Submit(tuple(tasks)))
+
+
+def _end_if_done(step: Step, experiment: ExperimentRecord, found: Progress) -> bool:
+    target, failed = _target(step.state, experiment), found.failed
+    if failed is None and target not in found.records:
+        return False
+    evaluations = [*found.done.values(), *([failed] if failed else [])]
+    outputs = tuple((one.node, one.output) for one in evaluations if one.output is not None)
+    ended: dict[str, object] = {"experiment": experiment.id, "outputs": outputs}
+    if failed is not None:
+        step.emit(ev.ExperimentEnded, **ended, failed=failed.node, failure=failed.failure)
+    elif experiment.look:
+        step.emit(ev.ExperimentEnded, **ended, preview=found.done[target].preview)
+    elif why := mismatch(target, study_of(step.state).terms.baseline, measure := measure_of(step.state, found, target)):
+        step.emit(ev.ExperimentEnded, **ended, failed=target, failure=Failure("ScoreMismatch", why))
+    else:
+        preview = found.done[target].preview if target in found.done else None
+        step.emit(ev.ExperimentEnded, **ended, score=measure and measure.mean, preview=preview)
+    return True
+
+
+def mismatch(node: str, baseline: Measure, measure: Measure | None) -> str:
+    """Return why a score cannot be compared with the baseline's; empty if it can."""
+    if measure is None:
+        return f"{node} gave no score"
+    if measure.count != baseline.count:
+        new, old = ("one number" if one.count is None else f"{one.count:,} values" for one in (measure, baseline))
+        return f"{node} gave {new}, and the baseline {old}; keep all rows"
+    if measure.index != baseline.index:
+        return f"the values of {node} have another index than the baseline's; keep the rows, in their order"
+    return ""
+
+
+def report(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Lost | ms.Unbegun | ms.Suspended) -> None:
+    """Record how an evaluation has ended. A report of an attempt that was taken back changes nothing."""
+    study = study_of(step.state)
+    if (key := study.running.get(str(m.fence))) is None:
+        return
+    old = study.evaluations[key]
+    match m:
+        case ms.Succeeded():
+            new = replace(old, state=NodeState.SUCCEEDED, seconds=m.seconds, result=m.result, measure=m.measure)
+            new = replace(new, preview=m.preview, output=m.output, files=m.files)
+            step.act(ef.Forget(((m.node, m.fence),)))
+        case ms.Failed():
+            failure = replace(m.failure, output=None)
+            new = replace(old, state=NodeState.FAILED, seconds=m.seconds, failure=failure, output=m.failure.output)
+        case ms.Skipped():
+            new = replace(old, state=NodeState.SKIPPED, seconds=m.seconds)
+        case ms.Suspended():
+            new = replace(old, state=NodeState.FAILED, failure=Failure("Suspended", "it waits for people or agents"))
+        case ms.Lost() if old.lost >= MOST_LOST:
+            new = replace(old, state=NodeState.FAILED, failure=Failure("AttemptLost", m.why))
+        case _:
+            new = replace(old, state=NodeState.READY, lost=old.lost + 1)
+    step.emit(ev.EvaluationChanged, evaluation=new)
+
+
+def take_back(step: Step, *, from_pool: bool) -> None:
+    """Take back all running evaluations. Those that are still needed start again."""
+    study = study_of(step.state)
+    running = [study.evaluations[key] for key in study.running.values()]
+    if running and from_pool:
+        step.act(ef.Recall(tuple((one.node, one.fence) for one in running)))
+    for one in running:
+        step.emit(ev.EvaluationChanged, evaluation=replace(one, state=NodeState.READY))

@@ -1,0 +1,177 @@
+"""A study as its run sees it: the checks of its opening, what has changed since, and the results that it hands over."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from ...base.frozen import FrozenDict
+from ...runs.reuse import Made
+from ...runs.run import NodeRecord, NodeState, Outcome
+from ...runs.value import Kept
+from ...votes.evidence import Evidence
+from ...votes.proposal import Check, Proposal, ProposalState
+from ...votes.study import Basis, StudyTerms, parent_of
+from .. import effects as ef
+from .. import events as ev
+from .. import messages as ms
+from ..explain.outdated import why_outdated
+from ..state import RunState
+from ..step import Step
+from .progress import NEVER, key_of
+from .scope import chain, needed, unfit_graph
+
+
+def openings(state: RunState) -> dict[str, Proposal]:
+    """Return the latest opening of each study of a run, by the study's id."""
+    found = sorted((p for p in state.proposals.values() if p.opens is not None), key=lambda p: (_opened(p), p.at))
+    latest = {p.opens.id: p for p in found if p.opens is not None}
+    return dict(sorted(latest.items(), key=lambda item: (len(item[0]), item[0])))
+
+
+def opened(state: RunState) -> list[str]:
+    """Return the ids of the studies whose opening was approved."""
+    return [id_ for id_, proposal in openings(state).items() if _opened(proposal)]
+
+
+def _opened(proposal: Proposal) -> bool:
+    return proposal.state is ProposalState.APPLIED
+
+
+def basis_of(state: RunState, objective: str, may_change: tuple[str, ...], holdout: str) -> dict[str, Basis]:
+    """Return the nodes that a study would depend on, as they are now."""
+    judges = (objective, holdout) if holdout else (objective,)
+    later = chain(state.dag, may_change, *judges) - chain(state.dag, may_change, objective)
+    found = {}
+    for name in sorted(needed(state.dag, may_change, *judges)):
+        rec, spec = state.nodes[name], state.dag.nodes[name].digest.hex()
+        sha256 = rec.result.sha256 if rec.result is not None else ""
+        found[name] = Basis(spec, attempt=NEVER) if name in later else Basis(spec, sha256, (rec.fence, rec.version))
+    return found
+
+
+def unready(state: RunState, basis: Mapping[str, Basis]) -> Check | None:
+    """Return why the results of a run are no baseline; None if they are current and successful."""
+    for name in sorted((name for name in basis if basis[name].attempt != NEVER), key=state.dag.level):
+        rec = state.nodes[name]
+        if not rec.passed:
+            fix = f"fix it first: {rec.why}" if rec.failure is not None else "wait for it: run.wait()"
+            return Check("baseline", False, f"a study needs a baseline, and {name} is {rec.state}", name, fix)
+        if why := why_outdated(state, name, {}):
+            text = f"a study needs a current baseline, and {name} is outdated ({why})"
+            return Check("baseline", False, text, name, "run.run_stale(), and wait for it")
+    return None
+
+
+def opening_checks(state: RunState, terms: StudyTerms) -> tuple[Check, ...]:
+    """The facts that speak for or against opening a study now."""
+    again = "open it again with run.improve(…)"
+    if (flaw := unfit_graph(state.dag, terms.objective, terms.may_change, terms.holdout)) is not None:
+        return (Check("study", False, flaw.message, fix=flaw.fix),)
+    if not 0 < terms.version <= state.version:
+        return (Check("baseline", False, f"there is no version {terms.version}", fix=again),)
+    if parent_of(terms.id) != state.run or terms.id in opened(state):
+        return (Check("study", False, f"there is a study {terms.id} already", fix=again),)
+    now = basis_of(state, terms.objective, terms.may_change, terms.holdout)
+    why = next(_changes(state, terms, everything=True), "")
+    if why or now.keys() != terms.basis.keys():
+        return (Check("baseline", False, f"the baseline is another one now: {why or 'its edges changed'}", fix=again),)
+    return (unready(state, now) or Check("baseline", True, f"v{state.version} is a current, successful baseline"),)
+
+
+def _changes(state: RunState, terms: StudyTerms, *, everything: bool) -> Iterator[str]:
+    """How a run's graph and results differ from a study's basis. Without `everything`, only the results that
+    experiments take from the run count."""
+    dag, nodes, old = state.dag, state.nodes, state.versions[terms.version - 1].dag
+    if state.inputs != state.versions[terms.version - 1].inputs:
+        yield "the run's inputs were changed"
+    rerun = frozenset[str]() if everything else old.below(*terms.may_change) | {*terms.may_change}
+    for name, basis in terms.basis.items():
+        if name not in dag:
+            yield f"{name} was removed"
+        elif dag.nodes[name].digest.hex() != basis.spec or dag.wires(name) != old.wires(name):
+            yield f"{name} was changed"
+        elif name not in rerun and basis.attempt != NEVER and not _is_same(nodes[name], basis):
+            yield f"{name} has another result"
+
+
+def _is_same(rec: NodeRecord, basis: Basis) -> bool:
+    if rec.result is None or not rec.result.sha256 or not basis.sha256:  # only workers had it, or it was skipped
+        return rec.passed and (rec.fence, rec.version) == basis.attempt
+    return rec.result.sha256 == basis.sha256
+
+
+def terms_of(state: RunState, study: str) -> StudyTerms:
+    """Return the terms of one of a run's studies."""
+    terms = openings(state)[study].opens
+    assert terms is not None
+    return terms
+
+
+def evidence_now(state: RunState, proposal: Proposal) -> Evidence | None:
+    """Return a proposal's evidence, marked if the run has left the study's inputs before the proposal was applied."""
+    if proposal.evidence is None:
+        return None
+    terms = terms_of(state, proposal.evidence.study)
+    if proposal.version is not None:
+        last = state.versions[proposal.version - 2]
+        state = state._replace(dag=last.dag, nodes=last.nodes, inputs=last.inputs)
+    why = next(_changes(state, terms, everything=False), "")
+    why = why or next(filter(None, (why_outdated(state, name, {}) for name in terms.basis)), "")
+    return replace(proposal.evidence, outdated=f"since the study was opened, {why}") if why else proposal.evidence
+
+
+def open_study(step: Step, proposal: Proposal, terms: StudyTerms) -> None:
+    """Start the run that journals a study, with the baseline's results. The checks of its opening hold."""
+    state, done, known = step.state, dict[str, Kept](), dict[str, Outcome]()
+    version = state.versions[terms.version - 1]
+    for name, basis in terms.basis.items():
+        rec = state.nodes[name]
+        result = None if basis.attempt == NEVER else basis.saved or rec.result
+        known[name] = Outcome(rec.state, files=rec.files, preview=result and rec.preview)
+        done |= {} if result is None else {name: result}
+    run = ms.StartRun(
+        at=step.at,
+        run=terms.id,
+        dag=version.dag,
+        inputs=version.inputs,
+        policy=state.policy,
+        seats=tuple(state.seats.values()),
+        owner=state.owner,
+        by=proposal.by,
+        done=FrozenDict(done),
+        known=FrozenDict(known),
+    )
+    step.act(ef.Send(terms.id, ms.StartStudy(step.at, run, terms, proposal.id)))
+
+
+def tell_studies(step: Step, message: ms.Message) -> None:
+    """Pass a message on to the studies of a run."""
+    for study in opened(step.state):
+        step.act(ef.Send(study, message))
+
+
+def take_over(step: Step, proposal: Proposal) -> None:
+    """A study's proposal is applied: sign and use the results that exactly this code made of exactly these inputs."""
+    if proposal.evidence is None:
+        return
+    terms, made = terms_of(step.state, proposal.evidence.study), {one.node: one for one in proposal.made}
+    why = f"made by experiment {proposal.evidence.experiment} of study {terms.id}"
+    for name in sorted(made.keys() & step.state.dag.nodes.keys(), key=step.state.dag.level):
+        state, one = step.state, made[name]
+        rec = state.nodes[name]
+        if rec.state is not NodeState.READY or rec.submitted or one.result is None:
+            continue
+        results = {up: _digest(state, terms, up) for up in state.dag.dependencies(name) if not state.nodes[up].void}
+        if key_of(state.dag.entries[name], results, state.inputs) == one.key:
+            result = Made(terms.id, name, state.version, one.seconds, step.sign(one.result), one.preview)
+            fields = {"node": name, "version": state.version, "files": one.files, "output": one.output}
+            step.emit(ev.NodeReused, **fields, made=result, why=why)
+
+
+def _digest(state: RunState, terms: StudyTerms, name: str) -> str:
+    """The digest of a result as the study knows it: that of its copy, if it had to make one."""
+    rec, basis = state.nodes[name], terms.basis.get(name)
+    if basis is not None and basis.saved is not None and _is_same(rec, basis):
+        return basis.saved.sha256
+    return "" if rec.result is None else rec.result.sha256

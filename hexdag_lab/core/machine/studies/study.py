@@ -1,0 +1,87 @@
+"""The meaning of messages in a study's own run. Its graph is the baseline, and none of its nodes ever runs."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...base.errors import Refused
+from ...votes.agent import Seat
+from ...votes.study import parent_of
+from .. import events as ev
+from .. import messages as ms
+from ..execution.attempts import pool_changed
+from ..step import Step
+from . import ending, experiments
+from .evolve_studies import study_of
+
+LONGEST_ERROR = 2000  #: characters
+
+
+def start(step: Step, m: ms.StartStudy) -> None:
+    """Begin the journal of a study whose opening was approved."""
+    if step.state.started:
+        return
+    run = m.run
+    step.emit(
+        ev.RunStarted,
+        run=run.run,
+        dag=run.dag,
+        inputs=run.inputs,
+        policy=run.policy,
+        seats=tuple(map(_silent, run.seats)),
+        owner=run.owner,
+        by=run.by,
+        done=run.done,
+        known=run.known,
+    )
+    step.emit(ev.StudyOpened, terms=m.terms, opening=m.opening, by=run.by)
+
+
+def _silent(seat: Seat) -> Seat:
+    """Agents hear of a study only through their `experiment` function."""
+    return replace(seat, votes=None, hooks=None, answers=None)
+
+
+def decide(step: Step, m: ms.Message) -> None:
+    """Decide a message for a study."""
+    match m:
+        case ms.SubmitExperiment():
+            ending.watch_limits(step)
+            experiments.submit(step, m)
+        case ms.EndStudy():
+            ending.end_study(step, m)
+        case ms.Succeeded() | ms.Failed() | ms.Skipped() | ms.Lost() | ms.Unbegun() | ms.Suspended():
+            experiments.report(step, m)
+        case ms.Dispatch() if not step.state.resting:
+            experiments.advance(step)
+            ending.watch_limits(step)
+            if study_of(step.state).ended:
+                ending.conclude(step)
+        case ms.Tick():
+            ending.watch_limits(step)
+        case ms.PoolChanged():
+            pool_changed(step, m)
+        case ms.ExperimenterAbsent():
+            step.emit(ev.ExperimenterFailed, agent=m.agent, why=m.why[:LONGEST_ERROR])
+            step.reply(True)
+        case _ if isinstance(m, ms.COMMANDS):
+            _command(step, m)
+
+
+def _command(step: Step, m: ms.Message) -> None:
+    state = step.state
+    match m:
+        case ms.Attach():
+            experiments.take_back(step, from_pool=False)
+            if not state.resting:
+                step.emit(ev.StudyAttached, by=m.by)
+        case ms.Join():
+            if state.seats.get(m.seat.id) != _silent(m.seat) and not state.resting:
+                step.emit(ev.SeatTaken, seat=_silent(m.seat))
+        case ms.Leave():
+            if m.agent != state.owner and not state.resting:
+                step.emit(ev.SeatLeft, agent=m.agent, by=m.by)
+        case _:
+            text = f"{state.run} is a study of the run {parent_of(state.run)}"
+            return step.reply(Refused(text, rule="study", fix="see run.studies"))
+    return step.reply(True)

@@ -1,0 +1,62 @@
+"""The records of a study's work: experiments, and the evaluations of nodes that they share."""
+
+from __future__ import annotations
+
+from ..base.codec import record
+from ..dag.changeset import Changeset
+from .files import Files
+from .run import Failure, NodeState
+from .sandbox import Measure
+from .value import Kept
+
+BASELINE = "baseline"  #: the id of the experiment that changes nothing
+
+
+@record
+class Evaluation:
+    """One node's code on one set of inputs. All experiments that need it share it.
+
+    key     the action key of that code and those inputs
+    fence   of its attempt: below 0, because it belongs to no node of a run
+    lost    how many earlier attempts ended without an answer
+    result  not signed, so that a pickle is only ever loaded in a sandbox
+    """
+
+    key: str
+    node: str
+    state: NodeState
+    fence: int = 0
+    lost: int = 0
+    seconds: float = 0.0
+    result: Kept | None = None
+    preview: Kept | None = None
+    output: Kept | None = None
+    files: Files | None = None
+    measure: Measure | None = None
+    failure: Failure | None = None
+
+
+@record
+class ExperimentRecord:
+    """An experiment, or a look at the data. Its figures are fixed when it ends.
+
+    change   from the baseline;  parent  the experiment that it was made from
+    look     the node whose preview is wanted instead of a score
+    seconds  of the evaluations that were started for it
+    node     the one that failed;  outputs  what each of its nodes printed and displayed
+    """
+
+    id: str
+    by: str
+    change: Changeset
+    parent: str = ""
+    reason: str = ""
+    at: float = 0.0
+    look: str = ""
+    state: NodeState = NodeState.RUNNING
+    score: float | None = None
+    seconds: float = 0.0
+    node: str = ""
+    failure: Failure | None = None
+    preview: Kept | None = None
+    outputs: tuple[tuple[str, Kept], ...] = ()

@@ -1,0 +1,136 @@
+"""The terms of a study, which a person approves once: who may change what, for how long, and how it is measured."""
+
+from __future__ import annotations
+
+from ..base.codec import record
+from ..base.frozen import FrozenDict
+from ..runs.metrics import Direction
+from ..runs.sandbox import Measure, Sandbox
+from ..runs.value import Kept
+
+MARK = "~"  #: between the id of a run and the number of its study; no run's own id has it
+
+
+def study_id(run: str, number: int) -> str:
+    """Return the id of a run's study, which is also the id of the unlisted run that journals it."""
+    return f"{run}{MARK}s{number}"
+
+
+def is_study(run: str) -> bool:
+    """Whether an id is that of a study."""
+    return MARK in run
+
+
+def parent_of(run: str) -> str:
+    """Return the run that a study belongs to. The id of any other run is returned as it is."""
+    return run.partition(MARK)[0]
+
+
+@record
+class Basis:
+    """A node's code and result when a study was opened.
+
+    spec     the digest of the node, hexadecimal
+    sha256   that of its result; empty if it had none
+    attempt  the fence and version of the attempt that made the result
+    saved    a copy of the result, if only workers had it
+    """
+
+    spec: str
+    sha256: str = ""
+    attempt: tuple[int, int] = (0, 0)
+    saved: Kept | None = None
+
+
+@record
+class StudyTerms:
+    """What a study may do. Approving them lets its agents run code in the sandbox without further votes.
+
+    objective, metric  the node that gives the score, and the key in its result; "" for the result itself
+    baseline   the score of `version`, on which the study is opened
+    basis      the nodes that experiments run or take results from
+    sandbox    None: experiments are not confined
+    plain      the nodes that must hand over plain data, because they do so in the baseline
+    cuts       what is not isolated or does not count, each with the cut that would fix it
+    warnings   what else the approver should know
+    names      the owner's functions, imports and constants at the opening;  modules  her modules, for `Confined`
+    """
+
+    id: str
+    objective: str
+    metric: str
+    best: Direction
+    may_change: tuple[str, ...]
+    baseline: Measure
+    version: int
+    basis: FrozenDict[Basis]
+    holdout: str = ""
+    agents: tuple[str, ...] = ()
+    goal: str = ""
+    experiments: int = 100
+    seconds: float = 8 * 3600.0
+    timeout: float = 600.0
+    sandbox: Sandbox | None = None
+    isolated: bool = False
+    plain: tuple[str, ...] = ()
+    cuts: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
+    directory: str = ""
+    preload: tuple[str, ...] = ()
+    names: Kept | None = None
+    modules: Kept | None = None
+
+    @property
+    def label(self) -> str:
+        """The name of the score: "evaluate.rmse", or "mean of score" for a sequence."""
+        name = f"{self.objective}.{self.metric}" if self.metric else self.objective
+        return name if self.baseline.count is None else f"mean of {name}"
+
+    def gain(self, before: float, after: float) -> float:
+        """Return by how much one score is better than an earlier one; negative if it is worse."""
+        return before - after if self.best == "min" else after - before
+
+    def lines(self) -> tuple[str, ...]:
+        """Say what an approval allows, and what the approver should know."""
+        who = listed(self.agents) if self.agents else "Only the owner"
+        way = "lower" if self.best == "min" else "raise"
+        said = [
+            f"{who} may run code in place of {listed(self.may_change)} without a vote, "
+            f"to {way} {self.label} (now {number(self.baseline.mean)}).",
+            f"Limits: {self.experiments:,} experiments, {span(self.seconds)} in all, {span(self.timeout)} for each.",
+        ]
+        if self.sandbox is None:
+            said.append(UNCONFINED)
+        else:
+            said.append(f"The code runs in a sandbox: {'; '.join(self.sandbox.allows())}.")
+        if self.agents:
+            said.append("These agents will see the rows that the code can read.")
+        if self.holdout:
+            said.append(f"The holdout {self.holdout} is computed when the study has ended.")
+        said.append("The run changes only if a person approves the study's proposal.")
+        return (*said, *self.cuts, *self.warnings)
+
+    def __str__(self) -> str:
+        return f"open a study of {listed(self.may_change)} to improve {self.label}"
+
+
+UNCONFINED = "No sandbox: the code runs with the owner's rights, and can read her files, secrets and keys."
+
+
+def listed(names: tuple[str, ...] | list[str]) -> str:
+    """Return "a", "a and b" or "a, b and c"."""
+    return " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))
+
+
+def number(value: float, *, signed: bool = False) -> str:
+    """Return a score with six significant digits."""
+    sign = "+" if signed else ""
+    return f"{value:{sign},.0f}" if 1e6 <= abs(value) < 1e15 else f"{value + 0.0:{sign},.6g}"
+
+
+def span(seconds: float) -> str:
+    """Return a length of time in the largest unit that fits: "8 h", "10 min", "30 s"."""
+    for unit, size in (("h", 3600), ("min", 60)):
+        if seconds >= 2 * size or seconds == size:
+            return f"{seconds / size:.3g} {unit}" if seconds < 1000 * size else f"{seconds / size:,.0f} {unit}"
+    return f"{seconds:.3g} s"

@@ -1,0 +1,102 @@
+"""Turns the code and parameters of an experiment into a change of the study's baseline. The code is only read."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Mapping
+from functools import lru_cache
+from typing import Any
+
+from ...core.base.errors import Refused, SchemaError
+from ...core.base.limits import check_params
+from ...core.dag.changeset import Changeset, NodeChange
+from ...core.dag.code_text import own_params
+from ...core.dag.dag import Dag
+from ...core.dag.source.definitions import Definition, GlobalName, sources_in
+from ...core.dag.source.pieces import Function
+from ...core.dag.source.proposed import checked_tree
+from ...core.machine.state import RunState
+from ...core.machine.studies.evolve_studies import study_of
+from ...core.runs.value import Kept
+from ...core.votes.study import listed
+from ...runtime.artifacts.shipping import Shipping
+from ..source_change import TextEditor
+
+
+def change_for(
+    state: RunState,
+    shipping: Shipping,
+    *,
+    parent: str,
+    by: str,
+    code: Mapping[str, str],
+    params: Mapping[str, Mapping[str, Any]],
+    remove: Iterable[str],
+) -> Changeset:
+    """Return the change from the baseline to an edit of the experiment `parent`. Raises `DagError`, `Refused`."""
+    study, gone = study_of(state), tuple(remove)
+    for name in (*code, *params, *gone):  # the core checks this too, but the editor would complain of something else
+        if name in state.dag and name not in study.terms.may_change:
+            fix = f"change only {listed(study.terms.may_change)}, or add nodes that they take"
+            raise Refused(f"this study may not change {name}", rule="may-change", fix=fix)
+    before = state.dag.apply(study.experiments[parent].change)
+    base = _without_dropped_values(before, code)
+    editor = TextEditor(state, shipping, _offered(shipping, study.terms.names), by_owner=by == state.owner, dag=base)
+    step = editor.edited(code, params=params, remove=gone)
+    dag = base.apply(Changeset(step.base, _shipped(shipping, step), step.edges))
+    unused = set(before) - set(state.dag) - {*code} - dag.above(study.terms.objective, *(code.keys() & set(dag)))
+    for name in sorted(unused.intersection(dag), key=dag.level, reverse=True):  # nodes that earlier experiments added
+        dag = dag.remove_node(name)
+    net = Changeset.between(state.dag, dag)
+    return Changeset(net.base, net.nodes, net.edges)
+
+
+def _shipped(shipping: Shipping, change: Changeset) -> dict[str, NodeChange]:
+    """Store new text. Other nodes keep their stored code, which later edits of the notebook do not reach."""
+    found = {}
+    for name, node in change.nodes.items():
+        if (new := node.new) is not None:
+            check_params(name, new.params)
+            new = new if new.blob else shipping.spec(new)
+        found[name] = NodeChange(node.old, new)
+    return found
+
+
+def _without_dropped_values(dag: Dag, code: Mapping[str, str]) -> Dag:
+    """New code starts from the values of the old code, as far as it still has those parameters."""
+    nodes = {}
+    for name in code.keys() & set(dag):
+        spec, function = dag.nodes[name], _functions(code[name]).get(name)
+        if function is not None and function.args.kwarg is None:
+            args = function.args
+            dropped = own_params(spec).keys() - {arg.arg for arg in (*args.posonlyargs, *args.args, *args.kwonlyargs)}
+            if dropped:
+                kept = {key: value for key, value in spec.params.items() if key not in dropped}
+                nodes[name] = NodeChange(spec.digest, spec.but(params=kept))
+    return dag.apply(Changeset(dag.digest, nodes)) if nodes else dag
+
+
+def look_in(source: str, dag: Dag) -> str:
+    """Return the name of the function that a text for `Study.inspect` defines: `look`, or else its last one."""
+    names = list(_functions(source))
+    name = "look" if "look" in names else next(reversed(names), "")
+    if not name or name in dag:
+        raise SchemaError("the text must define a function look(…), whose parameters name nodes")
+    return name
+
+
+def _functions(source: str) -> dict[str, Function]:
+    if not isinstance(source, str):
+        raise SchemaError(f"code must be text, not {type(source).__name__}")
+    return {part.name: part for part in checked_tree(source).body if isinstance(part, Function)}
+
+
+def _offered(shipping: Shipping, names: Kept | None) -> Mapping[GlobalName, Definition]:
+    if names is None:
+        return {}
+    return _definitions(shipping.blobs.get(names.sha256))
+
+
+@lru_cache(maxsize=4)
+def _definitions(data: bytes) -> Mapping[GlobalName, Definition]:
+    return {part.place: part for source in sources_in(json.loads(data)) for part in source.definitions}

@@ -1,0 +1,202 @@
+"""`Experiment`: one change that a study has tried."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Generator
+from typing import Any, Self
+
+from ...core.base.errors import HexdagError
+from ...core.base.safe_text import safe, safe_line
+from ...core.dag.changeset import Changeset
+from ...core.dag.code_text import own_params
+from ...core.dag.dag import Dag
+from ...core.machine.explain.diffs import experiment_diff
+from ...core.machine.state import RunState
+from ...core.machine.studies.evolve_studies import study_of
+from ...core.runs.experiment import ExperimentRecord
+from ...core.runs.run import NodeState
+from ...core.votes.study import number
+from ...worker.cell.recording import OutputItem
+from ..connection.connection import Connection
+from ..plumbing import public_names
+from ..source_change import stored_functions
+from ..waiting import wait
+
+
+class Experiment:
+    """One change that a study has tried. Its figures are fixed when it ends. It is equal to its id.
+
+    Attributes:
+        id: "baseline", "e1", "e2" and so on.
+
+    Example:
+        >>> e = study.submit(params={"model": {"depth": 6}}, reason="deeper trees").wait()
+        >>> e.score
+    """
+
+    def __init__(self, connection: Connection, study: str, id_: str) -> None:
+        self._connection, self._study, self.id = connection, study, id_
+        self._pin = connection.feed(study).pin()  # keeps the study in memory
+
+    @property
+    def _state(self) -> RunState:
+        return self._connection.feed(self._study).state
+
+    @property
+    def record(self) -> ExperimentRecord:
+        """What the journal has of it.
+
+        :meta private:"""
+        return study_of(self._state).experiments[self.id]
+
+    @property
+    def state(self) -> NodeState:
+        """RUNNING, SUCCEEDED or FAILED. One that waits for a worker counts as running."""
+        return self.record.state
+
+    @property
+    def score(self) -> float | None:
+        """The objective's value, or the mean of its sequence; None unless it has succeeded."""
+        return self.record.score
+
+    @property
+    def gain(self) -> float | None:
+        """By how much its score is better than its parent's; negative if it is worse. None if one has no score."""
+        study, record = study_of(self._state), self.record
+        before = study.experiments[record.parent].score if record.parent else None
+        return None if before is None or record.score is None else study.terms.gain(before, record.score)
+
+    @property
+    def error(self) -> str | None:
+        """Why it has failed, and in which node; None if it has not."""
+        record = self.record
+        return None if record.failure is None else f"{record.node}: " * bool(record.node) + str(record.failure)
+
+    @property
+    def traceback(self) -> str:
+        """The traceback of its error; empty if there is none."""
+        failure = self.record.failure
+        return "" if failure is None else safe(failure.trace)
+
+    @property
+    def by(self) -> str:
+        """Its author."""
+        return self.record.by
+
+    @property
+    def reason(self) -> str:
+        """The reason in its author's words, which nobody has checked."""
+        return self.record.reason
+
+    @property
+    def parent(self) -> Experiment | None:
+        """The experiment that it was made from; None for the baseline."""
+        parent = self.record.parent
+        return Experiment(self._connection, self._study, parent) if parent else None
+
+    @property
+    def seconds(self) -> float:
+        """How long its nodes ran. Results that it shares with earlier experiments cost nothing."""
+        return self.record.seconds
+
+    @property
+    def at(self) -> float:
+        """When it was submitted, in unix seconds."""
+        return self.record.at
+
+    @property
+    def dag(self) -> Dag:
+        """The graph with its change."""
+        return self._state.dag.apply(self.record.change)
+
+    @property
+    def changed(self) -> tuple[str, ...]:
+        """The nodes in which it differs from its parent, sorted."""
+        parent = self.parent
+        return () if parent is None else Changeset.between(parent.dag, self.dag).touches
+
+    @property
+    def params(self) -> dict[str, dict[str, Any]]:
+        """The values that its changeable nodes are given, by node. Defaults are not listed."""
+        dag, names = self.dag, (*study_of(self._state).terms.may_change, *self.record.change.added)
+        return {name: values for name in names if name in dag and (values := dict(own_params(dag.nodes[name])))}
+
+    @property
+    def diff(self) -> str:
+        """The unified diff of code and parameters against its parent."""
+        return experiment_diff(self._state, self.id, earlier=stored_functions(self._connection.shipping)).text
+
+    @property
+    def output(self) -> str:
+        """What its nodes have printed. Of a long text, only the start and the end are kept."""
+        return safe("".join(str(item["text"]) for _, item in self.displays() if "text" in item))
+
+    def displays(self) -> list[tuple[str, OutputItem]]:
+        """Return the prints and figures of its nodes in order, each with its node.
+
+        :meta private:"""
+        found: list[tuple[str, OutputItem]] = []
+        for node, kept in self.record.outputs:
+            try:
+                found += [(node, item) for item in self._connection.shipping.read(kept)]
+            except (HexdagError, OSError) as error:
+                found.append((node, {"stream": "stderr", "text": f"its output cannot be read: {error}\n"}))
+        return found
+
+    def to_dict(self) -> dict[str, Any]:
+        """Return its row in `Study.table` as plain data."""
+        record = self.record
+        return {
+            "id": self.id,
+            "by": record.by,
+            "parent": record.parent,
+            "state": record.state.value,
+            "score": record.score,
+            "gain": self.gain,
+            "seconds": record.seconds,
+            "changed": ", ".join(self.changed),
+            "reason": record.reason,
+            "error": self.error,
+        }
+
+    def wait(self, timeout: float | None = None) -> Self:
+        """Wait until it has ended. `await e` does the same.
+
+        Args:
+            timeout: The most seconds to wait.
+
+        Returns:
+            This experiment, whether it has succeeded or failed.
+
+        Raises:
+            TimeoutError: After `timeout` seconds.
+        """
+        wait(self._connection.feed(self._study), self._has_ended, timeout, lambda state: "")
+        return self
+
+    def __await__(self) -> Generator[Any, None, Self]:
+        return self._awaited().__await__()
+
+    async def _awaited(self) -> Self:
+        await asyncio.wrap_future(self._connection.feed(self._study).until(self._has_ended))
+        return self
+
+    def _has_ended(self, state: RunState) -> bool:
+        return study_of(state).experiments[self.id].state is not NodeState.RUNNING
+
+    def __dir__(self) -> list[str]:
+        return public_names(self)
+
+    def __eq__(self, other: object) -> bool:
+        if isinstance(other, Experiment):
+            return (self._study, self.id) == (other._study, other.id)
+        return self.id == other if isinstance(other, str) else NotImplemented
+
+    def __hash__(self) -> int:
+        return hash(self.id)
+
+    def __repr__(self) -> str:
+        score = self.score
+        outcome = number(score) if score is not None else f"{self.state}" + f", {self.error}" * bool(self.error)
+        return safe_line(f"<Experiment {self.id} by {self.by}: {outcome[:200]}>")

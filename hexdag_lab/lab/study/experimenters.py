@@ -1,0 +1,179 @@
+"""Calls the `experiment` functions of agents, each on a thread of its own.
+
+An agent is called in the process that added it. When that process has ended, the leader calls its stored function.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import logging
+import threading
+import time
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from math import ceil
+from typing import Any
+from weakref import WeakKeyDictionary
+
+from ...core.base.errors import HexdagError, Refused, StoreUnavailable
+from ...core.machine.state import RunState
+from ...core.machine.studies.evolve_studies import study_of
+from ...core.machine.studies.opening import opened, terms_of
+from ...core.votes.agent import Seat
+from ...runtime.journal import store_schema
+from ...worker.failures import message_of
+from ..connection.connection import Connection
+from .study import Study
+
+POLL_INTERVAL = 0.5  #: seconds between two checks for new studies, and whether the lab is still open
+MOST_FAILURES = 5  #: in a row, after which an agent is not asked until it is added again
+_ARGUMENTS = ("code", "params", "remove", "base", "reason")
+_log = logging.getLogger(__name__)
+_running: WeakKeyDictionary[Connection, Experimenters] = WeakKeyDictionary()
+_lock = threading.Lock()
+
+Experimenter = Callable[[Study], Any]
+
+
+def keep_experimenting(connection: Connection, *, stands_in: bool = False) -> None:
+    """Ask the agents that have an `experiment` function, in the present and future studies of the runs held here.
+
+    `stands_in`: call stored functions although this connection does not lead, because its process does."""
+    here = any(agent.experiment for agent in connection.agents.values())
+    if (
+        here
+        or stands_in
+        or any(seat.experiments for s in connection.held.states().values() for seat in s.seats.values())
+    ):
+        with _lock:
+            if connection not in _running:
+                _running[connection] = Experimenters(connection, stands_in)
+            _running[connection].check()
+
+
+class Experimenters:
+    """The threads of one connection: one for each agent in each open study, and one that looks for new studies."""
+
+    def __init__(self, connection: Connection, stands_in: bool) -> None:
+        self._connection, self._stands_in = connection, stands_in
+        self._threads: dict[tuple[str, str], threading.Thread] = {}
+        self._given_up: dict[tuple[str, str], Experimenter] = {}
+        self._stored: dict[str, Experimenter] = {}
+        self._over: set[str] = set()
+        threading.Thread(target=self._watch, name="hexdag-studies", daemon=True).start()
+
+    def _watch(self) -> None:
+        while self._connection.open:
+            time.sleep(POLL_INTERVAL)
+            with _lock, suppress(HexdagError, OSError, RuntimeError):  # the store is away, or the lab has just closed
+                self.check()
+        with _lock:
+            del _running[self._connection]
+
+    def check(self) -> None:
+        """Start a thread for each agent that can be called here and has none."""
+        for state in self._connection.held.states().values():
+            for id_ in sorted(set(opened(state)) - self._over):
+                for name in terms_of(state, id_).agents:
+                    thread = self._threads.get((id_, name))
+                    if not (thread and thread.is_alive()) and self._function(id_, state.seats.get(name)) is not None:
+                        work = threading.Thread(target=self._work, args=(id_, name), name=f"hexdag-{name}", daemon=True)
+                        self._threads[id_, name] = work
+                        work.start()
+
+    def _function(self, study: str, seat: Seat | None) -> Experimenter | None:
+        """An agent's function, if it is to be called in this process."""
+        if seat is None:
+            return None
+        agent = self._connection.agents.get(seat.id)
+        found = agent.experiment if agent is not None else self._stored_function(seat)
+        return None if found is None or self._given_up.get((study, seat.id)) is found else found
+
+    def _stored_function(self, seat: Seat) -> Experimenter | None:
+        connection, reference = self._connection, seat.experiments
+        if reference in (None, "here") or not (connection.leads or self._stands_in):
+            return None
+        if seat.desk and connection.in_store(lambda store: store.holder(store_schema.desk(seat.desk))) is not None:
+            return None
+        if reference not in self._stored:
+            try:
+                self._stored[str(reference)] = connection.shipping.load_function(str(reference))
+            except HexdagError:  # it needs a package that this process lacks
+                return None
+        return self._stored[str(reference)]
+
+    def _work(self, id_: str, name: str) -> None:
+        study, idle, failures = Study(self._connection, id_, by=name), self._connection.idle_agents, 0
+        idle.pop((id_, name), None)
+        with suppress(HexdagError, OSError, RuntimeError, TimeoutError):  # as above; `check` starts it again
+            while (state := self._turn(study, name)) is not None:
+                if (function := self._function(id_, state.seats.get(name))) is None:
+                    return
+                ended = _ended(state)
+                idle.pop((id_, name), None)
+                try:
+                    submitted, failures = _asked(function, study), 0
+                except StoreUnavailable:
+                    raise
+                except Exception as error:  # an agent's own code
+                    if not (self._connection.open and study.open) or getattr(error, "rule", "") == "study-over":
+                        continue
+                    failures += 1
+                    why = message_of(error) if isinstance(error, Refused) else f"{type(error).__name__}: {error}"
+                    study.report_error(why)
+                    if failures == MOST_FAILURES:
+                        _log.warning("%s is not asked for experiments any more: %s", name, why)
+                        self._given_up[id_, name], idle[id_, name] = function, study.terms.experiments
+                        return
+                else:
+                    if not submitted:
+                        idle[id_, name] = ended
+
+    def _turn(self, study: Study, name: str) -> RunState | None:
+        """Wait until an agent is to be asked. None if it never will be."""
+        idle = self._connection.idle_agents
+
+        def due(state: RunState) -> bool:
+            found = study_of(state)
+            if found.ended or found.full:
+                return True
+            ended, slots = _ended(state), max(1, state.slots)
+            if len(found.queue) >= slots or idle.get((study.id, name), -1) >= ended:
+                return False
+            eager = [a for a in found.terms.agents if (study.id, a) in self._threads and (study.id, a) not in idle]
+            return sum(found.experiments[id_].by == name for id_ in found.queue) < ceil(slots / max(1, len(eager)))
+
+        while self._connection.open:
+            with suppress(TimeoutError):
+                state = study.feed.wait(due, POLL_INTERVAL)
+                if not (study_of(state).ended or study_of(state).full):
+                    return state
+                self._over.add(study.id)
+                break
+        return None
+
+
+def _ended(state: RunState) -> int:
+    """The number of experiments that have ended."""
+    study = study_of(state)
+    return study.tried - sum(not study.experiments[id_].look for id_ in study.queue)
+
+
+def _asked(function: Experimenter, study: Study) -> bool:
+    """Ask an agent, and submit its answer. Returns whether it had one."""
+    answer = function(study)
+    if inspect.isawaitable(answer):
+        answer = asyncio.run(_awaited(answer))
+    if answer is None:
+        return False
+    if not isinstance(answer, Mapping) or answer.keys() - {*_ARGUMENTS, "by"}:
+        raise TypeError(
+            f"experiment must return None or a dict with some of {', '.join(_ARGUMENTS)}, not {answer!r:.80}"
+        )
+    study.submit(**{key: value for key, value in answer.items() if key != "by"})  # nobody submits in another's name
+    return True
+
+
+async def _awaited(value: Any) -> Any:
+    return await value

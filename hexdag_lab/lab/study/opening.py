@@ -1,0 +1,62 @@
+"""Proposes to open a study."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable
+
+from ...agents import Agent, name_of
+from ...core.base.errors import NotAllowed, Refused
+from ...core.base.safe_text import safe
+from ...core.dag.changeset import Changeset
+from ...core.machine import messages as ms
+from ...core.votes.agent import Role
+from ..agents.invitation import seat_guests
+from ..agents.seats import seated
+from ..connection.connection import Connection
+from ..proposal import submit
+from .experimenters import keep_experimenting
+from .study import Study
+from .terms import StudyRequest, terms_for
+
+
+def agents_for(
+    connection: Connection, run_id: str, given: Iterable[Agent | str] | Agent | str | None
+) -> tuple[str, ...]:
+    """Return the names of a study's agents, and seat those that are new to the lab.
+
+    By default they are the agents with an `experiment` function, and the invited assistants."""
+    seat_guests(connection, [run_id])
+    if given is None:
+        seats = connection.feed(run_id).state.seats.values()
+        able = (seat for seat in seats if seat.experiments or seat.id in connection.guests)
+        return tuple(sorted(seat.id for seat in able if seat.role is not Role.OBSERVER))
+    agents = [given] if isinstance(given, Agent | str) else list(given)
+    for agent in agents:
+        if isinstance(agent, Agent) and agent.id not in connection.feed(run_id).state.seats:
+            connection.command(run_id, ms.Join(time.time(), seated(connection, agent)))
+    return tuple(dict.fromkeys(map(name_of, agents)))
+
+
+def open_study(connection: Connection, run_id: str, asked: StudyRequest, by: str) -> Study:
+    """Propose a study, and print what the graph is not cut for. Raises `Refused` if a check speaks against it."""
+    state = connection.feed(run_id).state
+    if by in state.seats and not state.seats[by].human:
+        raise NotAllowed(
+            f"only a person may open a study, not {by}", rule="person", fix=f"ask {state.owner} to open it"
+        )
+    terms = terms_for(connection, run_id, asked)
+    connection.check_packages(run_id, {name.partition(".")[0] for name in terms.preload})
+    baseline = connection.feed(run_id).state.versions[terms.version - 1].dag
+    opening = submit(connection, run_id, Changeset.on(baseline), by=by, reason=terms.goal, steers=terms)
+    for check in opening.checks:
+        if not check.ok:
+            raise Refused(check.message, rule=check.rule, fix=check.fix)
+    study = Study(connection, terms.id)
+    connection.held.add(run_id)
+    connection.held.add(terms.id)
+    connection.keep_going(run_id)
+    keep_experimenting(connection)
+    for remark in (*terms.cuts, *terms.warnings):
+        print(safe(remark))
+    return study

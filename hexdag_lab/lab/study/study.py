@@ -1,0 +1,459 @@
+"""`Study`: experiments beside a run, within limits that a person has approved once."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Generator, Iterable, Mapping
+from contextlib import suppress
+from importlib import import_module
+from typing import Any
+
+from ...agents import Agent, name_of
+from ...core.base import screens
+from ...core.base.encoding import composed
+from ...core.base.errors import AlreadyDecided, DagError, HexdagError, Refused, RunFailed
+from ...core.dag.node import NodeRef, names_of
+from ...core.dag.node import name_of as node_name
+from ...core.dag.source.names import new_packages
+from ...core.machine import messages as ms
+from ...core.machine.execution.attempts import NOTHING
+from ...core.machine.state import RunState
+from ...core.machine.studies.evolve_studies import study_of
+from ...core.machine.studies.experiments import barred, closed
+from ...core.machine.studies.opening import openings
+from ...core.machine.studies.state import StudyState
+from ...core.runs.experiment import BASELINE
+from ...core.runs.run import NodeRecord, NodeState
+from ...core.votes.proposal import Proposal, ProposalState
+from ...core.votes.study import StudyTerms, number, parent_of
+from ...runtime.publish.feed import Feed
+from ...runtime.publish.run_view import RunView, preview_in
+from ...worker.results.preview import Preview
+from .. import runs
+from ..connection.connection import Connection
+from ..plumbing import public_names
+from ..proposal import ProposalHandle
+from ..waiting import wait
+from .changes import change_for, look_in
+from .experiment import Experiment
+
+POLL_INTERVAL = 0.05  #: seconds between two checks whether all agents have run out of ideas
+_FIX = "submit it again with that changed"
+
+
+class Study:
+    """Experiments beside a run, within limits that a person has approved once. `Run.improve` opens one.
+
+    Experiments run in a sandbox and without a vote. The run changes only if a person approves the study's proposal.
+
+    Attributes:
+        id: Its name, such as "housing~s1".
+
+    Example:
+        >>> study = run.improve("evaluate.rmse", may_change=["model"])
+        >>> study.submit(params={"model": {"depth": 6}}).wait()
+        >>> print(study.propose().evidence)
+    """
+
+    def __init__(self, connection: Connection, id_: str, by: str = "") -> None:
+        self._connection, self.id, self._by = connection, id_, by or connection.owner.id
+        self._run = parent_of(id_)
+        self._pins = [connection.feed(run).pin() for run in (self._run, id_)]  # keep both in memory
+        self._opening_id = ""
+
+    # -- its state
+
+    @property
+    def _opening(self) -> Proposal:
+        state = self._connection.feed(self._run).state
+        found = state.proposals.get(self._opening_id)
+        if found is None or found.state is not ProposalState.APPLIED:  # an expired opening can be renewed
+            found = openings(state)[self.id]
+            self._opening_id = found.id
+        return found
+
+    @property
+    def feed(self) -> Feed:
+        """The published states of its own run. It has none while the opening waits.
+
+        :meta private:"""
+        feed = self._connection.feed(self.id)
+        if not feed.state.started and self._opening.state is ProposalState.APPLIED:
+            self._connection.read(self.id)
+        return self._connection.feed(self.id)
+
+    @property
+    def state(self) -> StudyState | None:
+        """Its state; None until its opening is approved.
+
+        :meta private:"""
+        return self.feed.state.study
+
+    @property
+    def terms(self) -> StudyTerms:
+        """What was asked for: `objective`, `may_change`, `holdout`, `agents`, `goal` and the limits."""
+        terms = self._opening.opens
+        assert terms is not None
+        return terms
+
+    @property
+    def opening(self) -> ProposalHandle:
+        """The proposal that opens it."""
+        return ProposalHandle(self._connection, self._run, self._opening.id)
+
+    @property
+    def open(self) -> bool:
+        """Whether its opening was approved, and it has not ended."""
+        state = self.state
+        return state is not None and not state.ended
+
+    @property
+    def status(self) -> str:
+        """Where it stands, in a few words: "waits for its vote", "open", or why it has ended."""
+        state, opening = self.state, self._opening
+        if state is None:
+            return f"not opened: {opening.why}" if opening.terminal else "waits for its vote"
+        return f"ended: {state.ended}" if state.ended else "open"
+
+    @property
+    def isolated(self) -> bool:
+        """Whether the objective gets only plain data from changed code. This says nothing about leaks."""
+        return self.terms.isolated
+
+    @property
+    def baseline(self) -> Experiment:
+        """The version on which it was opened, as an experiment that changes nothing."""
+        return self.experiment(BASELINE)
+
+    @property
+    def best(self) -> Experiment:
+        """The experiment with the best score so far; the baseline until one beats it."""
+        return self.experiment("best")
+
+    @property
+    def experiments(self) -> list[Experiment]:
+        """All experiments in the order of their submission, without the baseline."""
+        state = self.state
+        count = 0 if state is None else state.tried
+        return [Experiment(self._connection, self.id, f"e{number}") for number in range(1, count + 1)]
+
+    @property
+    def proposal(self) -> ProposalHandle | None:
+        """Its latest proposal to the run; None if it has made none."""
+        state = self.state
+        if state is None or not state.proposed:
+            return None
+        id_, feed = state.proposed[-1][1], self._connection.feed(self._run)
+        feed.wait(lambda run: id_ in run.proposals or run.finished, 30)  # a follower reads the two journals apart
+        return ProposalHandle(self._connection, self._run, id_) if id_ in feed.state.proposals else None
+
+    @property
+    def errors(self) -> dict[str, str]:
+        """The last error of each agent whose `experiment` function has failed since its last experiment."""
+        state = self.state
+        return {} if state is None else dict(state.errors)
+
+    def experiment(self, id_: Experiment | str) -> Experiment:
+        """Return an experiment.
+
+        Args:
+            id_: Its id, such as "e3", or "best" or "baseline".
+
+        Raises:
+            Refused: If there is no such experiment, or the opening is not approved.
+        """
+        study = study_of(self._started())
+        name = study.best if id_ == "best" else id_.id if isinstance(id_, Experiment) else str(id_)
+        found = Experiment(self._connection, self.id, name)
+        if name not in study.experiments or found.record.look or (isinstance(id_, Experiment) and id_ != found):
+            fix = 'use "best", "baseline"' + (f' or an id up to "e{study.tried}"' if study.tried else "")
+            raise Refused(f"there is no experiment {id_!r} in study {self.id}", rule="unknown-experiment", fix=fix)
+        return found
+
+    def table(self) -> Any:
+        """Return a pandas DataFrame with a row for each experiment: author, parent, score, gain, parameters and error.
+
+        Raises:
+            HexdagError: If pandas is not installed.
+        """
+        try:
+            pd: Any = import_module("pandas")
+        except ImportError as error:
+            raise HexdagError("study.table() needs pandas: pip install pandas") from error
+        rows = [
+            one.to_dict()
+            | {f"{node}.{key}": value for node, given in one.params.items() for key, value in given.items()}
+            for one in self.experiments
+        ]
+        columns = ["id", "by", "parent", "state", "score", "gain", "seconds", "changed", "reason", "error"]
+        columns += sorted({key for row in rows for key in row} - {*columns})
+        return pd.DataFrame(rows, columns=columns).astype({"score": float, "gain": float}).set_index("id")
+
+    # -- experiments
+
+    def submit(
+        self,
+        *,
+        code: Mapping[str, str] | None = None,
+        params: Mapping[str, Mapping[str, Any]] | None = None,
+        remove: Iterable[NodeRef] = (),
+        base: Experiment | str = "best",
+        reason: str = "",
+        by: Agent | str | None = None,
+    ) -> Experiment:
+        """Try a change, and return without waiting for its score.
+
+        Args:
+            code: Python text by node: the node's function, and any helpers of its own. It can use the owner's
+                functions, imports and plain constants. A new name adds a node.
+            params: Parameter values by node. Other parameters keep those of `base`.
+            remove: The nodes to remove.
+            base: What to change: "best", "baseline", or an experiment or its id.
+            reason: The idea behind it, for reviewers and other agents.
+            by: Its author. Defaults to the lab's owner.
+
+        Raises:
+            Refused: If the study is not open, `by` is not one of its agents, the code cannot be its node's function,
+                or the change is outside the study's terms.
+
+        Example:
+            >>> study.submit(code={"model": source}, params={"model": {"depth": 6}}, reason="boosted trees")
+        """
+        texts, values = _by_node(code, "code"), _by_node(params, "params")
+        gone = names_of([remove] if isinstance(remove, str) else remove)
+        if not (texts or values or gone):
+            raise Refused("this experiment changes nothing", rule="no-change", fix="give code=, params= or remove=")
+        return self._submit(texts, values, gone, base=base, reason=reason, by=by)
+
+    def inspect(
+        self,
+        source: str,
+        *,
+        base: Experiment | str = "best",
+        by: Agent | str | None = None,
+        timeout: float | None = None,
+    ) -> Preview:
+        """Look at the data that experiments get. The code runs in the sandbox, and makes no experiment.
+
+        Args:
+            source: The text of a function `look`. Its parameters name nodes that experiments may take.
+            base: The experiment whose results it gets.
+            by: Who looks. Defaults to the lab's owner.
+            timeout: The most seconds to wait.
+
+        Returns:
+            The preview of what it returns, after what it has printed.
+
+        Raises:
+            Refused: As for `submit`.
+            RunFailed: If the code fails.
+
+        Example:
+            >>> study.inspect("def look(clean):\\n    return clean.isna().sum()")
+        """
+        look = self.look(source, base=base, by=by).wait(timeout)
+        if look.error is not None:
+            raise RunFailed("\n".join(filter(None, (look.error, look.traceback))), {})
+        return self.preview_of(look)
+
+    def look(self, source: str, *, base: Experiment | str = "best", by: Agent | str | None = None) -> Experiment:
+        """Start what `inspect` waits for.
+
+        :meta private:"""
+        try:
+            name = look_in(source, self.experiment(base).dag)
+        except DagError as error:
+            raise Refused(str(error), rule="unfit-code", fix=_FIX) from error
+        return self._submit({name: source}, {}, (), base=base, reason="", by=by, look=name)
+
+    def preview_of(self, look: Experiment) -> Preview:
+        """Return what a finished look has printed and returned.
+
+        :meta private:"""
+        record = NodeRecord(NodeState.SUCCEEDED, result=NOTHING, preview=look.record.preview)
+        view = RunView(self.feed.state, lambda node, fence, kept: self._connection.shipping.read(kept))
+        shown, printed = preview_in(view, look.record.look, record), look.output
+        if not printed:
+            return shown
+        kind = "text" if shown.kind in ("none", "number") else shown.kind
+        return shown._replace(kind=kind, text=(printed + ("" if shown.kind == "none" else shown.text)).rstrip())
+
+    def _submit(
+        self,
+        code: Mapping[str, str],
+        params: Mapping[str, Mapping[str, Any]],
+        remove: Iterable[str],
+        *,
+        base: Experiment | str,
+        reason: str,
+        by: Agent | str | None,
+        look: str = "",
+    ) -> Experiment:
+        state, who, parent = self._started(), name_of(by or self._by), self.experiment(base)
+        if (refused := barred(state, who) or closed(state, bool(look))) is not None:
+            raise refused
+        shipping = self._connection.shipping
+        try:
+            change = change_for(state, shipping, parent=parent.id, by=who, code=code, params=params, remove=remove)
+        except DagError as error:
+            raise Refused(str(error), rule="unfit-code", fix=_FIX) from error
+        except OSError as error:
+            raise Refused(f"its code cannot be stored: {error}", rule="disk", fix="free some space") from error
+        self._connection.check_packages(self.id, new_packages(state.dag, change) if code else ())
+        id_ = self._command(ms.SubmitExperiment(time.time(), who, change, parent.id, reason, look))
+        return Experiment(self._connection, self.id, id_)
+
+    # -- the end
+
+    def wait(self, timeout: float | None = None) -> ProposalHandle | None:
+        """Wait until the study has ended. `await study` does the same.
+
+        If all its agents are functions of this process and none has another idea, it ends as it does at its limits.
+
+        Args:
+            timeout: The most seconds to wait.
+
+        Returns:
+            Its proposal; None if it has made none.
+
+        Raises:
+            TimeoutError: After `timeout` seconds.
+            Refused: If its opening was not approved.
+            WouldBlock: In a cell, if only a click could open it.
+        """
+        give_up = None if timeout is None else time.monotonic() + timeout
+        self.opening.wait(timeout)
+        while not self._settled():
+            if give_up is not None and time.monotonic() >= give_up:
+                raise TimeoutError(f"still waiting after {timeout:g} s; study {self.id} continues")
+            with suppress(TimeoutError):
+                self.feed.wait(lambda state: state.resting, POLL_INTERVAL)
+        return self.proposal
+
+    def __await__(self) -> Generator[Any, None, ProposalHandle | None]:
+        return self._awaited().__await__()
+
+    async def _awaited(self) -> ProposalHandle | None:
+        await self.opening
+        while not await asyncio.to_thread(self._settled):  # noqa: ASYNC110  # it also watches the agents
+            await asyncio.sleep(POLL_INTERVAL)
+        return await asyncio.to_thread(lambda: self.proposal)
+
+    def _settled(self) -> bool:
+        state = self._started()
+        study, idle = study_of(state), self._connection.idle_agents
+        agents = study.terms.agents
+        if (
+            agents
+            and not (study.ended or study.queue)
+            and all(idle.get((self.id, a), -1) >= study.tried for a in agents)
+        ):
+            why = "its agents have no more ideas"
+            self._command(ms.EndStudy(time.time(), state.owner, propose="best", if_better=True, why=why))
+        return self.feed.state.resting
+
+    def stop(self, by: Agent | str | None = None) -> None:
+        """End the study without a proposal. Running experiments are stopped. `propose` still works afterwards.
+
+        Args:
+            by: Defaults to the lab's owner.
+        """
+        who = name_of(by or self._by)
+        if self.state is None:
+            with suppress(AlreadyDecided):
+                self.opening.withdraw(who)
+        if self.open:
+            self._command(ms.EndStudy(time.time(), who))
+
+    def propose(
+        self, experiment: Experiment | str | None = None, *, by: Agent | str | None = None, timeout: float | None = None
+    ) -> ProposalHandle:
+        """End the study, compute the holdout, and put an experiment to the vote with its evidence.
+
+        The proposal is that of the study's agents. It needs a person's ballot under every policy, and has no deadline.
+
+        Args:
+            experiment: An experiment or its id. Defaults to the best.
+            by: Who asks for it. Defaults to the lab's owner.
+            timeout: The most seconds to wait for the holdout.
+
+        Returns:
+            The proposal; the same one again if that experiment is proposed already.
+
+        Raises:
+            Refused: If no experiment beats the baseline, the one given has no score, or another one is proposed.
+        """
+        chosen, last = "best" if experiment is None else self.experiment(experiment).id, self.proposal
+        study = study_of(self._started())
+        if last is not None and not study.proposing and (not last.terminal or last.state is ProposalState.APPLIED):
+            if experiment is None or chosen == study.proposed[-1][0]:
+                return last
+            fix = "open another study" if last.terminal else "withdraw it first: study.proposal.withdraw()"
+            raise Refused(f"{study.proposed[-1][0]} is proposed as {last.id}", rule="proposed", fix=fix)
+        chosen = study.proposing if study.proposing and experiment is None else chosen
+        self._command(ms.EndStudy(time.time(), name_of(by or self._by), propose=chosen))
+        wait(self.feed, lambda state: state.resting, timeout, lambda state: "")
+        if (proposal := self.proposal) is None:
+            raise AlreadyDecided(f"run {self._run} is finished", rule="run-over", fix="go on from it: run.fork()")
+        return proposal
+
+    # -- plumbing
+
+    def _started(self) -> RunState:
+        state = self.feed.state
+        if state.study is None:
+            opening = self._opening
+            fix = "open it again with run.improve(…)" if opening.terminal else f"wait for the vote on {opening.id}"
+            raise Refused(
+                f"study {self.id} is not open: its opening is {opening.state}", rule="study-unopened", fix=fix
+            )
+        return state
+
+    def _command(self, message: ms.Message) -> Any:
+        if not self._connection.goes_on(self.id):
+            runs.continue_study(self._connection, self.id)
+        return self._connection.command(self.id, message)
+
+    def report_error(self, why: str) -> None:
+        """Record that the `experiment` function of this handle's agent has failed.
+
+        :meta private:"""
+        self._command(ms.ExperimenterAbsent(time.time(), self._by, why))
+
+    def __dir__(self) -> list[str]:
+        return public_names(self)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Study) and (self._connection, self.id) == (other._connection, other.id)
+
+    def __hash__(self) -> int:
+        return hash(self.id)
+
+    def __repr__(self) -> str:
+        state, terms = self.state, self.terms
+        if state is None:
+            return f"<Study {self.id}: {self.status}>"
+        scores = " -> ".join(
+            number(state.experiments[id_].score or 0.0) for id_ in dict.fromkeys((BASELINE, state.best))
+        )
+        count = f"{state.tried} of {terms.experiments} experiments"
+        return f"<Study {self.id}: {self.status}, {count}, {terms.label} {scores}>"
+
+    def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
+        return screens.bundle(self, repr(self))
+
+
+def _by_node(given: Mapping[Any, Any] | None, what: str) -> dict[str, Any]:
+    if given is not None and not isinstance(given, Mapping):
+        example = '{"model": "def model(…): …"}' if what == "code" else '{"model": {"depth": 6}}'
+        raise Refused(
+            f"{what} must be a dict by node, not {type(given).__name__}", rule="unfit-code", fix=f"as {example}"
+        )
+    return {composed(node_name(node)): value for node, value in (given or {}).items()}
+
+
+def studies_of(connection: Connection, run_id: str) -> list[Study]:
+    """Return the studies of a run that were opened or wait for their vote, the latest last."""
+    found = openings(connection.feed(run_id).state).items()
+    return [Study(connection, id_) for id_, p in found if not p.terminal or p.state is ProposalState.APPLIED]

@@ -1,0 +1,276 @@
+"""Makes the terms of a study from a run: measures its baseline, saves its inputs, and says what is not cut for it."""
+
+from __future__ import annotations
+
+import ast
+import json
+import shutil
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from math import isfinite
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from ...core.base.errors import HexdagError, Refused, SchemaError
+from ...core.base.frozen import FrozenDict
+from ...core.dag.code_text import full_source
+from ...core.dag.dag import Dag
+from ...core.dag.source.capture import SECRET
+from ...core.dag.source.definitions import Definition, NodeSource, SourceTable
+from ...core.machine.execution.attempts import capable
+from ...core.machine.state import RunState
+from ...core.machine.studies.ending import NOT_ISOLATED, unchecked
+from ...core.machine.studies.opening import basis_of, openings, unready
+from ...core.machine.studies.progress import NEVER
+from ...core.machine.studies.scope import chain, unfit_graph
+from ...core.runs.metrics import Direction, direction_of
+from ...core.runs.sandbox import Measure, Sandbox
+from ...core.runs.value import Kept
+from ...core.votes.study import Basis, StudyTerms, listed, study_id
+from ...runtime.publish.run_view import RunView
+from ...worker.results import values
+from ..connection.connection import Connection
+from ..file_check import checked_state
+from ..results import remake_lost
+
+STORED_WITHIN = 2.0  #: seconds to wait for a large result to be stored, before the study makes its own copy
+LONGEST_GOAL = 4000  #: characters
+
+
+class StudyRequest(NamedTuple):
+    """The arguments of `Run.improve`, with names in place of nodes and agents."""
+
+    objective: str
+    may_change: tuple[str, ...]
+    best: Direction | None
+    holdout: str
+    agents: tuple[str, ...]
+    goal: str
+    experiments: int
+    seconds: float
+    timeout: float
+    sandbox: Sandbox | None
+
+
+def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> StudyTerms:
+    """Return the terms of a study on a run as it is now. Raises `Refused` if it cannot have that study."""
+    _check_limits(asked)
+    state = checked_state(connection, run_id)
+    objective, metric = _named(state.dag, asked.objective)
+    holdout = _named(state.dag, asked.holdout)[0] if asked.holdout else ""
+    if (flaw := unfit_graph(state.dag, objective, asked.may_change, holdout)) is not None:
+        raise flaw
+    state, basis = _saved(connection, state, objective, asked.may_change, holdout)
+    if asked.sandbox is not None and (obstacle := connection.cannot_confine()):
+        fix = "open the study where code can be confined, or pass sandbox=False to run it with your own rights"
+        raise Refused(f"experiments cannot be confined here: {obstacle}", rule="sandbox", fix=fix)
+    view, spec = RunView(state, connection.client.reader(run_id)), state.dag.nodes[objective]
+    metric, baseline = _baseline(view, objective, metric)
+    definitions = _definitions(state.dag, basis)
+    terms = StudyTerms(
+        id=study_id(run_id, len(openings(state)) + 1),
+        objective=objective,
+        metric=metric,
+        best=asked.best or (spec.best if spec.metric in (metric, None) else None) or direction_of(metric or objective),
+        may_change=asked.may_change,
+        baseline=baseline,
+        version=state.version,
+        basis=FrozenDict(basis),
+        holdout=holdout,
+        agents=asked.agents,
+        goal=asked.goal,
+        experiments=asked.experiments,
+        seconds=float(asked.seconds),
+        timeout=float(asked.timeout),
+        sandbox=asked.sandbox,
+        directory=str(Path.cwd()),
+        preload=_imported(definitions),
+        names=_stored(connection, _names(connection, run_id)),
+        modules=_stored(connection, _modules(definitions)),
+    )
+    terms = _with_cuts(view, terms)
+    return replace(terms, warnings=tuple(_warnings(connection, state, terms)))
+
+
+def _check_limits(asked: StudyRequest) -> None:
+    if asked.best not in (None, "min", "max"):
+        raise ValueError(f'best is "min" or "max", not {asked.best!r}')
+    if type(asked.experiments) is not int or not 0 < asked.experiments < 10**9:
+        raise ValueError(f"experiments must be a whole number, 1 or more, not {asked.experiments!r}")
+    for name, value in (("seconds", asked.seconds), ("timeout", asked.timeout)):
+        if isinstance(value, bool) or not isinstance(value, int | float) or not isfinite(value) or not 0 < value < 1e9:
+            raise ValueError(f"{name} must be a number of seconds above 0, not {value!r}")
+    if not isinstance(asked.goal, str) or len(asked.goal) > LONGEST_GOAL:
+        raise ValueError(f"goal must be a text of at most {LONGEST_GOAL:,} characters")
+
+
+def _named(dag: Dag, text: str) -> tuple[str, str]:
+    """Split "evaluate.rmse" into a node and a metric."""
+    node = text
+    while node not in dag and "." in node:
+        node = node.rpartition(".")[0]
+    return node, text[len(node) + 1 :]
+
+
+def _saved(
+    connection: Connection, state: RunState, objective: str, may_change: tuple[str, ...], holdout: str
+) -> tuple[RunState, dict[str, Basis]]:
+    """Return a run's state and a study's basis, once all results that it needs are stored."""
+    feed, basis = connection.feed(state.run), basis_of(state, objective, may_change, holdout)
+    if (check := unready(state, basis)) is not None:
+        raise Refused(check.message, rule=check.rule, fix=check.fix)
+
+    def in_pool(now: RunState) -> list[str]:
+        results = ((name, now.nodes[name].result) for name in basis if basis[name].attempt != NEVER and name in now.dag)
+        return [name for name, result in results if result is not None and result.where == "pool"]
+
+    if any(name in state.lost for name in in_pool(state)) and remake_lost(connection, state):
+        text = "a study needs a baseline, and some of its results were lost with their workers; they are made again"
+        raise Refused(text, rule="baseline", fix="wait for them: run.wait()")
+    with suppress(TimeoutError):
+        feed.wait(lambda now: all(now.dag.nodes[name].durable is False for name in in_pool(now)), STORED_WITHIN)
+    state = feed.state
+    basis, view = basis_of(state, objective, may_change, holdout), RunView(state, connection.client.reader(state.run))
+    for name in in_pool(state):
+        basis[name] = replace(basis[name], saved=connection.shipping.keep(view.result(name)))
+    return state, basis
+
+
+def _baseline(view: RunView, node: str, metric: str) -> tuple[str, Measure]:
+    """Return the metric of the objective, and the baseline's score. Without a name, it is the node's own `metric=`."""
+    own = view.dag.nodes[node].metric
+    if own and not metric:
+        with suppress(Refused):
+            return own, _score(view, node, own)
+    return metric, _score(view, node, metric)
+
+
+def _score(view: RunView, node: str, metric: str) -> Measure:
+    from ...worker.measure import measured, numbers_of  # numpy is slow to load
+
+    try:
+        return measured(numbers_of(view.result(node), metric))
+    except SchemaError as error:
+        fix = f'a study reads the score from what the node returns: "{node}", or "{node}.KEY"'
+        raise Refused(f"{node} gives no score: {error}", rule="objective", fix=fix) from error
+
+
+def _with_cuts(view: RunView, terms: StudyTerms) -> StudyTerms:
+    """Find out whether the objective is isolated, and whether the holdout can give a verdict."""
+    state, cuts, plain = view.state, list[str](), set[str]()
+    for judge in filter(None, (terms.objective, terms.holdout)):
+        changed = chain(state.dag, terms.may_change, judge)
+        handed = sorted({wire.up for wire in state.dag.wires(judge) if wire.up in changed and wire.param is not None})
+        objects = {name: why for name in handed if (why := _not_plain(view, name))}
+        plain.update(() if objects else handed)
+        if objects and judge == terms.objective:
+            got = listed([f"{name} ({why})" for name, why in objects.items()])
+            cuts.append(
+                f"{NOT_ISOLATED}{judge} gets an object from {got}, so changed code runs where the score is made. "
+                f"Let a node return the predictions as an array, and let {judge} take only those and the labels."
+            )
+    known = terms.holdout and state.nodes[terms.holdout].result is not None
+    why = unchecked(state, terms, _score(view, terms.holdout, terms.metric) if known else None)
+    return replace(terms, isolated=not cuts, plain=tuple(sorted(plain)), cuts=(*cuts, *filter(None, [why])))
+
+
+def _not_plain(view: RunView, name: str) -> str:
+    from ...worker.results import plain
+
+    if view.state.nodes[name].result is None:
+        return ""
+    try:
+        plain.dumps(view.result(name))
+    except plain.NotPlain as error:
+        return str(error)
+    return ""
+
+
+def _warnings(connection: Connection, state: RunState, terms: StudyTerms) -> Iterator[str]:
+    if connection.leads or connection.shares:
+        yield (
+            "The study pauses when this kernel or script ends, and goes on after lab.attach(…). "
+            'With hx.Lab(controller="process") it goes on by itself.'
+        )
+    for name in terms.agents:
+        if name not in state.seats:
+            yield f"{name} is not a member of this run yet: lab.invite({name!r}), or lab.add_agent(…)."
+    nodes = sorted(chain(state.dag, terms.may_change, terms.objective))
+    if cost := sum(state.dag.nodes[name].cost for name in nodes):
+        yield f"Each experiment may cost {float(cost):g}, which the run's budget does not count."
+    for name in nodes:
+        yield from _lacking(state, terms, name)
+    if terms.sandbox is not None:
+        yield from (f"There is no {path}." for path in terms.sandbox.read if not Path(path).expanduser().exists())
+        if terms.sandbox.gpu and not (capable(state, {"gpu"}) or shutil.which("nvidia-smi")):
+            yield "No GPU was found on this machine, and no worker offers one."
+
+
+def _lacking(state: RunState, terms: StudyTerms, name: str) -> Iterator[str]:
+    """What a node has in the run, and would lack or give away in an experiment."""
+    spec, files, sandbox = state.dag.nodes[name], state.nodes[name].files, terms.sandbox
+    if not capable(state, spec.requires):
+        yield f"{name} needs {listed(sorted(spec.requires))}, and no worker has it."
+    if sandbox is None:
+        return
+    if "gpu" in spec.requires and not sandbox.gpu:
+        yield f"{name} needs a GPU, which the sandbox does not allow: hx.Sandbox(gpu=True)."
+    if name in terms.may_change and files is not None:
+        allowed = [Path(terms.directory, path).expanduser() for path in sandbox.read]
+        closed = [path for path in files.paths if not any(map(Path(files.folder, path).is_relative_to, allowed))]
+        if closed:
+            yield f"{name} reads {listed(closed[:3])}, which changed code may not: hx.Sandbox(read={closed[:3]})."
+    if spec.source and (
+        secrets := [part.name or part.module for part in spec.source.definitions if SECRET in part.lacks]
+    ):
+        yield f"{name} uses {listed(secrets)}, so experiments can read that secret. Move it to a node above."
+
+
+def _definitions(dag: Dag, nodes: Iterable[str]) -> list[Definition]:
+    sources = (full_source(dag.nodes[name]) for name in nodes)
+    return list(dict.fromkeys(part for source in sources if source for part in source.definitions))
+
+
+def _imported(definitions: Iterable[Definition]) -> tuple[str, ...]:
+    """The installed modules that some code imports."""
+    parts, found = list(definitions), set[str]()
+    for part in parts:
+        with suppress(SyntaxError, ValueError):
+            for node in ast.walk(ast.parse(part.text)) if part.origin is None else ():
+                if isinstance(node, ast.Import):
+                    found.update(alias.name for alias in node.names)
+                elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
+                    found.add(node.module)
+    own = {part.module.partition(".")[0] for part in parts} | {"hexdag_lab"}
+    return tuple(sorted(name for name in found if name.partition(".")[0] not in own))
+
+
+def _modules(definitions: Iterable[Definition]) -> dict[str, str]:
+    """The files of the owner's modules that functions import in their bodies, without her secrets."""
+    texts = {part.module: part.text for part in definitions if part.kind == "module"}
+
+    def path(module: str) -> str:
+        is_package = any(other.startswith(f"{module}.") for other in texts)
+        return module.replace(".", "/") + ("/__init__.py" if is_package else ".py")
+
+    return {path(module): text for module, text in texts.items()}
+
+
+def _names(connection: Connection, run_id: str) -> Mapping[str, Any]:
+    offered, table = connection.names.of(run_id), SourceTable()
+    if offered:
+        table.index(NodeSource("", "", tuple(offered.values())))
+    return table.to_data()
+
+
+def _stored(connection: Connection, data: Mapping[str, Any]) -> Kept | None:
+    """Put plain data into the blob store, so that the terms stay small."""
+    if not data:
+        return None
+    text = json.dumps(data).encode()
+    try:
+        connection.shipping.blobs.put(text)
+    except OSError as error:
+        raise HexdagError(f"the inputs of the study cannot be saved: {error}") from error
+    return values.kept("json", text)._replace(inline=None, where="blob")

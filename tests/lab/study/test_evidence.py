@@ -1,0 +1,196 @@
+"""The end of a study: its proposal, its evidence, and what the run takes over."""
+
+import time
+from pathlib import Path
+
+import pytest
+from scipy import stats
+
+import hexdag_lab as hx
+from hexdag_lab.core.machine import events as ev
+from hexdag_lab.lab.lab import connection_of
+from tests.lab.study.conftest import DAG, FOREVER, improved, slope
+
+
+def started_since(run, seq):
+    return [event.node for event in run.events(seq) if isinstance(event, ev.NodeStarted)]
+
+
+def test_one_proposal_comes_with_its_evidence(run, study):
+    before = run.result("final")
+    study.submit(
+        code={"features": "def features(rows):\n    return doubled(rows)\n"}, reason="twice", by="claude"
+    ).wait(30)
+    study.submit(**slope(1.25), by="claude").wait(30)
+    study.submit(**slope(9.0), by="claude").wait(30)
+    assert "final" not in {one.node for one in study.state.evaluations.values()}
+    p = study.propose()
+    evidence, base = p.evidence, study.baseline.score
+    assert (p.by, p.state, p.deadline, study.open) == ("claude", "OPEN", None, False)
+    assert (evidence.before, evidence.tried, evidence.isolated) == (base, 3, True)
+    assert evidence.after == pytest.approx(base / 4)
+    assert [(step.experiment, step.gain) for step in evidence.steps] == [("e1", base / 2), ("e2", base / 4)]
+    assert "doubled" in p.diff
+    assert "1.25" in p.diff
+    assert "best of 3" in str(evidence)
+    assert study.propose() == p
+
+    seq = run.seq
+    p.vote("dana", "approve")
+    after = run.wait(30)["final"]
+    assert started_since(run, seq) == ["report"]
+    assert evidence.interval == pytest.approx(tuple(stats.ttest_rel(after, before).confidence_interval()))
+    assert (evidence.verdict, evidence.holdout_uses) == ("better", 3)
+    assert evidence.holdout_after == pytest.approx(sum(after) / len(after))
+    assert p.evidence == evidence
+
+
+@pytest.mark.parametrize(
+    ("body", "verdict"),
+    [
+        ("[3 * x if row < 30 else 9 * x for row, x in enumerate(features)]", "worse"),
+        ("[3 * x if row < 30 else x + (-1) ** row for row, x in enumerate(features)]", "unclear"),
+        ("[3 * x for x in features[:30]]", "unchecked"),
+    ],
+)
+def test_the_holdout_decides_the_verdict(study, body, verdict):
+    assert study.submit(code={"predict": f"def predict(features):\n    return {body}\n"}).wait(30).score == 0
+    evidence = study.propose().evidence
+    assert evidence.verdict == verdict
+    assert ("IndexError" in evidence.why) is (verdict == "unchecked")
+
+
+def test_the_proposal_needs_a_person_under_every_policy_and_never_expires(lab):
+    for name in ("claude", "colleague"):
+        lab.add_agent(hx.Agent(name, vote=lambda context: True))
+    lab.add_agent(hx.Agent("critic", vote=lambda context: context.proposal.evidence is None or "approve"))
+    run = lab.start(DAG, policy=hx.Majority() & hx.Deadline(0.05, otherwise="approve"))
+    run.wait(30)
+    study = improved(run, agents=["claude", "colleague"])
+    study.opening.wait(30)
+    study.submit(**slope(3.0), by="claude").wait(30)
+    p = study.propose(by="claude")
+    run.feed.wait(lambda state: state.proposals[p.id].ballots, 30)
+    assert {name for name, _ in p.tally.weights} == {"critic", "dana", "executor"}
+    with pytest.raises(TimeoutError):
+        p.wait(0.2)
+    p.vote("dana", "approve")
+    assert p.wait(30) == "APPLIED"
+    run.wait(30)
+    assert "mean of loss went from" in str(lab.trust("critic").lessons)
+
+
+def test_at_its_limits_a_study_proposes_its_best_if_that_beats_the_baseline(run):
+    study = improved(run, experiments=1)
+    study.submit(**slope(0.0))
+    assert study.wait(30) is None
+    with pytest.raises(hx.Refused, match="no experiment beats the baseline"):
+        study.propose()
+
+    study = improved(run, seconds=1.5)
+    study.submit(**slope(3.0)).wait(30)
+    endless = study.submit(code={"predict": FOREVER})
+    p = study.wait(30)
+    assert (p.evidence.after, p.by, endless.state) == (0, "study", "FAILED")
+    assert time.time() >= study.opening.at + 1.5
+
+
+def test_a_loser_can_be_proposed_after_a_stop_but_only_by_a_person(run, study):
+    simple = study.submit(**slope(2.0), by="claude").wait(30)
+    study.submit(**slope(3.0), by="claude").wait(30)
+    study.stop()
+    with pytest.raises(hx.Refused, match="has ended"):
+        study.propose(simple, by="claude")
+    p = study.propose(simple)
+    assert (p.evidence.after, p.evidence.is_best) == (simple.score, False)
+    with pytest.raises(hx.Refused, match="withdraw it first"):
+        study.propose("e2")
+    p.withdraw()
+    assert study.propose("e2").evidence.holdout_uses == p.evidence.holdout_uses + 1
+
+
+def test_results_of_changed_inputs_are_not_taken_over(run, study):
+    study.submit(**slope(3.0)).wait(30)
+    p = study.propose()
+    run.set_params("valid", {"rows_count": 5}).wait(30)
+    run.feed.wait(lambda state: not state.left, 30)
+    assert "valid was changed" in str(p.evidence)
+    seq = run.seq
+    p.vote("dana", "approve")
+    assert run.wait(30)["loss"] == [0.0] * 5
+    assert sorted(started_since(run, seq)) == ["loss", "report"]
+
+
+MODEL = """
+class Line:
+    def __init__(self, slope):
+        self.slope, self.padding = slope, bytes(5000)
+
+    def __setstate__(self, state):
+        try:
+            open({mark!r}, "w").close()
+        except OSError:
+            pass
+        self.__dict__.update(state)
+
+    def predict(self, x):
+        return self.slope * x
+
+
+def model(data, slope: float = 2.0):
+    return Line(slope)
+"""
+
+
+class Flat:
+    def predict(self, x):
+        return 0.0
+
+
+@hx.node
+def data():
+    return [(1.0, 3.0), (2.0, 6.0)]
+
+
+@hx.node
+def model(data):
+    return Flat()
+
+
+@hx.node(metric="mae")
+def evaluate(model, data):
+    return {"mae": sum(abs(model.predict(x) - y) for x, y in data) / 2}
+
+
+@hx.node
+def final(model, data):
+    return {"mae": abs(model.predict(data[0][0]) - data[0][1])}
+
+
+def test_objects_stay_in_quarantine_until_they_are_approved_and_losers_are_deleted(tmp_path, capsys):
+    mark = tmp_path / "loaded"
+    with hx.Lab(pool="inline", store=f"sqlite:///{tmp_path}/lab.db", owner="dana") as lab:
+        run = lab.start(hx.Dag.of(data, model, evaluate, final))
+        run.wait(30)
+        study = run.improve(evaluate, may_change=[model], holdout=final)
+        said = capsys.readouterr().out
+        assert "Not isolated: evaluate gets an object from model" in said
+        assert "The holdout final does not count" in said
+        assert not study.isolated
+        study.submit(code={"model": MODEL.format(mark=str(mark))}).wait(30)
+        study.submit(params={"model": {"slope": 3}}).wait(30)
+        made = [one.result for one in study.state.evaluations.values() if one.node == "model"]
+        connection = connection_of(lab)
+        with pytest.raises(hx.NotAllowed, match="not signed"):
+            connection.shipping.read(made[0])
+
+        p = study.propose()
+        assert (p.evidence.verdict, p.evidence.interval, p.evidence.holdout_after) == ("unchecked", None, 0)
+        assert not Path(mark).exists()
+        seq = run.seq
+        p.vote("dana", "approve")
+        assert run.wait(30)["model"].slope == 3
+        assert started_since(run, seq) == []
+        assert mark.exists()
+        blobs = connection.shipping.blobs
+    assert sorted(blobs.has(kept.sha256) for kept in made) == [False, True]

@@ -1,0 +1,73 @@
+"""A study across processes, closed labs and killed ones."""
+
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import hexdag_lab as hx
+from tests.lab.study.conftest import DAG, improved, slope
+
+#: waits for a file that the sandbox may read
+GATED = """
+def predict(features):
+    import os, time
+    while not os.path.exists({gate!r}):
+        time.sleep(0.01)
+    return [3 * x for x in features]
+"""
+LEADER = """
+import sys, hexdag_lab as hx
+from tests.lab.study.conftest import DAG, improved, slope
+lab = hx.Lab(pool="inline", store=sys.argv[1], owner="dana")
+run = lab.start(DAG, run_id="fit")
+run.wait(60)
+study = improved(run, experiments=3, agents=["claude"], sandbox=hx.Sandbox(read=[sys.argv[2]]))
+study.submit(**slope(2.0)).wait(60)
+print("ready", flush=True)
+sys.stdin.read()
+"""
+
+
+def test_a_study_goes_on_after_attach_with_the_stored_functions_of_its_agents(tmp_path):
+    store, gate = f"sqlite:///{tmp_path}/lab.db", str(tmp_path / "gate")
+
+    def once_open(study):
+        return slope(2.0) if Path(gate).exists() else None
+
+    with hx.Lab(pool="inline", store=store) as lab:
+        run = lab.start(DAG, run_id="fit")
+        run.wait(30)
+        study = improved(run, experiments=2, agents=[hx.Agent("scout", experiment=once_open)])
+        study.submit(code={"predict": GATED.format(gate=gate)})
+    Path(gate).touch()
+    with hx.Lab(pool="inline", store=store) as lab:
+        (study,) = lab.attach("fit").studies
+        assert study.wait(30).evidence.after == 0
+        assert [e.by for e in study.experiments][1] == "scout"
+
+
+@pytest.mark.process
+def test_another_process_submits_and_a_killed_leader_loses_nothing(tmp_path):
+    store, gate = f"sqlite:///{tmp_path}/lab.db", tmp_path / "gates" / "gate"
+    gate.parent.mkdir()
+    command = [sys.executable, "-c", LEADER, store, str(gate.parent)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as leader:
+        try:
+            assert "ready\n" in leader.stdout
+            with hx.Lab(store=store, leader=False, owner="dana") as lab:
+                (study,) = lab.open_run("fit").studies
+                second = study.submit(**slope(2.5), by="claude").wait(60)
+                scores = [study.experiments[0].score, second.score]
+                study.submit(code={"predict": GATED.format(gate=str(gate))}, by="claude")
+        finally:
+            os.kill(leader.pid, signal.SIGKILL)
+    gate.touch()
+    with hx.Lab(pool="inline", store=store, owner="dana") as lab:
+        (study,) = lab.attach("fit").studies
+        p = study.wait(60)
+        assert [e.score for e in study.experiments] == [*scores, 0]
+        assert (p.evidence.experiment, p.evidence.verdict) == ("e3", "better")
