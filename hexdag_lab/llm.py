@@ -243,7 +243,7 @@ class Votes:
 
 def _evidence(proposal: ProposalView) -> tuple[str, ...]:
     """The evidence for the proposal of a study; other proposals have none."""
-    evidence = getattr(proposal, "evidence", None)
+    evidence = proposal.evidence
     return () if evidence is None else tuple(evidence.lines())
 
 

@@ -424,6 +424,8 @@ def asked_again(proposal: Proposal, change: Changeset, now: Effect) -> tuple[str
 
     Each yes covers what its voter was shown, with some room, or what she has set as its limits."""
     assert proposal.effect is not None
+    if proposal.evidence is not None and now.verbs().items() <= proposal.effect.verbs().items():
+        now = replace(now, losses=proposal.effect.losses, lost=0.0, estimate=None)  # the run went on while it waited
     voted, before = (proposal.changeset, proposal.effect), proposal.effect
     approving = [ballot for ballot in proposal.ballots if ballot.choice is Choice.APPROVE and ballot.present]
     if all(ballot.most_lost is None and ballot.most_cost is None for ballot in approving):

@@ -28,12 +28,13 @@ def change_for(
     shipping: Shipping,
     *,
     parent: str,
-    by: str,
     code: Mapping[str, str],
     params: Mapping[str, Mapping[str, Any]],
     remove: Iterable[str],
 ) -> Changeset:
-    """Return the change from the baseline to an edit of the experiment `parent`. Raises `DagError`, `Refused`."""
+    """Return the change from the baseline to an edit of the experiment `parent`. Raises `DagError`, `Refused`.
+
+    The owner's text has the limits of an agent's, because agents build on it and propose it."""
     study, gone = study_of(state), tuple(remove)
     for name in (*code, *params, *gone):  # the core checks this too, but the editor would complain of something else
         if name in state.dag and name not in study.terms.may_change:
@@ -41,7 +42,7 @@ def change_for(
             raise Refused(f"this study may not change {name}", rule="may-change", fix=fix)
     before = state.dag.apply(study.experiments[parent].change)
     base = _without_dropped_values(before, code)
-    editor = TextEditor(state, shipping, _offered(shipping, study.terms.names), by_owner=by == state.owner, dag=base)
+    editor = TextEditor(state, shipping, _offered(shipping, study.terms.names), by_owner=False, dag=base)
     step = editor.edited(code, params=params, remove=gone)
     dag = base.apply(Changeset(step.base, _shipped(shipping, step), step.edges))
     unused = set(before) - set(state.dag) - {*code} - dag.above(study.terms.objective, *(code.keys() & set(dag)))

@@ -295,7 +295,7 @@ class Study:
             raise refused
         shipping = self._connection.shipping
         try:
-            change = change_for(state, shipping, parent=parent.id, by=who, code=code, params=params, remove=remove)
+            change = change_for(state, shipping, parent=parent.id, code=code, params=params, remove=remove)
         except DagError as error:
             raise Refused(str(error), rule="unfit-code", fix=_FIX) from error
         except OSError as error:
@@ -444,7 +444,7 @@ class Study:
         return screens.bundle(self, repr(self))
 
 
-def _by_node(given: Mapping[Any, Any] | None, what: str) -> dict[str, Any]:
+def _by_node(given: object, what: str) -> dict[str, Any]:
     if given is not None and not isinstance(given, Mapping):
         example = '{"model": "def model(…): …"}' if what == "code" else '{"model": {"depth": 6}}'
         raise Refused(

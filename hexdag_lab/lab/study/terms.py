@@ -8,7 +8,7 @@ import shutil
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from math import isfinite
+from numbers import Real
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -98,10 +98,11 @@ def _check_limits(asked: StudyRequest) -> None:
         raise ValueError(f'best is "min" or "max", not {asked.best!r}')
     if type(asked.experiments) is not int or not 0 < asked.experiments < 10**9:
         raise ValueError(f"experiments must be a whole number, 1 or more, not {asked.experiments!r}")
-    for name, value in (("seconds", asked.seconds), ("timeout", asked.timeout)):
-        if isinstance(value, bool) or not isinstance(value, int | float) or not isfinite(value) or not 0 < value < 1e9:
+    times: dict[str, object] = {"seconds": asked.seconds, "timeout": asked.timeout}
+    for name, value in times.items():
+        if not (isinstance(value, Real) and not isinstance(value, bool) and 0 < float(value) < 1e9):
             raise ValueError(f"{name} must be a number of seconds above 0, not {value!r}")
-    if not isinstance(asked.goal, str) or len(asked.goal) > LONGEST_GOAL:
+    if type(asked.goal) is not str or len(asked.goal) > LONGEST_GOAL:
         raise ValueError(f"goal must be a text of at most {LONGEST_GOAL:,} characters")
 
 

@@ -328,8 +328,8 @@ class _Audit:
         study = study_of(state)
         m = ms.SubmitExperiment(one.at, one.by, one.change, one.parent, one.reason, one.look, event.proof)
         proof = self._signature(event.seq, m, event.at) if one.by in state.seats else "named by the study"
-        outside = barred(state, one.by) or closed(state, bool(one.look))
-        if (outside := outside or overstep(study.terms, state.dag, state.inputs, one.change, one.look)) is not None:
+        changed = overstep(study.terms, state.dag, state.inputs, one.change, one.look)
+        if (outside := barred(state, one.by) or closed(state, bool(one.look)) or changed) is not None:
             self.wrong(event.seq, f"{one.id} is outside of what {study.opening} allows: {outside.message}")
         verb = "looked" if one.look else "experimented"
         self.votes.append(_vote(study.opening, one.by, f"{verb} ({one.id})", event.at, "", proof, event.proof))

@@ -87,7 +87,7 @@ class EffectHandlers:
                 case ef.Forget():
                     await self._pool.forget(run, effect.attempts)
                 case ef.Discard() if isinstance(blobs := self._shipping.blobs, ListedBlobs):
-                    await asyncio.to_thread(lambda: [blobs.remove(name) for name in effect.blobs])
+                    await asyncio.to_thread(_remove, blobs, effect.blobs)
                 case ef.LookUp():
                     await self._look_up(run, effect)
         except Exception:  # a pool is the edge of the world
@@ -133,6 +133,11 @@ class EffectHandlers:
             self._put(run, ms.Failed(time.time(), task.node, task.fence, 0.0, failure_of(error)))
             return None
         return task
+
+
+def _remove(blobs: ListedBlobs, names: Iterable[str]) -> None:
+    for name in names:
+        blobs.remove(name)
 
 
 def only_in_pool(state: RunState) -> list[tuple[str, int]]:

@@ -77,7 +77,7 @@ def test_the_proposal_needs_a_person_under_every_policy_and_never_expires(lab):
     p.vote("dana", "approve")
     assert p.wait(30) == "APPLIED"
     run.wait(30)
-    assert "mean of loss went from" in str(lab.trust("critic").lessons)
+    assert "mean of loss went from" in str(lab.trust("critic"))
 
 
 def test_at_its_limits_a_study_proposes_its_best_if_that_beats_the_baseline(run):

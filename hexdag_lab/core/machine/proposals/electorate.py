@@ -26,8 +26,8 @@ def electorate_of(state: RunState, proposal: Proposal) -> Electorate:
     changeset, effect, raises = proposal.changeset, proposal.effect, proposal.raises
     if not proposal.changes_graph:
         cost = raises.cost or Fraction(0) if raises is not None else Fraction(0)
-        touches = (proposal.steers.node,) if isinstance(proposal.steers, Move) else ()
-        touches = tuple(sorted(proposal.opens.may_change)) if proposal.opens is not None else touches
+        touches = tuple(sorted(proposal.opens.may_change)) if proposal.opens is not None else ()
+        touches += (proposal.steers.node,) if isinstance(proposal.steers, Move) else ()
         return Electorate(seats, proposal.by, state.owner, proposal.at, cost, False, touches, earned)
     new = set(changeset.added)
     additive = new.issuperset(changeset.nodes) and all(down in new for _, down in changeset.edges)

@@ -16,7 +16,7 @@ from ..explain.work import affected_in, current_results, ended_in, records_in
 from ..state import RunState
 
 
-class Measured(NamedTuple):
+class ObjectiveOutcome(NamedTuple):
     """Whether a change kept or improved the objective, and why. `good` is None while nobody has measured that."""
 
     good: bool | None
@@ -29,18 +29,18 @@ def reaches_objective(dag: Dag, change: Changeset, effect: Effect) -> bool:
     return any(dag.nodes[name].metric for name in touched | dag.below(*touched))
 
 
-def measured(state: RunState, proposal: Proposal) -> Measured | None:
+def measured(state: RunState, proposal: Proposal) -> ObjectiveOutcome | None:
     """Compare the objective before and after an applied proposal; None if it has no objective to be judged by."""
     if (evidence := proposal.evidence) is not None:
         held = f", and the holdout was {evidence.verdict}" if evidence.verdict in ("better", "worse") else ""
-        return Measured(evidence.good, _went(evidence.objective, evidence.before, evidence.after) + held)
+        return ObjectiveOutcome(evidence.good, _went(evidence.objective, evidence.before, evidence.after) + held)
     number = proposal.version
     if number is None or number > state.version or not state.versions[number - 1].scored:
         return None
     return _by_run_objective(state, number)
 
 
-def _by_run_objective(state: RunState, number: int) -> Measured | None:
+def _by_run_objective(state: RunState, number: int) -> ObjectiveOutcome | None:
     dag, old = state.versions[number - 1].dag, objective_of(state.versions[number - 2].dag)
     if old is None:
         return None
@@ -50,19 +50,19 @@ def _by_run_objective(state: RunState, number: int) -> Measured | None:
         return None
     new = objective_of(dag)
     if new is None or (new.metric, new.best) != (metric, old.best):
-        return Measured(None)
+        return ObjectiveOutcome(None)
     affected = new.nodes & affected_in(state, number)
     ended = ended_in(state, number, affected)
     if not ended.done:
-        return Measured(None)
+        return ObjectiveOutcome(None)
     made = _values(current_results(dag, records_in(state, number), ended), metric)
     now = new.top({**{name: found for name, found in before.items() if name not in affected}, **made})
     if now is not None and (new.key(now) <= new.key(was) or isclose(now, was)):
-        return Measured(True, _went(metric, was, now))
+        return ObjectiveOutcome(True, _went(metric, was, now))
     failed = {name for name, rec in ended.records.items() if rec.state in (NodeState.FAILED, NodeState.BLOCKED)}
     if affected - made.keys() - failed:  # a result is stale, unreadable, or was replaced before it was there
-        return Measured(None)
-    return Measured(False, f"{metric} could no longer be computed" if now is None else _went(metric, was, now))
+        return ObjectiveOutcome(None)
+    return ObjectiveOutcome(False, f"{metric} could no longer be computed" if now is None else _went(metric, was, now))
 
 
 def _values(records: Mapping[str, NodeRecord], metric: str) -> NodeMetrics:

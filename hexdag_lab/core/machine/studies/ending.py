@@ -121,7 +121,8 @@ def _holdout(step: Step, chosen: ExperimentRecord) -> _Holdout | None:
             whose = "the baseline" if experiment.id == BASELINE else experiment.id
             return found._replace(why=f"The holdout failed for {whose}, in {now.failed.node}: {now.failed.failure}")
         if node not in now.records:
-            return start(step, experiment, now, found.before and found.before.values)
+            start(step, experiment, now, None if found.before is None else found.before.values)
+            return None
         measure = measure_of(step.state, now, node)
         found = found._replace(before=measure) if experiment.id == BASELINE else found._replace(after=measure)
     if found.before is not None and (why := mismatch(node, found.before, found.after)):
@@ -164,8 +165,8 @@ def _evidence(state: RunState, chosen: ExperimentRecord, holdout: _Holdout) -> E
         steps=_steps(study, chosen),
         is_best=chosen.score == top,
         holdout=terms.holdout,
-        holdout_before=holdout.before and holdout.before.mean,
-        holdout_after=holdout.after and holdout.after.mean,
+        holdout_before=None if holdout.before is None else holdout.before.mean,
+        holdout_after=None if holdout.after is None else holdout.after.mean,
         holdout_uses=study.holdouts,
         interval=interval,
         verdict=verdict_of(terms, interval),
@@ -237,6 +238,7 @@ def _drop_losers(step: Step) -> None:
     kept = {one.key: one for id_ in winners for one in _evaluations(step.state, study.experiments[id_])}
     blobs = {name for one in study.evaluations.values() for name in _blobs(one)}
     blobs -= {name for one in kept.values() for name in _blobs(one)}
+    blobs -= {one.preview.sha256 for one in study.experiments.values() if one.preview is not None}
     if len(kept) < len(study.evaluations):
         step.emit(ev.EvaluationsDropped, kept=tuple(sorted(kept)), blobs=tuple(sorted(blobs)))
     if blobs:
@@ -244,6 +246,6 @@ def _drop_losers(step: Step) -> None:
 
 
 def _blobs(evaluation: Evaluation) -> list[str]:
-    """The blobs that only this study has: the sandbox marks the bytes of results with the study's id."""
-    result = evaluation.result
-    return [result.sha256] if result is not None and result.where == "blob" else []
+    """The blobs that only this study has: the sandbox marks their bytes with the study's id. Outputs always stay."""
+    stored = (evaluation.result, evaluation.preview, evaluation.measure.values if evaluation.measure else None)
+    return [kept.sha256 for kept in stored if kept is not None and kept.where == "blob"]

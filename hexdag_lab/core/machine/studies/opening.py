@@ -91,7 +91,8 @@ def _changes(state: RunState, terms: StudyTerms, *, everything: bool) -> Iterato
             yield f"{name} was removed"
         elif dag.nodes[name].digest.hex() != basis.spec or dag.wires(name) != old.wires(name):
             yield f"{name} was changed"
-        elif name not in rerun and basis.attempt != NEVER and not _is_same(nodes[name], basis):
+    for name, basis in terms.basis.items():
+        if name in dag and name not in rerun and basis.attempt != NEVER and not _is_same(nodes[name], basis):
             yield f"{name} has another result"
 
 
