@@ -135,7 +135,7 @@ class Confined(NamedTuple):
     files      further files that this node alone may read
     preload    installed modules that the owner's code imports
     modules    the owner's own modules as JSON: relative path -> text
-    plain      the attempt fails unless its result is plain data
+    plain      the attempt fails unless its result is plain data;  try_plain  it is plain data if it can be
     metric     measure the result: "" the value itself, or else this key or attribute of it; None: do not
     paired     keep the measured sequence;  against  an earlier one, for `Measure.interval`
     look       only the preview and the output are wanted, not the result
@@ -152,3 +152,4 @@ class Confined(NamedTuple):
     paired: bool = False
     against: Kept | None = None
     look: bool = False
+    try_plain: bool = False

@@ -8,7 +8,6 @@ import shutil
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from numbers import Real
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -90,7 +89,7 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
         modules=_stored(connection, _modules(definitions)),
     )
     terms = _with_cuts(view, terms)
-    return replace(terms, warnings=tuple(_warnings(connection, state, terms)))
+    return replace(terms, warnings=tuple(_warnings(connection, view, terms)))
 
 
 def _check_limits(asked: StudyRequest) -> None:
@@ -100,7 +99,7 @@ def _check_limits(asked: StudyRequest) -> None:
         raise ValueError(f"experiments must be a whole number, 1 or more, not {asked.experiments!r}")
     times: dict[str, object] = {"seconds": asked.seconds, "timeout": asked.timeout}
     for name, value in times.items():
-        if not (isinstance(value, Real) and not isinstance(value, bool) and 0 < float(value) < 1e9):
+        if isinstance(value, bool) or not isinstance(value, int | float) or not 0 < value < 1e9:
             raise ValueError(f"{name} must be a number of seconds above 0, not {value!r}")
     if type(asked.goal) is not str or len(asked.goal) > LONGEST_GOAL:
         raise ValueError(f"goal must be a text of at most {LONGEST_GOAL:,} characters")
@@ -188,7 +187,8 @@ def _not_plain(view: RunView, name: str) -> str:
     return ""
 
 
-def _warnings(connection: Connection, state: RunState, terms: StudyTerms) -> Iterator[str]:
+def _warnings(connection: Connection, view: RunView, terms: StudyTerms) -> Iterator[str]:
+    state = view.state
     if connection.leads or connection.shares:
         yield (
             "The study pauses when this kernel or script ends, and goes on after lab.attach(…). "
@@ -201,15 +201,16 @@ def _warnings(connection: Connection, state: RunState, terms: StudyTerms) -> Ite
     if cost := sum(state.dag.nodes[name].cost for name in nodes):
         yield f"Each experiment may cost {float(cost):g}, which the run's budget does not count."
     for name in nodes:
-        yield from _lacking(state, terms, name)
+        yield from _lacking(view, terms, name)
     if terms.sandbox is not None:
         yield from (f"There is no {path}." for path in terms.sandbox.read if not Path(path).expanduser().exists())
         if terms.sandbox.gpu and not (capable(state, {"gpu"}) or shutil.which("nvidia-smi")):
             yield "No GPU was found on this machine, and no worker offers one."
 
 
-def _lacking(state: RunState, terms: StudyTerms, name: str) -> Iterator[str]:
+def _lacking(view: RunView, terms: StudyTerms, name: str) -> Iterator[str]:
     """What a node has in the run, and would lack or give away in an experiment."""
+    state = view.state
     spec, files, sandbox = state.dag.nodes[name], state.nodes[name].files, terms.sandbox
     if not capable(state, spec.requires):
         yield f"{name} needs {listed(sorted(spec.requires))}, and no worker has it."
@@ -217,7 +218,7 @@ def _lacking(state: RunState, terms: StudyTerms, name: str) -> Iterator[str]:
         return
     if "gpu" in spec.requires and not sandbox.gpu:
         yield f"{name} needs a GPU, which the sandbox does not allow: hx.Sandbox(gpu=True)."
-    if name in terms.may_change and files is not None:
+    if files is not None and files.stamps and _meets_changed_code(view, terms, name):
         allowed = [Path(terms.directory, path).expanduser() for path in sandbox.read]
         closed = [path for path in files.paths if not any(map(Path(files.folder, path).is_relative_to, allowed))]
         if closed:
@@ -226,6 +227,12 @@ def _lacking(state: RunState, terms: StudyTerms, name: str) -> Iterator[str]:
         secrets := [part.name or part.module for part in spec.source.definitions if SECRET in part.lacks]
     ):
         yield f"{name} uses {listed(secrets)}, so experiments can read that secret. Move it to a node above."
+
+
+def _meets_changed_code(view: RunView, terms: StudyTerms, name: str) -> bool:
+    """Whether changed code can run in a node's process: as its function, or in an object that it gets."""
+    changed = chain(view.dag, terms.may_change, name) & view.dag.dependencies(name)
+    return name in terms.may_change or any(_not_plain(view, up) for up in changed)
 
 
 def _definitions(dag: Dag, nodes: Iterable[str]) -> list[Definition]:

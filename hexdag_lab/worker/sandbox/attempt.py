@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable
 from dataclasses import replace
 from hashlib import sha256
+from itertools import compress
 from pathlib import Path
 from typing import Any
 
@@ -17,8 +18,10 @@ import numpy as np
 from pydantic_core import from_json
 
 from ...core.base.errors import HexdagError, SchemaError
+from ...core.dag.code_text import SOURCE
 from ...core.machine import messages as ms
 from ...core.runs.attempt import Task
+from ...core.runs.files import NO_FILES, Files, Stamp
 from ...core.runs.sandbox import Measure
 from ...core.runs.surroundings import Surroundings
 from ...core.runs.value import Kept
@@ -33,6 +36,7 @@ from .confine import obstacle
 from .displays import checked_output, checked_preview
 from .exchange import Exchanged, exchange
 from .job import SMALL, Job
+from .libraries import well_known
 from .limits import default_memory
 from .reply import ChildReply, failure_without_reply, reply_of, with_disk_hint
 from .servers import warm_server
@@ -78,6 +82,8 @@ class _ConfinedAttempt:
         self._say, self._world, self._surroundings = say, world, surroundings
         self._environment = {**os.environ, **(surroundings.environment if surroundings else {})}
         self._memory = (self._sandbox.memory if self._sandbox else None) or default_memory()
+        read = (*self._sandbox.read, *self._confined.files) if self._sandbox else ()
+        self._readable = [Path(self._confined.directory, Path(path).expanduser()).absolute() for path in read]
 
     def run(self, code: bytes, wanted: Callable[[], bool]) -> ms.Message:
         """Return the report that ends the attempt."""
@@ -100,15 +106,17 @@ class _ConfinedAttempt:
             return ms.Failed(time.time(), task.node, task.fence, seconds, failure, worker)
         measure, result = self._measure(reply), self._result(reply)
         preview, output = self._display(checked_preview(reply.preview)), self._output(reply.output)
+        files = self._files(reply)
         return ms.Succeeded(
-            time.time(), task.node, task.fence, seconds, result, worker, preview, output=output, measure=measure
+            time.time(), task.node, task.fence, seconds, result, worker, preview, False, files, output, measure
         )
 
     def _exchange(self, job: bytes, wanted: Callable[[], bool]) -> Exchanged:
         # A server may end just when it is asked, and a module that it imports may crash it.
-        for preload in (self._confined.preload, self._confined.preload, ()):
+        imports = (self._confined.preload, well_known(str(self._task.params.get(SOURCE, ""))))
+        for preload, more in (imports, imports, ((), ())):
             server = warm_server(preload, self._environment)
-            got = exchange(server, job, self._task.timeout, self._memory, wanted)
+            got = exchange(server, job, self._task.timeout, self._memory, wanted, more)
             if got.code is None and not got.withdrawn:
                 server.ended.wait(1.0)  # so that the next attempt gets a new one
             if got.pid is not None or got.withdrawn:
@@ -127,7 +135,6 @@ class _ConfinedAttempt:
         )
         modules = self._inline(confined.modules, "the project's modules")
         named = (*sandbox.env, *(_GPU_VARIABLES if sandbox.gpu else ())) if sandbox else self._environment
-        read = (*sandbox.read, *confined.files) if sandbox else ()
         return Job(
             task=task._replace(inputs=inputs, confined=confined._replace(modules=None, against=None)),
             code=code,
@@ -135,7 +142,7 @@ class _ConfinedAttempt:
             environment={name: self._environment[name] for name in named if name in self._environment},
             path=() if sandbox else around.path if around else tuple(sys.path),
             settings=around.settings if around else settings.read(of_main_thread=False),
-            read=tuple(str(Path(confined.directory, Path(path).expanduser()).absolute()) for path in read),
+            read=tuple(map(str, self._readable)),
             hidden=(*(task.site.own if task.site else ()), str(Path(confined.directory, LAB_FOLDER).absolute())),
         )
 
@@ -156,6 +163,18 @@ class _ConfinedAttempt:
         if codec == "json" and not _is_small_json(data):
             raise SchemaError("its process sent a result that is not valid; do not write to descriptors of others")
         return self._stored(codec, data)
+
+    def _files(self, reply: ChildReply) -> Files | None:
+        """The files that the result was made of. The lab will look at them, so the child can name only its own."""
+        site, folder, stamps = self._task.site, self._confined.directory, reply.report.stamps
+        if self._sandbox is not None and not self._readable:
+            return NO_FILES
+        if stamps is None or site is None:
+            return None
+        paths = [Path(os.path.normpath(Path(folder, stamp[0]))) for stamp in stamps]
+        allowed = [self._sandbox is None or any(map(path.is_relative_to, self._readable)) for path in paths]
+        kept = tuple(Stamp(*stamp) for stamp in compress(stamps, allowed))
+        return Files(kept, folder, site.host, site.home) if kept else NO_FILES
 
     def _measure(self, reply: ChildReply) -> Measure | None:
         confined = self._confined

@@ -14,6 +14,7 @@ import sys
 import tempfile
 import traceback
 from contextlib import suppress
+from dataclasses import astuple
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -148,7 +149,9 @@ class _Reply:
             preview.show_more()
         run_code.set(RunCode("", _remember_source))
         world = Services("", self._blobs.__getitem__, self._keep, _no_graph, lambda work: None, hold=self._hold)
-        task = self._job.task._replace(timeout=None, durable=False, in_notebook=True, site=None, files=())
+        task = self._job.task._replace(timeout=None, durable=False, in_notebook=True)
+        if self._confined.sandbox is not None and not self._job.read:  # there is no file to watch
+            task = task._replace(site=None, files=())
         execute(task, self._job.code, {}, self._hear, world)
 
     def _keep(self, data: bytes) -> str:
@@ -164,7 +167,7 @@ class _Reply:
                 self._report["number"] = numbers
             else:
                 self._numbers = numbers.tobytes()
-        self._report["codec"], self._result = _encoded(None if self._confined.look else value, self._confined.plain)
+        self._report["codec"], self._result = _encoded(None if self._confined.look else value, self._confined)
         if len(self._result) > MOST_RESULT:
             text = f"its result has {len(self._result) / GB:.1f} GB, and a study takes at most {MOST_RESULT // GB} GB"
             raise SchemaError(f"{text}; return less data")
@@ -174,6 +177,8 @@ class _Reply:
         match message:
             case ms.Succeeded():
                 self._report |= {"end": "succeeded", "seconds": message.seconds}
+                if message.files is not None:
+                    self._report["stamps"] = [astuple(stamp) for stamp in message.files.stamps]
                 self._preview, self._output = message.preview, message.output
             case ms.Skipped():
                 self._report = {"end": "skipped", "seconds": message.seconds, "message": message.why}
@@ -192,15 +197,16 @@ class _Reply:
             file.writelines([struct.pack(SIZES, *map(len, parts)), *parts])
 
 
-def _encoded(value: Any, only_plain: bool) -> tuple[str, bytes]:
+def _encoded(value: Any, confined: Confined) -> tuple[str, bytes]:
+    """A pickle keeps a frame's layout in memory, on which the last digits of a score can depend."""
     data = values.as_json(value)
     if data is not None and len(data) <= SMALL:
         return "json", data
-    try:
+    if confined.plain:
         return "plain", plain.dumps(value)
-    except plain.NotPlain:
-        if only_plain:
-            raise
+    with suppress(plain.NotPlain):
+        if confined.try_plain:
+            return "plain", plain.dumps(value)
     return "pickle", values.pickled(value)
 
 

@@ -7,7 +7,7 @@ import json
 import selectors
 import socket
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 
@@ -45,12 +45,19 @@ class Exchanged:
 
 
 def exchange(
-    server: WarmServer, job: bytes, seconds: float | None, memory: int, wanted: Callable[[], bool]
+    server: WarmServer,
+    job: bytes,
+    seconds: float | None,
+    memory: int,
+    wanted: Callable[[], bool],
+    imports: Sequence[str] = (),
 ) -> Exchanged:
-    """Run a job. The child is killed as soon as `wanted` returns False. Afterwards no process or file of it is left."""
+    """Run a job. The child is killed as soon as `wanted` returns False. Afterwards no process or file of it is left.
+
+    The server first imports the modules `imports`, so that later attempts have them at once."""
     with ExitStack() as stack:
         pairs = [tuple(map(stack.enter_context, socket.socketpair())) for _ in range(DESCRIPTORS)]
-        server.request(seconds, memory, [theirs.fileno() for _, theirs in pairs])
+        server.request(seconds, memory, imports, [theirs.fileno() for _, theirs in pairs])
         for ours, theirs in pairs:
             theirs.close()
             ours.setblocking(False)

@@ -6,6 +6,7 @@ import ctypes
 import mmap
 import multiprocessing
 import random
+import re
 import sys
 from collections.abc import Iterable
 from contextlib import suppress
@@ -15,6 +16,19 @@ from typing import Any
 from ..cell.imports import on_import
 
 _semaphores: list[object] = []  # never freed, because `SemLock` would close them as named ones
+
+#: Libraries that take seconds to import, and do nothing else then. The server is not confined, so proposed code
+#: cannot make it import anything but these and their public subpackages.
+_WELL_KNOWN = r"numpy|pandas|scipy|sklearn|statsmodels|matplotlib|seaborn|xgboost|lightgbm"
+_IMPORT = re.compile(rf"^[ \t]*(?:from|import)[ \t]+((?:{_WELL_KNOWN})(?:\.[a-z][a-z_]{{0,30}})?)\b", re.MULTILINE)
+_NOT_LIBRARY = ("test", "tests", "testing", "conftest", "setup", "distutils", "experimental", "f2py")
+MOST_IMPORTS = 20
+
+
+def well_known(source: str) -> tuple[str, ...]:
+    """Return the modules in a text's imports that the server may import for it."""
+    names = dict.fromkeys(_IMPORT.findall(source))
+    return tuple(name for name in names if name.rpartition(".")[2] not in _NOT_LIBRARY)[:MOST_IMPORTS]
 
 
 def warm_up(preload: Iterable[str]) -> None:

@@ -12,6 +12,7 @@ from typing import Annotated, Literal, NamedTuple
 
 from pydantic import Field
 
+from ...core.runs.files import StampKind
 from ...core.runs.run import Failure
 from ...core.runs.sandbox import GB, Sandbox, size_in_words
 from ..failures import FRAME, MAX_DETAIL, MAX_DETAILS, MAX_MESSAGE, MAX_TRACE
@@ -39,6 +40,7 @@ class ChildReport(Checked):
     """How a child says that its attempt has ended.
 
     `message` is the reason of a failure or of a skip. `number` is the score, unless that is a sequence with `index`.
+    `stamps` are those of the files that it has read; None if they were not watched.
     """
 
     end: Literal["succeeded", "failed", "skipped"]
@@ -51,6 +53,7 @@ class ChildReport(Checked):
     trace: SafeText = ""
     types: tuple[str, ...] = ()
     notes: tuple[SafeText, ...] = ()
+    stamps: tuple[tuple[SafeText, SafeText, SafeText, StampKind], ...] | None = None
 
     def failure(self, sandbox: Sandbox | None) -> Failure:
         """Return its failure, with the fix if the sandbox is the cause."""

@@ -91,7 +91,10 @@ class _ForkServer:
         request, descriptors, *_ = socket.recv_fds(self._requests, struct.calcsize(REQUEST), DESCRIPTORS)
         if not request:
             return False
-        seconds, memory = struct.unpack(REQUEST, request)
+        seconds, memory, imports = struct.unpack(REQUEST, request)
+        if new := [name for name in imports.rstrip(b"\0").decode().split() if name not in sys.modules]:
+            libraries.warm_up(new)
+            gc.freeze()
         control, server = socket.socket(fileno=descriptors[0]), os.getpid()
         with warnings.catch_warnings(action="ignore"):  # about the threads of BLAS, which handles forks
             pid = os.fork()

@@ -18,7 +18,7 @@ from pathlib import Path
 from .access import is_installation
 from .confine import command
 
-REQUEST = "dQ"  #: the seconds (0: no limit) and the bytes of memory of an attempt
+REQUEST = "dQ1024s"  #: the seconds (0: no limit) and the bytes of memory of an attempt, and modules to import first
 DESCRIPTORS = 4  #: of a request: to the server, to the child, and the child's stdout and stderr
 PREFIX = "hexdag-sandbox-"
 #: the variables that Python and numerical libraries read when they start
@@ -59,10 +59,11 @@ class WarmServer:
         self.ended = threading.Event()
         threading.Thread(target=self._reap, name="hexdag-sandbox", daemon=True).start()
 
-    def request(self, seconds: float | None, memory: int, descriptors: Sequence[int]) -> None:
+    def request(self, seconds: float | None, memory: int, imports: Sequence[str], descriptors: Sequence[int]) -> None:
         """Ask for a child. If the server has ended, the descriptors stay silent."""
+        request = struct.pack(REQUEST, seconds or 0.0, memory, " ".join(imports).encode())
         with self._lock, suppress(OSError):
-            socket.send_fds(self._requests, [struct.pack(REQUEST, seconds or 0.0, memory)], descriptors)
+            socket.send_fds(self._requests, [request], descriptors)
 
     def _reap(self) -> None:
         self.process.wait()

@@ -194,3 +194,16 @@ def test_objects_stay_in_quarantine_until_they_are_approved_and_losers_are_delet
         assert mark.exists()
         blobs = connection.shipping.blobs
     assert sorted(blobs.has(kept.sha256) for kept in made) == [False, True]
+
+
+def test_a_result_that_is_taken_over_knows_its_files(run, tmp_path):
+    file = tmp_path / "slope.txt"
+    file.write_text("3")
+    study = improved(run, sandbox=hx.Sandbox(read=[tmp_path]))
+    code = f"def predict(features):\n    return [float(open({str(file)!r}).read()) * x for x in features]\n"
+    assert study.submit(code={"predict": code}).wait(30).score == 0
+    study.propose().vote("dana", "approve")
+    run.wait(30)
+    assert run.stale == {}
+    file.write_text("4")
+    assert list(run.stale) == ["predict"]

@@ -15,9 +15,11 @@ import sklearn
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.runs.files import NO_FILES
 from hexdag_lab.worker.failures import with_sources
 from hexdag_lab.worker.sandbox.child import CHANNEL
 from hexdag_lab.worker.sandbox.job import SIZES
+from hexdag_lab.worker.sandbox.libraries import well_known
 from hexdag_lab.worker.surroundings.process import here
 from tests.worker.sandbox.confined import LIBRARIES, MARKS, Reported, confined, modules
 
@@ -69,7 +71,7 @@ def test_a_node_behaves_as_ever() -> None:
 
     reported = confined(collects, {"first": 2}, params={"scale": 3}, fence=-7)
     assert [(type(m), m.node, m.fence) for m in reported.said] == [(ms.Started, "n", -7), (ms.Succeeded, "n", -7)]
-    assert (reported.value, reported.succeeded.files) == (6, None)
+    assert (reported.value, reported.succeeded.files) == (6, NO_FILES)
     assert reported.read(reported.succeeded.preview)["curves"] == {"loss": [[1.0, 0.5]]}
     assert confined(lambda: 1, when=lambda: False).said[-1].why == "its condition is false"
 
@@ -85,7 +87,7 @@ def test_a_node_of_a_study_cannot_talk_to_the_lab(fn: Any) -> None:
     ("value", "codec"), [([1, "a"], "json"), ((1, 2), "plain"), (["a" * 3000], "plain"), ([Path("a" * 3000)], "pickle")]
 )
 def test_a_result_has_the_simplest_codec_and_a_large_one_is_a_blob_of_its_study(value: Any, codec: str) -> None:
-    one, other = (confined(lambda x: x, {"x": value}, study=study) for study in ("one", "other"))
+    one, other = (confined(lambda x: x, {"x": value}, study=study, try_plain=True) for study in ("one", "other"))
     result = one.succeeded.result
     assert (result.codec, one.value, other.value) == (codec, value, value)
     assert (result.where == "blob") == (result.sha256 != other.succeeded.result.sha256) == (len(str(value)) > 2048)
@@ -137,3 +139,14 @@ def test_a_forged_traceback_does_not_make_the_lab_read_a_file(tmp_path: Path) ->
     trace = f'  File "{secret}", line 1, in f\n'
     assert "dummy secret" in with_sources(trace)
     assert "dummy secret" not in with_sources(forged({"end": "failed", "trace": trace}).failure.trace)
+
+
+def test_between_changed_nodes_a_result_keeps_its_layout_in_memory() -> None:
+    assert confined(lambda: (1, 2)).succeeded.result.codec == "pickle"
+
+
+def test_the_server_imports_only_well_known_libraries_for_proposed_code() -> None:
+    text = (
+        "import antigravity\nimport numpy.f2py\ndef f():\n    from sklearn.ensemble._forest import x"
+    )
+    assert well_known(text) == ("numpy", "sklearn.ensemble")

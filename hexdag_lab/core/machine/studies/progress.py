@@ -121,9 +121,15 @@ def task_for(
         paired=name == terms.holdout,
         against=against if name == terms.holdout else None,
         look=name == experiment.look,
+        try_plain=any(_reads_files(state, down) for down in found.dag.dependents(name)),
     )
     timeout = left if spec.timeout is None else min(left, spec.timeout)
     return task._replace(confined=confined, timeout=timeout, shares=False, durable=True, runs=None)
+
+
+def _reads_files(state: RunState, name: str) -> bool:
+    files = state.nodes[name].files if name in state.nodes else None
+    return files is not None and bool(files.stamps)
 
 
 def _own_files(state: RunState, found: Progress, name: str) -> tuple[str, ...]:
