@@ -221,6 +221,7 @@ class Study:
             >>> study.submit(code={"model": source}, params={"model": {"depth": 6}}, reason="boosted trees")
         """
         texts, values = _by_node(code, "code"), _by_node(params, "params")
+        texts = {name: text.lstrip("\n") if isinstance(text, str) else text for name, text in texts.items()}
         gone = names_of([remove] if isinstance(remove, str) else remove)
         if not (texts or values or gone):
             raise Refused("this experiment changes nothing", rule="no-change", fix="give code=, params= or remove=")
