@@ -636,7 +636,7 @@ class Run:
         if not isinstance(sandbox, Sandbox | bool):
             raise TypeError(f"sandbox must be hx.Sandbox(…), True or False, not {sandbox!r}")
         if live_graph_of(self._connection, self.id) is not None and in_cell():
-            wait(self.feed, lambda state: not state.left, None, people_only)  # the cells above may still be running
+            wait(self.feed, _has_no_work, None, people_only)  # the cells above may still be running
         asked = StudyRequest(
             objective=composed(node_name(objective)),
             may_change=tuple(dict.fromkeys(names_of([may_change] if isinstance(may_change, str) else may_change))),
@@ -1228,6 +1228,10 @@ def _text_of(spec: NodeSpec) -> dict[str, Any]:
 
 def _rests(state: RunState) -> bool:
     return state.resting
+
+
+def _has_no_work(state: RunState) -> bool:
+    return not state.left or state.status is not RunStatus.RUNNING
 
 
 def _has_all(state: RunState) -> bool:

@@ -9,6 +9,7 @@ from ..runs.sandbox import Measure, Sandbox
 from ..runs.value import Kept
 
 MARK = "~"  #: between the id of a run and the number of its study; no run's own id has it
+MEAN_OF = "mean of "  #: begins the name of a score that is the mean of a sequence
 
 
 def study_id(run: str, number: int) -> str:
@@ -84,7 +85,7 @@ class StudyTerms:
     def label(self) -> str:
         """The name of the score: "evaluate.rmse", or "mean of score" for a sequence."""
         name = f"{self.objective}.{self.metric}" if self.metric else self.objective
-        return name if self.baseline.count is None else f"mean of {name}"
+        return name if self.baseline.count is None else MEAN_OF + name
 
     def gain(self, before: float, after: float) -> float:
         """Return by how much one score is better than an earlier one; negative if it is worse."""

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from ...core.machine.explain.objective import objective_in
 from ...core.machine.explain.work import affected_in, current_results, ended_in, records_in, started_in
-from ...core.runs.metrics import Ranking, function_of, objective_of, rankings
+from ...core.runs.metrics import Ranking, function_of, rankings
 from ...core.runs.run import NodeRecord
 from ...core.runs.value import Kept
+from ...core.votes.study import MEAN_OF
 from .results_shown import Receipt
 from .run_view import RunView, preview_in
 
@@ -17,11 +19,16 @@ def receipt(view: RunView, number: int) -> Receipt:
     """Return the receipt of the change that made version `number`."""
     state = view.state
     dag, old = state.versions[number - 1].dag, state.versions[number - 2].dag
-    affected, objective = affected_in(state, number), objective_of(dag)
+    affected, objective = affected_in(state, number), objective_in(state, dag, number)
     ran = started_in(state, number) & affected
     ended = ended_in(state, number, ran | (affected & objective.nodes) if objective else affected)
     cost = float(sum(dag.nodes[name].cost for name in ran))
     seconds = sum(rec.seconds for name, rec in ended.records.items() if name in ran)
+    evidence = state.proposals[state.versions[number - 1].proposal or ""].evidence
+    if evidence is not None and evidence.objective.startswith(MEAN_OF):  # a sequence has no metric in its preview
+        return Receipt(
+            ended.done, cost, seconds, evidence.objective, evidence.before, evidence.after, evidence.objective
+        )
     made = _metrics(view, current_results(dag, records_in(state, number), ended))
 
     # Nodes that the change does not affect count as they were before it, so that it gets no credit for other work.
@@ -76,7 +83,7 @@ class VersionScores:
         if number in self._fixed and number < state.version:
             return self._fixed[number]
         dag = state.versions[number - 1].dag
-        objective = objective_of(dag)
+        objective = objective_in(state, dag, number + 1)
         ended = ended_in(state, number, objective.nodes if objective else ())
         results = current_results(dag, records_in(state, number), ended)
         found = {name: self._metrics(view, name, rec) for name, rec in results.items()}

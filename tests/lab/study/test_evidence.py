@@ -8,6 +8,7 @@ from scipy import stats
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine import events as ev
+from hexdag_lab.core.machine.explain.review import objective_note
 from hexdag_lab.lab.lab import connection_of
 from tests.lab.study.conftest import DAG, FOREVER, improved, slope
 
@@ -43,6 +44,7 @@ def test_one_proposal_comes_with_its_evidence(run, study):
     assert (evidence.verdict, evidence.holdout_uses) == ("better", 3)
     assert evidence.holdout_after == pytest.approx(sum(after) / len(after))
     assert p.evidence == evidence
+    assert (p.receipt.metric, p.receipt.after) == ("mean of loss", evidence.after)
 
 
 @pytest.mark.parametrize(
@@ -207,3 +209,29 @@ def test_a_result_that_is_taken_over_knows_its_files(run, tmp_path):
     assert run.stale == {}
     file.write_text("4")
     assert list(run.stale) == ["predict"]
+
+
+def test_a_study_names_the_objective_of_a_run_that_has_none(lab):
+    @hx.node
+    def guess(value: float = 5.0):
+        return value
+
+    @hx.node
+    def judge(guess, truth: float = 1.0):
+        return {"off": abs(guess - truth), "count": 1}
+
+    run = lab.start(hx.Dag.of(guess, judge))
+    run.wait(30)
+    earlier = run.set_params("guess", {"value": 4.0})
+    run.wait(30)
+    run.improve("judge.off", best="min", may_change=["guess"]).stop()
+    later = run.set_params("guess", {"value": 3.0})
+    run.wait(30)
+    assert (earlier.receipt.metric, later.receipt.metric, later.receipt.before, later.receipt.after) == (
+        "",
+        "off",
+        3,
+        2,
+    )
+    moved = run.set_params("judge", {"truth": 3.0})
+    assert "Changes the objective" in objective_note(run.state, run.state.proposals[moved.id]).text

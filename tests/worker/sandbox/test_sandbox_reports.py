@@ -146,7 +146,5 @@ def test_between_changed_nodes_a_result_keeps_its_layout_in_memory() -> None:
 
 
 def test_the_server_imports_only_well_known_libraries_for_proposed_code() -> None:
-    text = (
-        "import antigravity\nimport numpy.f2py\ndef f():\n    from sklearn.ensemble._forest import x"
-    )
+    text = "import antigravity\nimport numpy.f2py\ndef f():\n    from sklearn.ensemble._forest import x"
     assert well_known(text) == ("numpy", "sklearn.ensemble")

@@ -17,6 +17,7 @@ from ...runs.inputs import readers
 from ...runs.metrics import Ranking, objective_of
 from ...votes.proposal import Proposal
 from ..state import RunState
+from .objective import objective_in
 
 _MODEL = re.compile(
     r"model|predict|classif|regress|estimator|forecast|(?<![a-z])(fit|fitted|trained|pred|preds)(?![a-z])"
@@ -59,10 +60,10 @@ def set_by_hand(change: Changeset) -> tuple[str, ...]:
 def objective_note(state: RunState, proposal: Proposal) -> ObjectiveNote | None:
     """Say how a proposal touches the objective or the nodes that it is computed on; None if it does not."""
     dag, change = _graph_before(state, proposal), proposal.changeset
-    objective = objective_of(dag)
+    objective = objective_in(state, dag, proposal.base + 1)
     if objective is None:
         return None
-    if text := _other_objective(dag, change, objective):
+    if text := _other_objective(state, dag, change, objective):
         return ObjectiveNote(text, warns=True)
     touched = {*change.nodes, *(down for _, down in change.edges), *set_by_hand(change)}
     touched |= readers(dag, state.inputs, change).keys()
@@ -82,14 +83,14 @@ def objective_note(state: RunState, proposal: Proposal) -> ObjectiveNote | None:
     return None
 
 
-def _other_objective(dag: Dag, change: Changeset, old: Ranking) -> str:
+def _other_objective(state: RunState, dag: Dag, change: Changeset, old: Ranking) -> str:
     """The sentence for a change that names another objective, or leaves the run without one."""
     if not any(spec.metric for spec in _new_specs(change)) and old.nodes.isdisjoint(change.nodes):
         return ""
     rebased = change.rebase(dag)
     if isinstance(rebased, Conflict) or rebased.target is None:
         return ""
-    new = objective_of(rebased.target)
+    new = objective_in(state, rebased.target) if objective_of(dag) is None else objective_of(rebased.target)
     if new is None:
         return f"Removes the objective: the run is no longer scored by {old.metric}."
     if (new.metric, new.best) != (old.metric, old.best):

@@ -158,7 +158,7 @@ def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: 
     step.emit(
         ev.VersionCommitted, version=step.state.version + 1, changeset=rebased, proposal=proposal.id, by=proposal.by,
         reason=proposal.reason, restarted=effect.restart, rerun=effect.rerun,
-        scored=bool(proposal.ballots) and reaches_objective(step.state.dag, rebased, effect),
+        scored=bool(proposal.ballots) and reaches_objective(step.state, rebased, effect),
     )  # fmt: skip
     step.act(ef.Publish(step.state.version, rebased))
     take_over(step, proposal)

@@ -7,11 +7,11 @@ from math import isclose
 from typing import NamedTuple
 
 from ...dag.changeset import Changeset
-from ...dag.dag import Dag
-from ...runs.metrics import NodeMetrics, objective_of
+from ...runs.metrics import NodeMetrics
 from ...runs.result_metrics import journaled_metric
 from ...runs.run import NodeRecord, NodeState
 from ...votes.proposal import Effect, Proposal
+from ..explain.objective import objective_in
 from ..explain.work import affected_in, current_results, ended_in, records_in
 from ..state import RunState
 
@@ -23,10 +23,12 @@ class ObjectiveOutcome(NamedTuple):
     why: str = ""
 
 
-def reaches_objective(dag: Dag, change: Changeset, effect: Effect) -> bool:
-    """Whether a change can make the objective of a graph worse. One that only adds candidates cannot."""
+def reaches_objective(state: RunState, change: Changeset, effect: Effect) -> bool:
+    """Whether a change can make the objective of a run worse. One that only adds candidates cannot."""
+    dag, objective = state.dag, objective_in(state, state.dag)
     touched = {name for name in (*change.touches, *effect.verbs()) if name in dag}
-    return any(dag.nodes[name].metric for name in touched | dag.below(*touched))
+    judges = () if objective is None else objective.nodes
+    return any(dag.nodes[name].metric or name in judges for name in touched | dag.below(*touched))
 
 
 def measured(state: RunState, proposal: Proposal) -> ObjectiveOutcome | None:
@@ -41,14 +43,14 @@ def measured(state: RunState, proposal: Proposal) -> ObjectiveOutcome | None:
 
 
 def _by_run_objective(state: RunState, number: int) -> ObjectiveOutcome | None:
-    dag, old = state.versions[number - 1].dag, objective_of(state.versions[number - 2].dag)
+    dag, old = state.versions[number - 1].dag, objective_in(state, state.versions[number - 2].dag, number)
     if old is None:
         return None
     earlier, metric = records_in(state, number - 1), old.metric
     before = _values({name: earlier[name] for name in old.nodes}, metric)
     if (was := old.top(before)) is None:
         return None
-    new = objective_of(dag)
+    new = objective_in(state, dag, number)
     if new is None or (new.metric, new.best) != (metric, old.best):
         return ObjectiveOutcome(None)
     affected = new.nodes & affected_in(state, number)
