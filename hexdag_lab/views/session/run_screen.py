@@ -109,6 +109,7 @@ class RunScreen:
         head = run_panel.header(state, found, self._viewer, self._seconds_left(moment))
         events = self.run.feed.events
         head["time"] = [events[0].at, self.run.feed.state.at] if len(events) else [0, 0]
+        head["versions"] = [{"number": v.number, "at": v.at} for v in self.run.feed.state.versions]  # later ones, too
         head["past"] = None if moment.live else state.at
         if not whole:
             return {"run": head}

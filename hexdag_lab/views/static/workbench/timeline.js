@@ -2,7 +2,7 @@
 
 import { html } from "htm/preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { clock, duration, now } from "./format.js";
+import { duration, now } from "./format.js";
 import { timeMarks } from "../graph/paint.js";
 import { Empty } from "./parts.js";
 
@@ -85,19 +85,4 @@ function paintSpans(canvas, pane, chosen) {
     }
   });
   return placed;
-}
-
-// The time of a run with its versions as marks: drag to look at an earlier moment, click a version to see it.
-export function Moments({ run, go }) {
-  const [first, last] = run.time, length = last - first || 1, at = run.past ?? last;
-  if (last <= first) return null;
-  const shown = (value) => (value >= 1000 ? null : first + value / 1000 * length);
-  const marks = run.versions.filter((version, k) => k === 0 || version.at > first);
-  return html`<div class="moments"><div class="scale">
-      <input type="range" min="0" max="1000" value=${Math.round((at - first) / length * 1000)} aria-label="Time" aria-valuetext=${run.past ? `as of ${clock(run.past)}` : "now"}
-        onInput=${(event) => go({ past: shown(Number(event.target.value)) })} />
-      ${marks.map((version) => html`<button type="button" key=${version.number} class="version" style=${`left:calc(10px + (100% - 20px) * ${(version.at - first) / length})`}
-        title=${`Look at version ${version.number}, ${clock(version.at)}`} onClick=${() => go({ past: version.number === run.version ? null : version.at })}><span>v${version.number}</span></button>`)}</div>
-    <span class="dim">${clock(first)} – ${run.past ? clock(run.past) : run.resting ? clock(last) : "now"}</span>
-    ${run.past && html`<button type="button" class="primary" onClick=${() => go({ past: null })}>Back to now</button>`}</div>`;
 }

@@ -5,6 +5,8 @@ import { html, render as paint } from "htm/preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { render as graphWidget } from "../graph/graph.js";
 import { isDark } from "../graph/theme.js";
+import { Icon } from "../pages/icons.js";
+import { Moments } from "../pages/moments.js";
 import SOURCE_STYLE from "../source.css";
 import MARKUP_STYLE from "../style.css";
 import { Card, Question } from "./card.js";
@@ -14,10 +16,9 @@ import { Agents, Compare, Decide, Drafts, Runs, Workers } from "./pages.js";
 import { Pane } from "./panes.js";
 import { Chip, Empty, NoRuns, Tabs, Twice } from "./parts.js";
 import { restoreSources, scrolledThrough } from "./source.js";
-import { Moments } from "./timeline.js";
 import STYLE from "./workbench.css";
 
-const ICONS = { Decide: "✓", Run: "◫", Runs: "≣", Compare: "⇄", Agents: "◎", Workers: "▤", Drafts: "✎" };
+const PAGES = ["Decide", "Run", "Runs", "Compare", "Agents", "Workers", "Drafts"]; // each has an icon in pages/icons.js
 const SEARCH_AFTER = 250; // milliseconds after the last key until the server searches as well
 
 const sent = { model: null, count: 0, latest: [] };
@@ -160,7 +161,7 @@ function App({ bench }) {
   const acts = (message) => bench.acts(message), go = (change) => bench.go(change), told = bench.gone || notice || me.warning;
   const note = told && html`<p class="notice" role="alert">${told}</p>`;
   if (me.cell) return html`${note}<${Run} bench=${bench} parts=${parts} />`;
-  const pages = Object.keys(ICONS).filter((page) => page !== "Drafts" || nav?.drafts || place.page === "Drafts");
+  const pages = PAGES.filter((page) => page !== "Drafts" || nav?.drafts || place.page === "Drafts");
   const data = parts[place.page.toLowerCase()], loading = html`<main class="page"><${Empty}>Loading …<//></main>`;
   const shown = {
     Decide: () => html`<${Decide} data=${data} acts=${acts} go=${go} />${data.cards.length > 0 && me.keys && html`<${Keys} bench=${bench} />`}`, Runs: () => html`<${Runs} data=${data} go=${go} />`,
@@ -169,7 +170,7 @@ function App({ bench }) {
   };
   return html`<nav aria-label="Pages">${pages.map((page) => html`<button type="button" key=${page} aria-current=${place.page === page ? "page" : undefined}
       aria-label=${page === "Decide" && nav?.waiting > 0 ? `${page}, ${nav.waiting} waiting` : page} onClick=${() => go({ page })}>
-      <i aria-hidden="true">${ICONS[page]}</i>${page}${page === "Decide" && nav?.waiting > 0 && html`<b class="badge">${nav.waiting}</b>`}</button>`)}
+      <${Icon} name=${page} size=${20} />${page}${page === "Decide" && nav?.waiting > 0 && html`<b class="badge">${nav.waiting}</b>`}</button>`)}
       <small class="dim" title=${`Saved data survives ${me.survives}.`}>${me.who}</small></nav>
     <div class="shown">${note}${place.page === "Run" ? html`<${Run} bench=${bench} parts=${parts} />` : data?.none === true ? html`<main class="page"><h2>${place.page}</h2><${NoRuns} /></main>` : data ? shown[place.page]() : loading}</div>`;
 }
