@@ -53,7 +53,7 @@ class Evidence:
         holdout_uses: How often the holdout has been computed, also by the run itself and by earlier studies.
         interval: The paired 95 % interval of the holdout's after minus before; None without a verdict.
         verdict: "better", "worse" or "unclear" by that interval, or else "unchecked".
-        why: Why the verdict is "unchecked".
+        why: Why the verdict is "unchecked", or "unclear" although the interval excludes 0.
         isolated: Whether the objective got only plain data from changed code. This says nothing about leaks.
         confined: Whether the experiments ran in a sandbox.
         cuts: What is not isolated, and the cut that would fix it.
@@ -104,7 +104,8 @@ class Evidence:
             said.append(f"Verdict: {self.verdict}. {self.why}")
         else:
             low, high = (number(end, signed=True) for end in self.interval)
-            said.append(f"Verdict: {self.verdict}. The 95 % interval of the holdout's change is {low} to {high}.")
+            interval = f"The 95 % interval of the holdout's change is {low} to {high}."
+            said.append(f"Verdict: {self.verdict}. {interval} {self.why}".rstrip())
         if self.isolated:
             said.append("Isolated: the objective got only plain data from changed code. Check the diff for leaks.")
         said += [*self.cuts, *(() if self.confined else (UNCONFINED,))]

@@ -2,6 +2,7 @@
 
 import time
 from pathlib import Path
+from random import Random
 
 import pytest
 from scipy import stats
@@ -235,3 +236,42 @@ def test_a_study_names_the_objective_of_a_run_that_has_none(lab):
     )
     moved = run.set_params("judge", {"truth": 3.0})
     assert "Changes the objective" in objective_note(run.state, run.state.proposals[moved.id]).text
+
+
+@hx.node
+def noisy(scale: float = 1.0, seed: int = 1):
+    """Close to the truth."""
+    noise = Random(seed).random() * scale
+    return [noise] * 4
+
+
+@hx.node
+def zeros():
+    return [0.0] * 4
+
+
+@hx.node
+def off(noisy, zeros):
+    return [abs(a - b) for a, b in zip(noisy, zeros, strict=True)]
+
+
+NOISY = "def noisy(scale=1.0):\n    noise = Random({}).random() * scale\n    return [noise] * 4\n"
+
+
+@pytest.mark.parametrize(
+    ("change", "verdict"),
+    [
+        ({"params": {"noisy": {"seed": 31}}}, "unclear"),
+        ({"code": {"noisy": NOISY.format(31)}}, "unclear"),
+        ({"params": {"noisy": {"seed": 31, "scale": 0.5}}}, "better"),
+        ({"code": {"noisy": NOISY.format(31).replace("1.0", "0.5")}}, "better"),
+    ],
+)
+def test_a_lucky_seed_is_not_better(lab, change, verdict):
+    run = lab.start(hx.Dag.of(noisy, zeros, off, off.as_node("later")))
+    run.wait(30)
+    study = run.improve("off", best="min", may_change=["noisy"], holdout="later")
+    study.submit(**change).wait(30)
+    evidence = study.propose().evidence
+    assert (evidence.verdict, evidence.interval[1] < 0) == (verdict, True)
+    assert ("Only a seed differs" in str(evidence)) is (verdict == "unclear")

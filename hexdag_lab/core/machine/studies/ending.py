@@ -23,6 +23,7 @@ from .evolve_studies import study_of
 from .experiments import barred, mismatch, start, take_back
 from .progress import measure_of, progress
 from .scope import holdout_counts
+from .seeds import only_seeds
 from .state import StudyState
 
 THE_STUDY = "study"  #: the proposer, if people wrote all the experiments; they may then vote on it
@@ -154,6 +155,9 @@ def _evidence(state: RunState, chosen: ExperimentRecord, holdout: _Holdout) -> E
     assert chosen.score is not None
     why = holdout.why or unchecked(state, terms, holdout.before)
     interval = None if why else _interval(holdout)
+    verdict = verdict_of(terms, interval)
+    if verdict == "better" and only_seeds(state.dag, chosen.change):
+        verdict, why = "unclear", "Only a seed differs, and a lucky seed is no better method."
     return Evidence(
         study=terms.id,
         experiment=chosen.id,
@@ -169,7 +173,7 @@ def _evidence(state: RunState, chosen: ExperimentRecord, holdout: _Holdout) -> E
         holdout_after=None if holdout.after is None else holdout.after.mean,
         holdout_uses=study.holdouts,
         interval=interval,
-        verdict=verdict_of(terms, interval),
+        verdict=verdict,
         why=why or ("" if interval else "The holdout gave no interval."),
         isolated=terms.isolated,
         confined=terms.sandbox is not None,
