@@ -12,12 +12,13 @@ from dataclasses import replace
 from typing import Any
 
 from ..core.base.frozen import FrozenDict
+from ..core.base.persistent.overlay import Overlay
 from ..core.machine import events as ev
 from ..core.machine.explain.story import story
 from ..core.machine.explain.why import why
-from ..core.runs.run import NodeState
+from ..core.runs.run import Failure, NodeState
 from ..lab import Run
-from ..runtime.publish.run_view import Read
+from ..runtime.publish.run_view import Read, RunView
 from ..worker.metrics import VALUE
 from ..worker.results.preview import TEXT, Preview, parts_of
 
@@ -29,6 +30,7 @@ _METRIC = re.compile(
 )
 _NAME = re.compile(r"[^\W\d][\w./@-]*")
 _SPLIT = re.compile(r"train|training|val|valid|validation|dev|eval|test|holdout|metrics|scores")
+HIDDEN = "hidden until the study has ended"
 _CONSTANTS = ("True", "False", "None", "nan", "inf", "-inf")
 
 
@@ -38,11 +40,21 @@ class AssistantView:
     Args:
         run: The run.
         rows: Whether the assistant may see the data in results.
+        hidden: The nodes of which it sees no result, metric, output or error: the holdout of its study.
     """
 
-    def __init__(self, run: Run, *, rows: bool) -> None:
-        self.run, self.view, self._rows = run, run.view, rows
+    def __init__(self, run: Run, *, rows: bool, hidden: frozenset[str] = frozenset()) -> None:
+        self.run, self.view, self._rows, self.hidden = run, _without_errors(run.view, hidden), rows, hidden
         self._sources: dict[str, str] = {}
+
+    @property
+    def values(self) -> bool:
+        """Whether diffs may show inputs, and results that were set by hand."""
+        return self._rows and not self.hidden
+
+    def log(self, node: str) -> list[str]:
+        """The last lines that a node has printed."""
+        return [] if node in self.hidden or node not in self.view.state.nodes else [x.text for x in self.run.log(node)]
 
     def preview(self, node: str) -> Preview:
         """The preview of a node's result."""
@@ -51,9 +63,9 @@ class AssistantView:
     def figures(self, node: str, read: Read) -> list[str]:
         """The pictures that a node has returned or displayed, as PNG files in base64. They show data."""
         rec, spec = self.view.state.nodes.get(node), self.view.dag.nodes.get(node)
-        if not self._rows or rec is None or spec is None or spec.preview is False:
+        if not self._rows or node in self.hidden or rec is None or spec is None or spec.preview is False:
             return []
-        found = list(_pictures(self.preview(node)))
+        found = list(pictures_in(self.preview(node)))
         if rec.state is NodeState.SUCCEEDED and rec.output is not None and rec.output.codec == "json":
             displays = [item.get("data", {}) for item in read(node, rec.fence, rec.output) if not item.get("result")]
             found += [data["image/png"] for data in displays if "image/png" in data]
@@ -65,7 +77,14 @@ class AssistantView:
 
     def compare(self, *sides: Any) -> str:
         """The text of `Run.compare`."""
+        for name in self.hidden.intersection(side for side in sides if isinstance(side, str)):
+            return f"{name} is {HIDDEN}"
         found = self.run.compare(*sides)
+        found = found._replace(
+            metrics=tuple(c for c in found.metrics if c.node not in self.hidden),
+            settings=tuple(c for c in found.settings if c.node not in self.hidden),
+            previews={node: pair for node, pair in found.previews.items() if node not in self.hidden},
+        )
         if self._rows:
             return str(found)
         known = self.metrics()
@@ -82,7 +101,7 @@ class AssistantView:
     def question(self, node: str, text: str) -> str:
         """The text of a question. `hx.question` fills results into its text; without rows, it keeps the blanks."""
         template = self._template(node)
-        return text if self._rows or template is None else template
+        return text if (self._rows and node not in self.hidden) or template is None else template
 
     def why(self, node: str) -> str | None:
         """Why a node does not move; None while it moves or is done."""
@@ -92,6 +111,8 @@ class AssistantView:
 
     def story(self, node: str) -> list[str]:
         """The history of a node, one line for each event."""
+        if node in self.hidden:
+            return [HIDDEN]
         return story((self._asking(e) if isinstance(e, ev.QuestionAsked) else e for e in self.run.events()), node)
 
     def _asking(self, record: Any) -> Any:
@@ -105,6 +126,8 @@ class AssistantView:
         return None
 
     def _shown(self, node: str, preview: Preview) -> Preview:
+        if node in self.hidden:
+            return Preview("text", HIDDEN)
         if self._rows:
             return preview
         metrics = self._metrics(node, preview)
@@ -138,6 +161,8 @@ class AssistantView:
 
     def _metrics(self, node: str, preview: Preview) -> Mapping[str, float]:
         """The numbers in a dict may be a record, or a column by name. So only those count that are known as metrics."""
+        if node in self.hidden:
+            return {}
         if self._rows:
             return preview.metrics
         declared = {*preview.curves, self.view.dag.nodes[node].metric if node in self.view.dag else None}
@@ -157,11 +182,21 @@ class AssistantView:
         return bool(_NAME.fullmatch(key) and re.search(rf"(?<!\w){re.escape(key)}(?!\w)", self._sources[node]))
 
 
-def _pictures(preview: Preview) -> Iterator[str]:
+def _without_errors(view: RunView, hidden: frozenset[str]) -> RunView:
+    """The message of an error can have a value, as that of an assertion does."""
+    records = dict(view.state.nodes) if hidden else {}
+    failures = {name: found for name in hidden & records.keys() if (found := records[name].failure)}
+    for name, failure in failures.items():
+        records[name] = records[name]._replace(failure=Failure(failure.kind, HIDDEN), why=HIDDEN)
+    return view.in_state(view.state._replace(nodes=Overlay(records))) if failures else view
+
+
+def pictures_in(preview: Preview) -> Iterator[str]:
+    """Yield the pictures in a preview and in its parts, as PNG files in base64."""
     if preview.kind == "image":
         yield preview.data["base64"]
     for _, part in parts_of(preview):
-        yield from _pictures(part)
+        yield from pictures_in(part)
 
 
 def _is_usual_metric(name: str) -> bool:

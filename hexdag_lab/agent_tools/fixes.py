@@ -27,6 +27,8 @@ _BY_RULE = {
     "not-yours": "name one of your own proposals, or leave out in_reply_to=; `vote` gives your opinion on others",
     "too-many-open": "`withdraw` some of yours; `inbox` lists them",
     "operation": "use `propose` with an operation that `catalogue` lists",
+    "study-over": f"`finish_study` shows what came of it; for another study, {_OWNER}",
+    "proposed": "an agent finishes a study once; `finish_study` without arguments shows its proposal",
     "caps": f"propose less at once, or `withdraw` an open proposal; if the limit is used up, {_OWNER}",
     "budget": f"propose less work, or remove nodes with `edit`; for a higher budget, {_OWNER}",
     **dict.fromkeys(("stranger", "observer", "capability", "agent", "not-invited", "unsigned", "result"), _OWNER),

@@ -23,9 +23,9 @@ BRIEF: tuple[NodePart, ...] = ("error", "inputs", "result", "metrics")  #: the d
 MOST_INPUTS = 20
 
 
-def node_text(run: Run, name: str, parts: Sequence[NodePart] = (), tokens: int = TOKENS, rows: bool = False) -> str:
-    """A node of a run. `parts`: these in full, else a short version; `rows`: with the data in results."""
-    seen = AssistantView(run, rows=rows)
+def node_text(run: Run | AssistantView, name: str, parts: Sequence[NodePart] = (), tokens: int = TOKENS) -> str:
+    """A node of a run, by default without the data in results. `parts`: these in full, else a short version."""
+    seen = AssistantView(run, rows=False) if isinstance(run, Run) else run
     view = seen.view
     node, rec = view.node(name), view.state.nodes.get(name)
     head = node_line(view.state, name) if rec is not None else f"- {name} is not in the graph any more"
@@ -109,7 +109,7 @@ def _numbers(metrics: Mapping[str, float]) -> str:
 
 
 def _log(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
-    lines = [line.text for line in seen.run.log(name)] if name in seen.view.state.nodes else []
+    lines = seen.log(name)
     return framed_lines("\n".join(lines), f"log of {name}", tokens, end=True) if lines else ""
 
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future
 from itertools import islice
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..agents.prompt_context import tokens_of
 from ..core.base.errors import Refused
@@ -14,6 +15,18 @@ from ..core.base.errors import Refused
 WHOLE = 200_000  #: tokens of a text that is paged afterwards
 _TAG = re.compile(r'(<untrusted from="[^"]*">|</untrusted>)')
 _CLOSE = "</untrusted>"
+
+
+class Wait(NamedTuple):
+    """The answer of a tool that waits. The wait holds no thread.
+
+    Attributes:
+        until: Ends the wait before its `seconds` are over.
+        then: Returns the answer after the wait, however that has ended.
+    """
+
+    until: Future[Any]
+    then: Callable[[], dict[str, Any]]
 
 
 def as_text(value: Any) -> str:

@@ -5,19 +5,32 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from ..agents.prompt_context import framed_lines
-from ..core.dag.code.secrets import masked_code
-from ..core.dag.code_text import is_text, undecorated
+from ..core.base.errors import Refused
+from ..core.dag.code.secrets import masked, masked_code
+from ..core.dag.code_text import is_text, own_params, undecorated
+from ..core.dag.dag import Dag
+from ..core.dag.node import NodeSpec
 from ..core.dag.source.definitions import Definition, GlobalName, file_text, needed
 from ..lab import Run
+from ..lab.source_change import source_of
+from ..lab.study.changes import offered_names
+from ..lab.study.experiment import Experiment
+from ..lab.study.study import Study
+from ..runtime.artifacts.shipping import Shipping
 from .pages import WHOLE
+from .study_text import changeable, scored_nodes
 
 MOST_OTHERS = 60  #: names of unused helpers that are listed
+SPARE = 3000  #: characters of unused helpers that a study shows whole
 
 
 def function_text(run: Run, name: str) -> str:
     """Return the text of a node's function, without its decorator and without the owner's secrets."""
-    text, spec = undecorated(run.source(name)), run.dag.nodes.get(name)
-    return text if spec is not None and is_text(spec) else masked_code(text)
+    return _shown(run.source(name), run.dag.nodes.get(name))
+
+
+def _shown(text: str, spec: NodeSpec | None) -> str:
+    return undecorated(text) if spec is not None and is_text(spec) else masked_code(undecorated(text))
 
 
 def source_text(run: Run, name: str, offered: Mapping[GlobalName, Definition], *, rows: bool) -> str:
@@ -26,26 +39,57 @@ def source_text(run: Run, name: str, offered: Mapping[GlobalName, Definition], *
     A notebook's variables may hold data. So without `rows`, a constant has its value only if a node uses it."""
     dag = run.dag
     if name and name not in dag:
-        known = {part.place: part for spec in dag.nodes.values() if spec.source for part in spec.source.definitions}
-        known = {place: part if rows else _without_value(part) for place, part in offered.items()} | known
-        if helpers := needed([place for place in known if place[1] == name], known):
-            return framed_lines(_modules(helpers), f"source of {name}", WHOLE)
+        shown = {place: part if rows else _without_value(part) for place, part in offered.items()}
+        if text := _helper(dag, name, shown):
+            return text
         run.node(name)  # raises unless an earlier version has it
         return f"{name} is not in the graph any more; `diff` shows the code that was removed"
-    names = [name] if name else sorted(dag, key=lambda node: (dag.level(node), node))
+    texts = {node: function_text(run, node) for node in ([name] if name else dag)}
+    return framed_lines(_nodes(dag, texts, offered), f"source of {name or run.id}", WHOLE)
+
+
+def experiment_text(study: Study, experiment: Experiment, name: str, shipping: Shipping) -> str:
+    """Return the code of a node or a helper in an experiment, or else of all that make its score. Raises `Refused`."""
+    dag, offered = experiment.dag, offered_names(shipping, study.terms.names)
+    if name and name not in dag:
+        if text := _helper(dag, name, offered):
+            return text
+        text = f"{experiment.id} has no node or helper {name!r}"
+        raise Refused(text, rule="arguments", fix="leave out node= to see its code")
+    own, texts = changeable(study, dag), {}
+    for node in [name] if name else scored_nodes(study, dag):
+        spec = dag.nodes[node]
+        values = f"\n# The node has params={masked('', own_params(spec))}" if own_params(spec) else ""
+        texts[node] = "# fixed\n" * (node not in own) + _shown(source_of(spec, shipping), spec).rstrip() + values
+    text = _nodes(dag, texts, offered, spare=0 if name else SPARE)
+    return framed_lines(text, f"source of {experiment.id}", WHOLE)
+
+
+def _helper(dag: Dag, name: str, offered: Mapping[GlobalName, Definition]) -> str:
+    used = {part.place: part for spec in dag.nodes.values() if spec.source for part in spec.source.definitions}
+    known = {**offered, **used}
+    helpers = needed([place for place in known if place[1] == name], known)
+    return framed_lines(_modules(helpers), f"source of {name}", WHOLE) if helpers else ""
+
+
+def _nodes(dag: Dag, texts: Mapping[str, str], offered: Mapping[GlobalName, Definition], spare: int = 0) -> str:
+    """The functions of nodes after what they use. Unused names are listed, or shown if they fit `spare` characters."""
     used: dict[GlobalName, Definition] = {}
     functions: dict[str, list[str]] = {}
-    for node in names:
+    for node in sorted(texts, key=lambda node: (dag.level(node), node)):
         spec = dag.nodes[node]
         own = None if spec.source is None or is_text(spec) else (spec.source.module, spec.source.call)
         used |= {part.place: part for part in (spec.source.definitions if spec.source else ()) if part.place != own}
-        functions.setdefault(function_text(run, node).rstrip() or "# its source is not known", []).append(node)
+        functions.setdefault(texts[node].rstrip() or "# its source is not known", []).append(node)
+    unused = {place: part for place, part in offered.items() if place not in used and place[1] not in dag}
+    if spare and sum(len(part.text) for part in unused.values()) <= spare:
+        used |= unused
     blocks = [_modules(used.values()), *(f"# node {', '.join(nodes)}\n{text}" for text, nodes in functions.items())]
-    others = sorted({place[1] for place in offered.keys() - used.keys()} - {""})
+    others = sorted({place[1] for place in unused.keys() - used.keys()} - {""})
     if others:
         listed = ", ".join(others[:MOST_OTHERS]) + ", …" * (len(others) > MOST_OTHERS)
         blocks.append(f"# Your code can also use: {listed}")
-    return framed_lines("\n\n".join(filter(None, blocks)), f"source of {name or run.id}", WHOLE)
+    return "\n\n".join(filter(None, blocks))
 
 
 def _without_value(part: Definition) -> Definition:

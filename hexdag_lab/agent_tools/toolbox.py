@@ -29,25 +29,29 @@ from ..core.base.limits import MOST_CALLS, RateLimit
 from ..core.dag.changeset import Changeset, Handling
 from ..core.machine.explain.diffs import versions_diff
 from ..core.machine.state import RunState
+from ..core.runs.metrics import objective_of
 from ..core.votes.ballot import Ballot
 from ..core.votes.proposal import ProposalState
+from ..core.votes.study import parent_of
 from ..lab import Lab, ProposalHandle, Run
 from ..lab.agents.invitation import Guest
 from ..lab.agents.shared_catalog import shared_catalog
 from ..lab.lab import connection_of
 from ..lab.question import QuestionHandle
+from ..lab.run_index import GOING_ON
 from ..lab.source_change import TextEditor, stored_functions
+from ..lab.study.study import Study
 from ..runtime.publish.results_shown import Receipt
 from ..worker.question_node import question as ask_node
-from .assistant_view import AssistantView
+from .assistant_view import HIDDEN, AssistantView
 from .fixes import for_tools, problem_of, with_fix
 from .node_text import NodePart, metrics_text, node_text
 from .outcome import OutcomeText, outcome_of, receipt_of
 from .pages import WHOLE, compact, size_of
 from .reviews import rivals_of, thread_text
-from .source_text import source_text
+from .source_text import experiment_text, source_text
+from .studies import hidden_nodes, study_for
 
-GOING_ON = ("RUNNING", "PAUSED")
 VIA = "mcp"
 LONGEST_QUESTION = 2000  #: characters
 SHORT = 200  #: characters of a line in a story
@@ -68,20 +72,23 @@ class Toolbox:
 
     guest   of an agent that was invited; None: a program has added it
     rows    whether it may see the data in results, and not only their types and sizes
+    study   the id of the study that its tools mean by default; without one, they look for the agent's open study
     """
 
-    def __init__(self, lab: Lab, agent: str, guest: Guest | None = None, rows: bool = False) -> None:
-        self._lab, self.agent, self._with_rows = lab, agent, rows
+    def __init__(
+        self, lab: Lab, agent: str, guest: Guest | None = None, rows: bool = False, *, study: str = ""
+    ) -> None:
+        self.lab, self.agent, self._with_rows, self._study = lab, agent, rows, study
         self._guest, self._calls = guest, RateLimit(MOST_CALLS)
         self._told: dict[str, OutcomeText] = {}  # its proposals whose end has not been reported to it yet
         self._requests: dict[str, tuple[Ballot, ...]] = {}  # the requests for changes that it has read
         self._read: dict[tuple[str, str], int] = {}  # by run and node, the version whose code it has read last
 
-    def enter(self) -> None:
+    def enter(self, *, counted: bool = True) -> None:
         """To be called before each use of a tool. Raises `Refused` for too many, and what `Guest.admit` does."""
         if self._guest is not None:
             self._guest.admit()
-        if wait := self._calls.admit(time.monotonic()):
+        if counted and (wait := self._calls.admit(time.monotonic())):
             text = f"{self.agent} has made {MOST_CALLS} calls within a minute"
             fix = f"wait {wait} s; `outcome` waits for a decision in one call"
             raise Refused(text, rule="too-many-calls", fix=fix)
@@ -92,7 +99,26 @@ class Toolbox:
         return self._with_rows and (self._guest is None or self._guest.rows)
 
     def _seen(self, run: Run) -> AssistantView:
-        return AssistantView(run, rows=self._rows)
+        return AssistantView(run, rows=self._rows, hidden=hidden_nodes(self.lab, self.agent, run))
+
+    def study_of(self, run: str = "", study: str = "") -> Study:
+        """Return the study that the arguments of a tool mean. Raises `Refused`."""
+        return study_for(self.lab, self.agent, run=run, study=study or ("" if run else self._study))
+
+    def study_facts(self, proposal: str) -> dict[str, str]:
+        """Return the `terms` of a proposal that opens a study, or the `evidence` of one that a study has made."""
+        run = self._run_of(proposal)
+        found = run.view.proposals[proposal]
+        if found.terms is not None:
+            goal = [f"Goal: {found.terms.goal}"] if found.terms.goal else []
+            return {"terms": "\n".join([*goal, *found.terms.lines()])}
+        if (evidence := found.evidence) is None:
+            return {}
+        if evidence.holdout in self._seen(run).hidden:  # a later study has the same holdout
+            unseen: dict[str, Any] = dict.fromkeys(("holdout_before", "holdout_after", "interval"))
+            evidence = replace(evidence, **unseen, verdict="unchecked", why=f"The holdout is {HIDDEN}.")
+        steps = " -> ".join(["baseline", *(step.experiment for step in evidence.steps)])
+        return {"evidence": framed_lines("\n".join([*evidence.lines(steps=False), steps]), "the study", WHOLE)}
 
     def _join(self, run: Run) -> None:
         if self._guest is not None:
@@ -115,12 +141,16 @@ class Toolbox:
         return found
 
     def _outcome(self, proposal: str) -> tuple[OutcomeText, Receipt | None]:
-        view = self._run_of(proposal).view.seen_by(self.agent)
+        seen = self._seen(self._run_of(proposal))
+        view = seen.view.seen_by(self.agent)
         state = view.state
         if proposal not in state.proposals:
             raise _unknown(proposal)
         now = outcome_of(state, state.proposals[proposal], self.agent)
         receipt = receipt_of(now, view, state.proposals[proposal])
+        objectives = (objective_of(version.dag) for version in state.versions)
+        if receipt and seen.hidden and any(one and one.nodes & seen.hidden for one in objectives):
+            receipt = None
         return now._replace(text=f"{now.text}; {receipt.change}") if receipt else now, receipt
 
     def _heard(self, proposal: str, now: OutcomeText) -> None:
@@ -132,33 +162,38 @@ class Toolbox:
     def runs(self) -> dict[str, Any]:
         """The runs of the lab, the latest last: id, status, version, how many nodes are done, open proposals."""
         words = ("id", "status", "version", "done", "nodes", "open")
-        return {"runs": [{word: getattr(row, word) for word in words} for row in self._lab.runs()], "you": self.agent}
+        return {"runs": [{word: getattr(row, word) for word in words} for row in self.lab.runs()], "you": self.agent}
 
     def get_dag(self, run: str = "", focus: str = "", depth: int = 2) -> dict[str, Any]:
         """A run's graph; with `focus`, the nodes within `depth` steps of that node."""
         found = self._run(run)
-        state = found.view.state
+        state = self._seen(found).view.state
         if focus:
             found.node(focus)  # raises if there is none
         text = neighbourhood(state, focus, depth, WHOLE) if focus else brief(state, tokens=WHOLE)
         return {"run": state.run, "version": state.version, "text": text}
 
-    def source(self, node: str = "", run: str = "") -> dict[str, Any]:
-        """The code of a node or a helper, or of all nodes, with the helpers, constants and imports that it uses."""
+    def source(self, node: str = "", run: str = "", experiment: str = "", study: str = "") -> dict[str, Any]:
+        """The code of a node, a helper or all nodes, with what it uses; in the run, or in an `experiment`."""
+        if experiment or study or self._study:
+            within, shipping = self.study_of(run, study), connection_of(self.lab).shipping
+            tried = within.experiment(experiment or "best")
+            return {"experiment": tried.id, "text": experiment_text(within, tried, node, shipping)}
         found = self._run(run)
         state = found.state
-        text = source_text(found, node, connection_of(self._lab).names.of(found.id), rows=self._rows)
+        text = source_text(found, node, connection_of(self.lab).names.of(found.id), rows=self._rows)
         self._read |= {(found.id, name): state.version for name in ([node] if node else state.dag)}
         return {"run": found.id, "version": state.version, "text": text}
 
     def diff(self, old: int, new: int, run: str = "") -> dict[str, Any]:
         """What differs between two versions of a run: nodes, edges, and the diff of code and parameters."""
-        view = self._run(run).view
+        seen = self._seen(self._run(run))
+        view = seen.view
         found = view.diff(old, new)
         parts = ("added", "removed", "changed", "edges_added", "edges_removed")
         names = {part: [list(x) if isinstance(x, tuple) else x for x in getattr(found, part)] for part in parts}
-        earlier = stored_functions(connection_of(self._lab).shipping)
-        text = versions_diff(view.state, old, new, values=self._rows, earlier=earlier).text
+        earlier = stored_functions(connection_of(self.lab).shipping)
+        text = versions_diff(view.state, old, new, values=seen.values, earlier=earlier).text
         return {**names, "text": framed_lines(text, "diff", WHOLE)}
 
     def why(self, node: str, run: str = "") -> dict[str, Any]:
@@ -177,11 +212,12 @@ class Toolbox:
         found = self._run(run)
         if parts and "source" in parts:
             self._read[found.id, node] = found.state.version
-        text = node_text(found, node, parts or (), tokens * 3 // 4, self._rows)  # JSON takes the rest
+        seen = self._seen(found)
+        text = node_text(seen, node, parts or (), tokens * 3 // 4)  # JSON takes the rest
         answer = {"run": found.id, "node": node, "state": str(found.view.node(node).state), "text": text}
         if parts and "result" not in parts:
             return answer
-        figures = self._seen(found).figures(node, connection_of(self._lab).client.reader(found.id))
+        figures = seen.figures(node, connection_of(self.lab).client.reader(found.id))
         return {**answer, "images": figures[:MOST_FIGURES]} if figures else answer
 
     def metrics(self, run: str = "") -> dict[str, Any]:
@@ -204,8 +240,10 @@ class Toolbox:
         `a` and `b` are two versions (numbers) or two nodes (names). With only `a`, the id of another run, this run is
         compared with that one."""
         found = self._run(run)
-        other = (self._lab.open_run(str(a)),) if b == "" else (_number(a), _number(b))
-        return {"run": found.id, "text": framed_lines(self._seen(found).compare(*other), "comparison", WHOLE)}
+        other = (self._run(str(a)),) if b == "" else (_number(a), _number(b))
+        hidden = frozenset[str]().union(*(self._seen(one).hidden for one in (found, *other) if isinstance(one, Run)))
+        text = AssistantView(found, rows=self._rows, hidden=hidden).compare(*other)
+        return {"run": found.id, "text": framed_lines(text, "comparison", WHOLE)}
 
     def outcome(self, proposal: str, seconds: float = WAIT) -> dict[str, Any]:
         """Wait for a proposal's vote and for the nodes that it starts, or for a request for changes.
@@ -219,6 +257,7 @@ class Toolbox:
         self._heard(proposal, now)
         self._requests[proposal] = now.requests
         answer: dict[str, Any] = {"proposal": proposal, "decided": now.decided, "done": now.done, "text": now.text}
+        answer |= self.study_facts(proposal)
         if receipt is not None:
             before, after = (_rounded(value) for value in (receipt.before, receipt.after))
             answer["objective"] = {"metric": receipt.metric, "before": before, "after": after}
@@ -237,15 +276,15 @@ class Toolbox:
             now = outcome_of(state, state.proposals[proposal], self.agent)
             return now.done or not read.issuperset(now.requests)
 
-        found: Future[Any] = self._lab.feed(proposal.rpartition("/")[0]).until(has_news)
+        found: Future[Any] = self.lab.feed(proposal.rpartition("/")[0]).until(has_news)
         return found
 
     def inbox(self) -> dict[str, Any]:
         """Open proposals of all runs: the change as the lab computes it, the checks, and who is still needed. And the
         questions of nodes, which `answer` answers. `proposal` has the whole of a long diff."""
-        waiting = self._lab.inbox()
+        waiting = self.lab.inbox()
         found = [self._listed(handle.id) for handle in waiting if handle.kind != "question"]
-        asking = [(h, self._lab.open_run(h.id.rpartition("/")[0])) for h in waiting if isinstance(h, QuestionHandle)]
+        asking = [(h, self.lab.open_run(h.id.rpartition("/")[0])) for h in waiting if isinstance(h, QuestionHandle)]
         return {"proposals": found, "questions": [_asked(handle, self._seen(run)) for handle, run in asking]}
 
     def proposal(self, proposal: str) -> dict[str, Any]:
@@ -256,7 +295,7 @@ class Toolbox:
         """Propose to add nodes of the catalog, remove nodes, or change edges. `catalogue` has the form of the steps."""
 
         def make(target: Run) -> ProposalHandle:
-            operations = shared_catalog(connection_of(self._lab)).operations
+            operations = shared_catalog(connection_of(self.lab)).operations
             answer = change_form(operations, sorted(target.dag.nodes)).model_validate({"reason": "", "steps": steps})
             change = change_of(answer, target.dag, operations)
             if isinstance(change, list):
@@ -337,7 +376,7 @@ class Toolbox:
         """Propose other values for parameters of a node, which then runs again, with what depends on it."""
 
         def make(target: Run) -> ProposalHandle:
-            editor = TextEditor(target.state, connection_of(self._lab).shipping, {}, by_owner=False)
+            editor = TextEditor(target.state, connection_of(self.lab).shipping, {}, by_owner=False)
             values = editor.values(node, params)
             return target.set_params(node, values, by=self.agent, reason=reason, in_reply_to=in_reply_to)
 
@@ -400,7 +439,7 @@ class Toolbox:
         """Take back one of your open proposals."""
         try:
             self._outcome(proposal)  # raises if there is none
-            self._lab.proposal(proposal).withdraw(self.agent)
+            self.lab.proposal(proposal).withdraw(self.agent)
         except Refused as error:
             return problems(problem_of(error))
         self._told.pop(proposal, None)
@@ -414,7 +453,7 @@ class Toolbox:
             return problems(f"choice: {error.errors()[0]['msg']}")
         try:
             self._join(self._run_of(proposal))
-            self._lab.vote(proposal, self.agent, decision, reason, VIA, seen=seen)
+            self.lab.vote(proposal, self.agent, decision, reason, VIA, seen=seen)
         except Refused as error:
             return problems(problem_of(error))
         return {"accepted": True, **self._state(proposal)}
@@ -426,11 +465,11 @@ class Toolbox:
 
         `seen`: what `inbox` told with the question."""
         try:
-            self._join(self._lab.open_run(question.rpartition("/")[0]))
-            self._lab.answer(question, self.agent, value, VIA, seen)
+            self._join(self.lab.open_run(question.rpartition("/")[0]))
+            self.lab.answer(question, self.agent, value, VIA, seen)
         except Refused as error:
             return problems(problem_of(error))
-        return {"accepted": True, "question": question, "state": self._lab.question(question).state}
+        return {"accepted": True, "question": question, "state": self.lab.question(question).state}
 
     def catalogue(self) -> dict[str, Any]:
         """The operations that `propose` builds new nodes from, with their parameters, and the form of its steps."""
@@ -444,13 +483,13 @@ class Toolbox:
                 "cost": float(one.spec.cost),
                 "needs": sorted(one.spec.requires),
             }
-            for one in shared_catalog(connection_of(self._lab)).operations
+            for one in shared_catalog(connection_of(self.lab)).operations
         ]
         return {"operations": listed, "steps": list(STEPS)}
 
     def change_schema(self) -> dict[str, Any] | None:
         """The JSON schema of a change of the latest run; None without an active run."""
-        operations = shared_catalog(connection_of(self._lab)).operations
+        operations = shared_catalog(connection_of(self.lab)).operations
         try:
             return change_form(operations, sorted(self._run("").dag.nodes)).model_json_schema()
         except HexdagError:
@@ -459,38 +498,39 @@ class Toolbox:
     def _run_of(self, proposal: str) -> Run:
         if not (run := proposal.rpartition("/")[0]):
             raise _unknown(proposal)
-        return self._lab.open_run(run)
+        return self.lab.open_run(run)
 
     def _run(self, run: str) -> Run:
-        if run:
-            return self._lab.open_run(run)
-        rows = self._lab.runs()
+        if run := parent_of(run or self._study):
+            return self.lab.open_run(run)
+        rows = self.lab.runs()
         found = [row.id for row in rows if row.status in GOING_ON and row.led] or [row.id for row in rows if row.led]
         if not found:
             raise Refused("there is no active run", rule="no-run", fix="pass run=, one of those that `runs` lists")
-        return self._lab.open_run(found[-1])
+        return self.lab.open_run(found[-1])
 
     def _state(self, proposal: str) -> dict[str, Any]:
-        handle = self._lab.proposal(proposal)
+        handle = self.lab.proposal(proposal)
         state = handle.run_state
         rivals = rivals_of(state, state.proposals[proposal])
         return {"proposal": proposal, "state": str(handle.state), "seen": handle.effect_digest or "", **rivals}
 
     def _listed(self, proposal: str) -> dict[str, Any]:
         """A proposal in the inbox. Its author knows what it has sent."""
-        if self._lab.proposal(proposal).by != self.agent:
+        if self.lab.proposal(proposal).by != self.agent:
             return self._shown(proposal)
-        return {**self._state(proposal), "text": self._outcome(proposal)[0].text}
+        return {**self._state(proposal), "text": self._outcome(proposal)[0].text, **self.study_facts(proposal)}
 
     def _shown(self, proposal: str, tokens: int = TOKENS) -> dict[str, Any]:
-        view = self._run_of(proposal).view.seen_by(self.agent)
+        seen = self._seen(self._run_of(proposal))
+        view = seen.view.seen_by(self.agent)
         if proposal not in view.state.proposals:
             raise _unknown(proposal)
         found = view.state.proposals[proposal]
-        text = proposal_text(found, view.state, tokens, values=self._rows)
-        text += thread_text(view.state, found, self.agent, tokens // 2, values=self._rows)
-        tally, why = str(view.proposals[proposal].tally), for_tools(self._lab.proposal(proposal).why)
-        return {**self._state(proposal), "text": text, "tally": tally, "why": why}
+        text = proposal_text(found, view.state, tokens, values=seen.values)
+        text += thread_text(view.state, found, self.agent, tokens // 2, values=seen.values)
+        tally, why = str(view.proposals[proposal].tally), for_tools(self.lab.proposal(proposal).why)
+        return {**self._state(proposal), "text": text, "tally": tally, "why": why, **self.study_facts(proposal)}
 
 
 def _asked(question: QuestionHandle, seen: AssistantView) -> dict[str, Any]:

@@ -4,7 +4,7 @@ A tool is a function that takes a `Toolbox` and JSON arguments, and returns a di
 a model sees. Some names have a meaning here:
 
     tokens, page   arguments that every reading tool gets; the function declares them only if it needs them
-    seconds        an argument, limited to `MOST_WAIT`
+    seconds        an argument that every waiting tool gets, limited to `MOST_WAIT`
     images         a key of the answer with PNG files in base64, which are sent beside it
 """
 
@@ -13,23 +13,25 @@ from __future__ import annotations
 import asyncio
 import inspect
 import json
+import time
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, wraps
 from typing import Any, NamedTuple, get_type_hints
 
 from pydantic import BaseModel, ConfigDict, ValidationError, create_model
 
 from ..core.base.errors import HexdagError, Refused
+from . import study_tools
 from .fixes import problem_of
-from .pages import as_text, compact, page_of, size_of
-from .toolbox import Toolbox, problems, sentence
+from .pages import Wait, as_text, compact, page_of, size_of
+from .toolbox import WAIT, Toolbox, problems, sentence
 
 TOKENS, LEAST_TOKENS, MOST_TOKENS = 3000, 150, 20_000  #: of one answer
 MOST_WAIT = 50.0  #: seconds; most hosts give a tool a minute
-_CUT = "the rest is left out; `outcome` has all about a proposal"
+_CUT = "the rest is left out; `outcome` has all about a proposal, and `experiments` about an experiment"
 
 
 @dataclass(frozen=True)
@@ -39,13 +41,14 @@ class Tool:
     Attributes:
         function: Does the work. Its name is the tool's.
         reads: Whether it changes nothing, so that it can be called again for another page.
-        until: For a tool that only waits and then looks: returns the future to wait for, given the other arguments.
-            The wait then holds no thread.
+        waits: Whether it returns a `Wait`.
+        counted: Whether its calls count for the rate limit. A study has limits of its own.
     """
 
-    function: Callable[..., dict[str, Any]]
+    function: Callable[..., dict[str, Any] | Wait]
     reads: bool = False
-    until: Callable[..., Future[Any]] | None = None
+    waits: bool = False
+    counted: bool = True
 
     @property
     def name(self) -> str:
@@ -71,8 +74,11 @@ class Tool:
         fields: dict[str, Any] = {
             one.name: (hints[one.name], ... if one.default is one.empty else one.default) for one in self.parameters
         }
-        if self.reads:
+        if self.waits:
+            fields.setdefault("seconds", (float, WAIT))
+        if self.reads or self.waits:
             fields.setdefault("tokens", (int, TOKENS))
+        if self.reads:
             fields.setdefault("page", (int, 1))
         return create_model(self.name, __config__=ConfigDict(extra="forbid", allow_inf_nan=False), **fields)
 
@@ -96,6 +102,11 @@ class Tool:
         return found | {name: min(max(found[name], low), high) for name, (low, high) in limits.items() if name in found}
 
 
+@wraps(Toolbox.outcome)
+def _outcome(toolbox: Toolbox, proposal: str, seconds: float) -> Wait:
+    return Wait(toolbox.done(proposal), lambda: toolbox.outcome(proposal, 0))
+
+
 TOOLS: Mapping[str, Tool] = {
     tool.name: tool
     for tool in (
@@ -111,7 +122,7 @@ TOOLS: Mapping[str, Tool] = {
         Tool(Toolbox.catalogue, reads=True),
         Tool(Toolbox.inbox, reads=True),
         Tool(Toolbox.proposal, reads=True),
-        Tool(Toolbox.outcome, reads=True, until=Toolbox.done),
+        Tool(_outcome, reads=True, waits=True),
         Tool(Toolbox.propose_code),
         Tool(Toolbox.edit),
         Tool(Toolbox.propose),
@@ -123,8 +134,15 @@ TOOLS: Mapping[str, Tool] = {
         Tool(Toolbox.withdraw),
         Tool(Toolbox.vote),
         Tool(Toolbox.answer),
+        Tool(study_tools.study, reads=True, counted=False),
+        Tool(study_tools.experiment, waits=True, counted=False),
+        Tool(study_tools.experiments, reads=True, counted=False),
+        Tool(study_tools.inspect, reads=True, waits=True, counted=False),
+        Tool(study_tools.finish_study, waits=True, counted=False),
     )
 }
+#: all that an agent needs in a study
+STUDY_TOOLS = ("study", "experiment", "experiments", "inspect", "finish_study", "source", "withdraw")
 
 
 def only(names: Iterable[str]) -> dict[str, Tool]:
@@ -155,20 +173,20 @@ async def call(
     toolbox: Toolbox, name: str, arguments: Mapping[str, Any], *, tools: Mapping[str, Tool] = TOOLS
 ) -> ToolAnswer:
     """Call one of `tools` on a thread. The answer also brings the news of the agent's proposals, as far as they fit."""
-    tokens = TOKENS
+    tokens, began = TOKENS, time.monotonic()
     try:
-        await asyncio.to_thread(toolbox.enter)
+        await asyncio.to_thread(toolbox.enter, counted=name not in tools or tools[name].counted)
         if name not in tools:
             raise Refused(f"there is no tool {name!r}", rule="tool", fix=f"call one of {', '.join(tools)}")
         tool = tools[name]
         given = tool.checked(arguments)
         tokens, page = given.get("tokens", TOKENS), given.get("page", 1)
         own = {one.name: given[one.name] for one in tool.parameters}
-        if tool.until is not None:
-            seconds = own.pop("seconds")
-            await _wait(await asyncio.to_thread(tool.until, toolbox, **own), seconds if page == 1 else 0)
-            own["seconds"] = 0
-        return await asyncio.to_thread(_answer, toolbox, tool, own, tokens, page)
+        whole = await asyncio.to_thread(tool.function, toolbox, **own)
+        if isinstance(whole, Wait):
+            await _wait(whole.until, max(0, began + given["seconds"] - time.monotonic()) if page == 1 else 0)
+            whole = await asyncio.to_thread(whole.then)
+        return await asyncio.to_thread(_answer, toolbox, tool, whole, tokens, page)
     except (HexdagError, ValueError, TimeoutError, OSError) as error:
         return ToolAnswer(page_of(problems(problem_of(error)), tokens, more="the rest is left out"), failed=True)
 
@@ -183,8 +201,7 @@ async def _wait(future: Future[Any], seconds: float) -> None:
         done.result()
 
 
-def _answer(toolbox: Toolbox, tool: Tool, arguments: Mapping[str, Any], tokens: int, page: int) -> ToolAnswer:
-    whole = tool.function(toolbox, **arguments)
+def _answer(toolbox: Toolbox, tool: Tool, whole: dict[str, Any], tokens: int, page: int) -> ToolAnswer:
     images = tuple(whole.pop("images", ()))
     data = page_of(whole, tokens, page, more="" if tool.reads else _CUT)
     news = toolbox.news(tokens - size_of(data | {"news": []}))

@@ -147,6 +147,12 @@ def shortened(trace: str) -> str:
     return "".join(parts)
 
 
+def last_own_line(trace: str) -> str:
+    """The source of the last frame of a trace that is not in an installed package; empty if there is none."""
+    own = [frame.splitlines() for frame in frames_in(trace) if FRAME.match(frame) and not _INSTALLED.match(frame)]
+    return next((lines[1].strip() for lines in reversed(own) if len(lines) > 1), "")
+
+
 def frames_in(trace: str) -> list[str]:
     """The parts of a trace: each frame with its source, and each line between frames."""
     return [part for part in re.split(r"(?m)^(?!    )", trace) if part]

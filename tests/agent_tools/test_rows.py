@@ -102,7 +102,8 @@ def all_it_reads(tools, run):
         "source": [("", "r"), ("NAME", "r"), ("PAY", "r"), *((node, "r") for node in nodes)],
         "proposal": [(id_,) for id_ in proposals], "outcome": [(id_, 0) for id_ in proposals],
     }  # fmt: skip
-    assert calls.keys() == set(mcp.READS), "a new tool may show results, so it has to be tried here"
+    in_a_study = {"study", "experiments", "inspect"}  # its opening allows rows; without one they are refused
+    assert calls.keys() == set(mcp.READS) - in_a_study, "a new tool may show results, so it has to be tried here"
     return {tool: json.dumps([getattr(tools, tool)(*each) for each in calls[tool]]) for tool in calls}
 
 

@@ -124,7 +124,7 @@ def test_every_reading_tool_keeps_to_its_tokens(lab, scout):
     scout("edit", remove=list(code), reason="too many")
     given = {"node": "fit", "old": 1, "new": 2, "a": 1, "proposal": "r/p2"}
     for name, tool in tools.TOOLS.items():
-        if tool.reads:
+        if tool.reads and tool.counted:  # the others need a study
             more = {"compare": {"b": 2}, "outcome": {"seconds": 0}}.get(name, {})
             read = pages(scout, name, 250, **{key: given[key] for key in tool.schema.get("required", ())}, **more)
             assert "problems" not in read[0]

@@ -42,7 +42,7 @@ def change_for(
             raise Refused(f"this study may not change {name}", rule="may-change", fix=fix)
     before = state.dag.apply(study.experiments[parent].change)
     base = _without_dropped_values(before, code)
-    editor = TextEditor(state, shipping, _offered(shipping, study.terms.names), by_owner=False, dag=base)
+    editor = TextEditor(state, shipping, offered_names(shipping, study.terms.names), by_owner=False, dag=base)
     step = editor.edited(code, params=params, remove=gone)
     dag = base.apply(Changeset(step.base, _shipped(shipping, step), step.edges))
     unused = set(before) - set(state.dag) - {*code} - dag.above(study.terms.objective, *(code.keys() & set(dag)))
@@ -92,7 +92,8 @@ def _functions(source: str) -> dict[str, Function]:
     return {part.name: part for part in checked_tree(source).body if isinstance(part, Function)}
 
 
-def _offered(shipping: Shipping, names: Kept | None) -> Mapping[GlobalName, Definition]:
+def offered_names(shipping: Shipping, names: Kept | None) -> Mapping[GlobalName, Definition]:
+    """Return the owner's functions, imports and constants that a study has kept."""
     if names is None:
         return {}
     return _definitions(shipping.blobs.get(names.sha256))

@@ -11,13 +11,17 @@ from ...core.base.safe_text import safe, safe_line
 from ...core.dag.changeset import Changeset
 from ...core.dag.code_text import own_params
 from ...core.dag.dag import Dag
+from ...core.machine.execution.attempts import NOTHING
 from ...core.machine.explain.diffs import experiment_diff
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
+from ...core.machine.studies.progress import progress
 from ...core.runs.experiment import ExperimentRecord
-from ...core.runs.run import NodeState
+from ...core.runs.run import NodeRecord, NodeState
 from ...core.votes.study import number
+from ...runtime.publish.run_view import RunView, preview_in
 from ...worker.cell.recording import OutputItem
+from ...worker.results.preview import Preview
 from ..connection.connection import Connection
 from ..plumbing import public_names
 from ..source_change import stored_functions
@@ -143,6 +147,20 @@ class Experiment:
             except (HexdagError, OSError) as error:
                 found.append((node, {"stream": "stderr", "text": f"its output cannot be read: {error}\n"}))
         return found
+
+    def preview(self, node: str) -> Preview:
+        """Return the preview of a node's result in it, or else in the baseline.
+
+        :meta private:"""
+        state, record = self._state, self.record
+        view = RunView(state, lambda node, fence, kept: self._connection.shipping.read(kept))
+        if node == record.look:
+            kept = record.preview
+        elif made := progress(state, record, study_of(state).terms.objective).done.get(node):
+            kept = made.preview
+        else:
+            return view.result_preview(node)
+        return preview_in(view, node, NodeRecord(NodeState.SUCCEEDED, result=NOTHING, preview=kept))
 
     def to_dict(self) -> dict[str, Any]:
         """Return its row in `Study.table` as plain data."""

@@ -17,18 +17,15 @@ from ...core.dag.node import NodeRef, names_of
 from ...core.dag.node import name_of as node_name
 from ...core.dag.source.names import new_packages
 from ...core.machine import messages as ms
-from ...core.machine.execution.attempts import NOTHING
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.experiments import barred, closed
 from ...core.machine.studies.opening import openings
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE
-from ...core.runs.run import NodeRecord, NodeState
 from ...core.votes.proposal import Proposal, ProposalState
 from ...core.votes.study import StudyTerms, number, parent_of
 from ...runtime.publish.feed import Feed
-from ...runtime.publish.run_view import RunView, preview_in
 from ...worker.results.preview import Preview
 from .. import runs
 from ..connection.connection import Connection
@@ -272,9 +269,7 @@ class Study:
         """Return what a finished look has printed and returned.
 
         :meta private:"""
-        record = NodeRecord(NodeState.SUCCEEDED, result=NOTHING, preview=look.record.preview)
-        view = RunView(self.feed.state, lambda node, fence, kept: self._connection.shipping.read(kept))
-        shown, printed = preview_in(view, look.record.look, record), look.output
+        shown, printed = look.preview(look.record.look), look.output
         if not printed:
             return shown
         kind = "text" if shown.kind in ("none", "number") else shown.kind

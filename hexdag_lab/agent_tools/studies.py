@@ -1,0 +1,96 @@
+"""Finds the studies of an agent, and the nodes that it must not see while they are open."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ..core.base.errors import Refused
+from ..core.dag.dag import Dag
+from ..core.machine.studies.experiments import barred
+from ..core.votes.study import StudyTerms, is_study, listed, parent_of
+from ..lab import Lab, Run
+from ..lab.lab import connection_of
+from ..lab.run_index import GOING_ON, RunRow, run_rows
+from ..lab.study.study import Study
+
+
+def open_studies(lab: Lab, agent: str) -> list[Study]:
+    """Return the open studies in which an agent may work."""
+    return [one for one in _unfinished(lab) if one.open and barred(one.feed.state, agent) is None]
+
+
+def study_for(lab: Lab, agent: str, *, run: str = "", study: str = "") -> Study:
+    """Return the study that an agent means: the one that it names, its open one, or else its latest.
+
+    Raises:
+        Refused: If there is none, if several are open, or if the opening still waits for its vote.
+    """
+    if is_study(named := study or run):
+        found = [one for one in lab.open_run(parent_of(named)).studies if one.id == named]
+        if found and found[0].state is not None and (refused := barred(found[0].feed.state, agent)):
+            raise refused
+    elif named:
+        found = [one for one in lab.open_run(named).studies if _admits(one, agent)]
+    else:
+        found = open_studies(lab, agent) or _latest(lab, agent)
+    if not found:
+        text = f"there is no study {named!r}" if is_study(named) else f"no study names {agent}"
+        fix = f'ask the owner to open one: improve("OBJECTIVE", may_change=[…], agents=["{agent}"]) of the run'
+        raise Refused(text, rule="no-study", fix=f"{fix}; without one, `propose_code` proposes a change")
+    if len(live := [one for one in found if one.open]) > 1:
+        text = f"{agent} works in the studies {listed([one.id for one in live])}"
+        raise Refused(text, rule="no-study", fix="pass one of them as study=")
+    chosen = (live or found)[-1]
+    if chosen.state is None:
+        fix = f"call `outcome` with proposal={chosen.opening.id!r}, and then this tool again"
+        raise Refused(f"study {chosen.id} waits for its vote", rule="study-unopened", fix=fix)
+    return chosen
+
+
+def hidden_nodes(lab: Lab, agent: str, run: Run) -> frozenset[str]:
+    """Return the nodes of a run that would show an agent the holdout of one of its studies that has not ended.
+
+    In other runs, such as forks, these are the nodes with the same name and code."""
+    found = set[str]()
+    for study in dict.fromkeys([*run.studies, *_unfinished(lab)]):
+        terms = study.terms
+        if agent not in terms.agents or not terms.holdout or (study.state is not None and not study.open):
+            continue
+        home = lab.open_run(parent_of(study.id))
+        baseline = home.versions[terms.version - 1].dag
+        names = _only_for_holdout(baseline, terms)
+        if home.id == run.id:
+            found |= names | _only_for_holdout(run.dag, terms)
+        else:
+            found |= {n for n in names if n in run.dag and run.dag.nodes[n].code.name == baseline.nodes[n].code.name}
+    return frozenset(found | run.dag.below(*found.intersection(run.dag)))
+
+
+def _only_for_holdout(dag: Dag, terms: StudyTerms) -> set[str]:
+    """The holdout, the nodes that it needs and the objective does not, and all that is made of these."""
+    if terms.holdout not in dag or terms.objective not in dag:
+        return set()
+    own = {terms.holdout, *dag.above(terms.holdout)} - {terms.objective, *dag.above(terms.objective)}
+    return own | dag.below(*own)
+
+
+def _admits(study: Study, agent: str) -> bool:
+    return agent in study.terms.agents if study.state is None else barred(study.feed.state, agent) is None
+
+
+def _rows(lab: Lab) -> list[RunRow]:
+    return connection_of(lab).in_store(lambda store: run_rows(store, None, studies=True))
+
+
+def _unfinished(lab: Lab) -> Iterator[Study]:
+    for run in dict.fromkeys(parent_of(row.id) for row in _rows(lab) if is_study(row.id) and row.status in GOING_ON):
+        yield from lab.open_run(run).studies
+
+
+def _latest(lab: Lab, agent: str) -> list[Study]:
+    """The studies of the latest run that has one for this agent. A study that waits for its vote has no row yet."""
+    rows = sorted(_rows(lab), key=lambda row: (bool(row.open), row.started), reverse=True)
+    for run in dict.fromkeys(parent_of(row.id) for row in rows if is_study(row.id) or row.open):
+        if found := [one for one in lab.open_run(run).studies if _admits(one, agent)]:
+            return found
+    return []

@@ -1,0 +1,204 @@
+"""Studies and experiments as text for a model. Whatever an agent or its code has written stands in frames."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Iterable, Mapping
+from itertools import groupby
+from typing import Any
+
+from ..agents.prompt_context import framed, framed_lines
+from ..core.dag.code.secrets import masked
+from ..core.dag.code_text import SOURCE, own_params
+from ..core.dag.dag import Dag
+from ..core.machine.studies.evolve_studies import study_of
+from ..core.machine.studies.scope import chain, readable
+from ..core.runs.run import NodeState
+from ..core.votes.study import listed, span
+from ..lab.study.experiment import Experiment
+from ..lab.study.study import Study
+from ..worker.failures import last_own_line, shortened
+from ..worker.results.preview import Preview, parts_of
+from ..worker.results.preview_tables import COLUMNS
+from .assistant_view import pictures_in
+from .pages import WHOLE
+
+ERROR, LINE, PRINTS = 200, 100, 120  #: characters of each in the short answer about an experiment
+REASON, VALUE = 120, 40  #: characters of each in a list of experiments
+LATEST = 3  #: experiments whose short answers `study` repeats
+INPUT = 600  #: tokens of the description of one input
+
+
+def overview(study: Study) -> dict[str, Any]:
+    """Return a study's goal, limits and rules, and its best score."""
+    state, terms = study.feed.state, study.terms
+    record = study_of(state)
+    found: dict[str, Any] = {"study": study.id, "status": study.status}
+    found |= {"goal": terms.goal} if terms.goal else {}
+    found |= {
+        "objective": f"{'minimize' if terms.best == 'min' else 'maximize'} {terms.label}",
+        "baseline": _rounded(terms.baseline.mean),
+        "best": {"id": record.best, "score": _rounded(record.experiments[record.best].score)},
+    }
+    if not study.open:
+        return found
+    left = f"{terms.experiments - record.tried} experiments, {span(max(0.0, record.deadline - time.time()))}"
+    rules = [
+        f"Change only {listed(terms.may_change)}, or add nodes that they take.",
+        f"A parameter named like a node gets its result: only {listed(sorted(readable(state.dag, terms.may_change)))}.",
+        "Import inside your functions. Keep every row, and do not use the labels that are scored.",
+    ]
+    if terms.plain:
+        rules.append(f"{listed(terms.plain)} must return JSON values, arrays or frames, without other objects.")
+    if terms.sandbox is not None:
+        rules.append(f"Sandbox: {'; '.join(terms.sandbox.allows())}.")
+    if terms.holdout:
+        rules.append(f"The holdout {terms.holdout} is hidden until the end.")
+    return found | {"left": f"{left}; {span(terms.timeout)} for each", "rules": " ".join(rules)}
+
+
+def changeable(study: Study, dag: Dag) -> list[str]:
+    """Return the nodes of an experiment's graph that may be changed."""
+    baseline = study.feed.state.dag
+    return [name for name in dag if name in study.terms.may_change or name not in baseline]
+
+
+def scored_nodes(study: Study, dag: Dag) -> frozenset[str]:
+    """Return the nodes from the changeable ones down to the objective."""
+    return chain(dag, changeable(study, dag), study.terms.objective)
+
+
+def inputs_text(study: Study, experiment: Experiment) -> str:
+    """Describe the results that the changeable nodes take from fixed nodes: shapes, columns and types."""
+    names = readable(study.feed.state.dag, study.terms.may_change) - {*study.terms.may_change}
+    texts = {name: value_text(experiment.preview(name), rows=False) for name in sorted(names)}
+    return "\n".join(framed_lines(f"{name}: {text or 'not shown'}", name, INPUT) for name, text in texts.items())
+
+
+def value_text(shown: Preview, *, rows: bool) -> str:
+    """Return a preview as plain lines. Of a table: its size, its columns with their types, and with `rows` its rows."""
+    if parts := parts_of(shown):
+        lines, first = [], dict[str, str]()
+        for key, part in parts:
+            head, newline, rest = value_text(part, rows=rows).partition("\n")
+            same = first.setdefault(rest, key) if rest and not rows else key
+            lines.append(f"[{key}] {head}" + (newline + rest if same == key else f", columns as in [{same}]"))
+        return "\n".join(["", *lines, *([f"and {shown.data['more']:,} more"] if shown.data["more"] else [])])
+    if shown.kind != "table" or not isinstance(shown.data, Mapping):
+        return shown.text
+    columns = shown.data["columns"]
+    types = groupby(columns, key=lambda column: column["type"])
+    heads = "; ".join(f"{', '.join(str(column['name']) for column in group)}: {kind}" for kind, group in types)
+    if not rows:
+        return f"{shown.text}\n{heads}" + "; `inspect` shows any further columns" * (len(columns) == COLUMNS)
+    cells, index = shown.data["rows"], shown.data.get("index")
+    if index:
+        heads = f"index {', '.join(filter(None, index['names']))}".rstrip() + f"; {heads}"
+        cells = [[*labels, *row] for labels, row in zip(index["rows"], cells, strict=True)]
+    return "\n".join([shown.text, heads, *(", ".join(map(_cell, row)) for row in cells)])
+
+
+def _cell(value: Any) -> str:
+    return json.dumps(_rounded(value) if isinstance(value, float) else value, default=str, ensure_ascii=False)
+
+
+def summary(study: Study, experiment: Experiment) -> dict[str, Any]:
+    """Return what has come of an experiment, in about 300 characters at most."""
+    found: dict[str, Any] = {"id": experiment.id}
+    if experiment.state is NodeState.RUNNING:
+        return found | {"state": "RUNNING"}
+    if experiment.error is None:
+        found |= {"score": _rounded(experiment.score), "gain": _rounded(experiment.gain, 4)}
+        found["best"] = study.best == experiment
+    else:
+        found |= {"state": "FAILED", "error": error_text(experiment)}
+    if (twin := _twin(study, experiment)) is not None:
+        return found | {"note": f"same as {twin}"}
+    if output := experiment.output.strip():
+        most = PRINTS if experiment.error is None else PRINTS // 2
+        found["output"] = framed("…" * (len(output) > most) + output[-most:], experiment.id)
+    if count := len(figures_of(experiment)):
+        found["figures"] = count
+    return found
+
+
+def error_text(experiment: Experiment) -> str:
+    """Return an experiment's error with the line that has failed."""
+    line = last_own_line(experiment.traceback)
+    at = f" | {_cut(line, LINE)}" if line else ""
+    return framed(_cut(experiment.error or "", ERROR - len(at) // 2) + at, experiment.id)
+
+
+def _twin(study: Study, experiment: Experiment) -> str | None:
+    """The first experiment with the same graph and the same outcome, if that is an earlier one."""
+    own, digest = experiment.record, experiment.dag.digest
+    for other in (study.baseline, *study.experiments):
+        if other == experiment:
+            break
+        if (other.score, other.record.failure) == (own.score, own.failure) and other.dag.digest == digest:
+            return other.id
+    return None
+
+
+def details(study: Study, experiment: Experiment) -> dict[str, Any]:
+    """Return all about an experiment, with its figures as images."""
+    record = experiment.record
+    found = {key: value for key, value in summary(study, experiment).items() if key not in ("output", "error")}
+    found |= {"by": record.by, "base": record.parent, "seconds": round(record.seconds, 1)}
+    texts = {
+        "reason": record.reason,
+        "error": f"{experiment.error or ''}\n{shortened(experiment.traceback)}",
+        "diff": experiment.diff,
+        "output": experiment.output,
+    }
+    found |= {key: framed_lines(text, record.by, WHOLE) for key, text in texts.items() if text.strip()}
+    return found | {"images": figures_of(experiment)}
+
+
+def figures_of(experiment: Experiment) -> list[str]:
+    """Return the pictures that an experiment or a look has displayed or returned, as PNG files in base64."""
+    displays = (item.get("data", {}) for _, item in experiment.displays() if not item.get("result"))
+    found = [data["image/png"] for data in displays if "image/png" in data]
+    look = experiment.record.look
+    return (list(pictures_in(experiment.preview(look))) if look else []) or found
+
+
+def tried_text(experiments: Iterable[Experiment]) -> str:
+    """Return a line for each experiment: its base, author, score, change and reason."""
+    lines = [_line(one) for one in experiments]
+    return framed_lines("\n".join(lines), "experiments", WHOLE) if lines else "none yet"
+
+
+def _line(experiment: Experiment) -> str:
+    record = experiment.record
+    outcome = "running" if record.score is None else f"{record.score:.7g}"
+    if experiment.error is not None:
+        outcome = f"failed ({_cut(experiment.error, REASON // 2)})"
+    said = f" | {_cut(record.reason, REASON)}" if record.reason.strip() else ""
+    return f"{record.id} on {record.parent} by {record.by}: {outcome} | {_cut(_change(experiment), 2 * REASON)}{said}"
+
+
+def _change(experiment: Experiment) -> str:
+    """What differs from its parent: "code of model, model.depth=6"."""
+    old, new, said = (experiment.parent or experiment).dag.nodes, experiment.dag.nodes, []
+    for name in experiment.changed:
+        if name not in new:
+            said.append(f"without {name}")
+            continue
+        if name not in old or old[name].params.get(SOURCE) != new[name].params.get(SOURCE):
+            said.append(f"code of {name}")
+        before = masked("", own_params(old[name])) if name in old else {}
+        values = {key: repr(value) for key, value in masked("", own_params(new[name])).items()}
+        changed = {key: text for key, text in values.items() if key not in before or repr(before[key]) != text}
+        said += [f"{name}.{key}={_cut(text, VALUE)}" for key, text in changed.items()]
+    return ", ".join(said) or "no change"
+
+
+def _cut(text: str, most: int) -> str:
+    line = " ".join(text[: 8 * most].split())
+    return line if len(line) <= most else line[: most - 1] + "…"
+
+
+def _rounded(value: float | None, digits: int = 7) -> float | None:
+    return None if value is None else float(f"{value:.{digits}g}")

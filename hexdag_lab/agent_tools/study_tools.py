@@ -1,0 +1,197 @@
+"""The tools of an agent in a study. Their docstrings are what a model reads.
+
+Whatever its invitation says, an agent sees the rows that the study's code can read: the opening card says so.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from concurrent.futures import Future
+from contextlib import suppress
+from typing import Any
+
+from pydantic import BaseModel, ConfigDict, ValidationError
+
+from ..agents.prompt_context import framed_lines
+from ..core.base.errors import DagError, HexdagError, Refused
+from ..core.machine.state import RunState
+from ..core.machine.studies.evolve_studies import study_of
+from ..core.runs.experiment import BASELINE
+from ..core.runs.run import NodeState
+from ..core.votes.study import number
+from ..lab.lab import connection_of
+from ..lab.study.changes import change_for
+from ..lab.study.experiment import Experiment
+from ..lab.study.study import Study
+from . import study_text
+from .fixes import problem_of
+from .pages import WHOLE, Wait
+from .source_text import experiment_text
+from .toolbox import MOST_FIGURES, Toolbox, problems, sentence
+
+STUDY_TOKENS = 10_000  #: the default for `study`, so that a fresh context needs only one page
+MOST_AT_ONCE = 50  #: experiments in one call
+_ENDED = "the study has ended: `finish_study` shows what came of it"
+
+
+class Idea(BaseModel):
+    """The arguments of one experiment."""
+
+    model_config = ConfigDict(extra="forbid")
+
+    code: dict[str, str] | None = None
+    params: dict[str, dict[str, Any]] | None = None
+    remove: list[str] | None = None
+    base: str = "best"
+    reason: str = ""
+
+
+def study(toolbox: Toolbox, run: str = "", study: str = "", tokens: int = STUDY_TOKENS) -> dict[str, Any]:
+    """Read this first to improve a score: goal, limits, rules, the best code, its inputs, and all that was tried."""
+    found = toolbox.study_of(run, study)
+    best, tried = found.best, found.experiments
+    answer = study_text.overview(found)
+    answer["code"] = experiment_text(found, best, "", connection_of(toolbox.lab).shipping)
+    answer["inputs"] = study_text.inputs_text(found, best)
+    answer["tried"] = study_text.tried_text(tried)
+    if tried:
+        answer["latest"] = [study_text.summary(found, one) for one in tried[-study_text.LATEST :]]
+    return answer | {"next": "try new ideas with `experiment`, then call `finish_study`" if found.open else _ENDED}
+
+
+def experiment(
+    toolbox: Toolbox,
+    code: dict[str, str] | None = None,
+    params: dict[str, dict[str, Any]] | None = None,
+    remove: list[str] | None = None,
+    base: str = "best",
+    reason: str = "",
+    experiments: list[dict[str, Any]] | None = None,
+    wait: list[str] | None = None,
+    run: str = "",
+    study: str = "",
+) -> Wait:
+    """Try a change without a vote, and get its score and its gain over `base` ("best", "baseline" or an id).
+
+    `code`: by node, Python text with its whole function and any new helpers. `params`: values by node and parameter.
+    `reason`: the idea, in a line. `experiments`: several such objects, run side by side. `wait`: ids that still run."""
+    found = toolbox.study_of(run, study)
+    ideas = [{"base": base, "reason": reason, **one} for one in experiments or ()]
+    if code or params or remove or not (ideas or wait):
+        ideas.insert(0, {"code": code, "params": params, "remove": remove, "base": base, "reason": reason})
+    if len(ideas) > MOST_AT_ONCE:
+        raise Refused(f"these are {len(ideas)} experiments", rule="arguments", fix=f"send {MOST_AT_ONCE} at most")
+    made: list[Experiment | str] = [found.experiment(id_) for id_ in wait or ()]
+    best = found.best  # the same for all, even if one of them ends at once
+    made += [_submitted(toolbox, found, idea, best) for idea in ideas]
+    accepted = [one for one in made if isinstance(one, Experiment)]
+
+    def answer() -> dict[str, Any]:
+        if len(made) == 1 and isinstance(made[0], str):
+            return problems(made[0])
+        told = [{"refused": one} if isinstance(one, str) else study_text.summary(found, one) for one in made]
+        state = study_of(found.feed.state)
+        said = {"experiments": told, "left": 0 if state.ended else state.terms.experiments - state.tried}
+        if running := [one["id"] for one in told if one.get("state") == "RUNNING"]:
+            return said | {"next": f"call `experiment` with wait={running}; do not send them again"}
+        return said | ({"next": _ENDED} if state.ended else {})
+
+    return Wait(_ended(found, accepted), answer)
+
+
+def _submitted(toolbox: Toolbox, study: Study, arguments: dict[str, Any], best: Experiment) -> Experiment | str:
+    """Return the experiment for an idea, or why it is refused."""
+    try:
+        idea = Idea.model_validate(arguments)
+        base = best if idea.base == "best" else study.experiment(idea.base)
+        return _running(toolbox, study, idea, base) or study.submit(
+            code=idea.code,
+            params=idea.params,
+            remove=idea.remove or (),
+            base=base,
+            reason=idea.reason,
+            by=toolbox.agent,
+        )
+    except ValidationError as error:
+        text = "; ".join(map(sentence, error.errors(include_url=False)[:3]))
+        return f"{text}; an experiment takes {', '.join(Idea.model_fields)}"
+    except HexdagError as error:
+        return problem_of(error)
+
+
+def _running(toolbox: Toolbox, study: Study, idea: Idea, base: Experiment) -> Experiment | None:
+    """The agent's running experiment with this change. A host may repeat a call that it has given up on."""
+    state = study.feed.state
+    queue = (study_of(state).experiments[id_] for id_ in study_of(state).queue)
+    own = {state.dag.apply(one.change).digest: one.id for one in queue if one.by == toolbox.agent and not one.look}
+    if not own or not (idea.code or idea.params or idea.remove):
+        return None
+    code = {name: text.lstrip("\n") for name, text in (idea.code or {}).items()}
+    shipping = connection_of(toolbox.lab).shipping
+    with suppress(DagError):  # `submit` says what is wrong
+        change = change_for(
+            state, shipping, parent=base.id, code=code, params=idea.params or {}, remove=idea.remove or ()
+        )
+        if id_ := own.get(state.dag.apply(change).digest):
+            return study.experiment(id_)
+    return None
+
+
+def _ended(study: Study, experiments: Sequence[Experiment]) -> Future[RunState]:
+    ids = [one.id for one in experiments]
+    return study.feed.until(lambda state: all(study_of(state).experiments[i].state != NodeState.RUNNING for i in ids))
+
+
+def experiments(toolbox: Toolbox, experiment: str = "", run: str = "", study: str = "") -> dict[str, Any]:
+    """List all experiments, or show one `experiment` with its diff, traceback, output and figures."""
+    found = toolbox.study_of(run, study)
+    if not experiment:
+        return {"study": found.id, "best": found.best.id, "tried": study_text.tried_text(found.experiments)}
+    answer = study_text.details(found, found.experiment(experiment))
+    return answer | {"images": answer["images"][:MOST_FIGURES]}
+
+
+def inspect(toolbox: Toolbox, code: str, base: str = "best", run: str = "", study: str = "") -> Wait:
+    """Look at data, at no cost in experiments. `code` defines look(…), whose parameters name nodes.
+
+    Shows what it prints, plots and returns."""
+    found = toolbox.study_of(run, study)
+    look = found.look(code, base=base, by=toolbox.agent)
+
+    def answer() -> dict[str, Any]:
+        if look.state is NodeState.RUNNING:
+            return {"state": "RUNNING", "next": "call `inspect` again with the same code; it does not start again"}
+        value = study_text.value_text(look.preview(look.record.look), rows=True)
+        texts = {"output": look.output, "result": "" if value == "None" and look.output else value}
+        said = {key: framed_lines(text, "inspect", WHOLE) for key, text in texts.items() if text.strip()}
+        if look.error is not None:
+            said["error"] = study_text.error_text(look)
+        return {**said, "images": study_text.figures_of(look)[:MOST_FIGURES]}
+
+    return Wait(_ended(found, [look]), answer)
+
+
+def finish_study(toolbox: Toolbox, experiment: str = "", run: str = "", study: str = "") -> Wait:
+    """End the study for all its agents, and propose the best or the given `experiment` to a person, with evidence."""
+    found = toolbox.study_of(run, study)
+    before = study_of(found.feed.state)
+    stopped = [id_ for id_ in before.queue if not before.experiments[id_].look]
+    chosen = found.experiment(experiment or "best")
+    if found.open and chosen == BASELINE:
+        found.stop(toolbox.agent)
+    elif found.open or (experiment and chosen != BASELINE):
+        with suppress(TimeoutError):  # the holdout takes its time
+            found.propose(experiment or None, by=toolbox.agent, timeout=0)
+
+    def answer() -> dict[str, Any]:
+        said = {"study": found.id, "status": found.status} | ({"stopped": stopped} if stopped else {})
+        if not found.feed.state.resting:
+            return said | {"next": "the holdout is being computed: call `finish_study` again"}
+        if (proposal := found.proposal) is None:
+            baseline = f"the baseline's {number(found.terms.baseline.mean)}"
+            why = f"no experiment beats {baseline}" if found.best == BASELINE else "the study was stopped"
+            return said | {"text": f"nothing is proposed: {why}"}
+        said |= {"proposal": proposal.id, "state": str(proposal.state), **toolbox.study_facts(proposal.id)}
+        return said | ({} if proposal.terminal else {"next": "a person decides: report this evidence, and stop"})
+
+    return Wait(found.feed.until(lambda state: state.resting), answer)
