@@ -34,7 +34,6 @@ class Home(Protocol):
     rng: Random
     more: Random
     now: float
-    state: RunState
     dag: Dag
     policy: Policy
     seats: tuple[Seat, ...]
@@ -47,6 +46,8 @@ class Home(Protocol):
     pool: SimPool
     life: int
 
+    @property
+    def state(self) -> RunState: ...
     def post(self, message: ms.Message) -> None: ...
     def tell(self, message: ms.Message) -> None: ...
     def ask(self, make: Callable[[], Any], then: Callable[[Any], None] | None = None) -> None: ...

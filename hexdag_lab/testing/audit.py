@@ -4,7 +4,8 @@
   older one that a change allowed to finish), and from results that were accepted upstream.
 - The states that a node saves at its safe points advance by one step each, on whatever worker.
 - A node has one accepted result, unless an event in between re-opened it.
-- A reused result was accepted before for the same code and inputs, from a node that permits it.
+- A reused result was accepted before for the same code and inputs, from a node that permits it. A study's
+  result was made by the node's code, of the accepted results.
 - No change lost much more work of running nodes than its voters were shown.
 """
 
@@ -184,9 +185,13 @@ class _WorldAudit:
         if event.why.startswith("tried by"):
             yield from self._made_of(name, self.notes[event.made.result.sha256], "its result in the trial")
             return
+        ups = [(up, self.accepted[up][1]) for up in sorted(self.dag.dependencies(name)) if up in self.accepted]
+        if "study" in (note := self.notes[event.made.result.sha256]):
+            if (note["code"], note["params"], note["inputs"]) != (spec.blob or "", dict(spec.data), [*map(list, ups)]):
+                yield f"{name} was given a result that a study made of other code or other inputs"
+            return
         if spec.effects or not spec.cache:
             yield f"{name} was given a result that it must make itself"
-        ups = [(up, self.accepted[up][1]) for up in sorted(self.dag.dependencies(name)) if up in self.accepted]
         if any(up not in self.accepted and not self._is_void(up) for up in self.dag.dependencies(name)):
             yield f"{name} was given a result before its upstreams had theirs"
         if (spec.code.digest.hex(), *ups, event.made.result.sha256) not in self.made:

@@ -9,12 +9,15 @@ run twice. Agents make invalid proposals and vote too late. The controller is ki
 continues from its journal. The same seed gives the same journal, byte for byte, in every process, so a seed is enough
 to reproduce a failure.
 
+With `studies=`, people also open studies, in which agents experiment, within the terms and outside of them.
+
 Use it to test your own policy, `World(seed, policy=mine).run()`, or a change of the core. It does not model speed.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from heapq import heappop, heappush
 from math import ceil
 from random import Random
@@ -32,27 +35,48 @@ from ..core.machine.invariants import violations
 from ..core.machine.state import RunState
 from ..core.runs.attempt import Task
 from ..core.runs.reuse import Found, Made
+from ..core.runs.value import Kept
 from ..core.votes.policies.custom import named
 from ..core.votes.policy import Policy
 from ..core.votes.question import Ask
-from . import crowd
+from . import crowd, study_actors
 from .actors import Actors
 from .audit import audit, differences
+from .confined_pool import ConfinedPool
 from .outcome import START, SeenTransitions, SimulatedRun, WorldBroken, in_words
 from .simleases import SimLeases
 from .simpool import Broken, SimPool
+from .study_audit import StudyAudit
 
 Apply = Callable[[RunState, Any], tuple[RunState, list[Any], list[ef.Effect]]]
 
+RUN = "sim"  #: the id of the run
 MAX_STEPS = 20_000  #: a simulation that has not ended by then has failed
 MAX_SECONDS = 100_000.0  #: the same in simulated seconds
+_WAKING = (*ms.COMMANDS, ms.ResultKept, ms.Lost, ms.ProposeFinding)  #: what can change a run that rests
 
 
 class _Command:
     """A command that a client repeats until there is an answer."""
 
-    def __init__(self, make: Callable[[], Any], then: Callable[[Any], None] | None) -> None:
-        self.make, self.then, self.answered = make, then, False
+    def __init__(self, make: Callable[[], Any], then: Callable[[Any], None] | None, run: str) -> None:
+        self.make, self.then, self.run, self.answered = make, then, run, False
+
+
+class _Batch:
+    """The decisions of one step, for the run and its studies. They are journaled in one commit, or not at all."""
+
+    def __init__(self, states: dict[str, RunState]) -> None:
+        self.states = dict(states)
+        self.events: list[tuple[str, AnyEvent]] = []
+        self.effects: list[tuple[str, ef.Effect]] = []
+        self.replies: list[tuple[_Command | None, Any]] = []
+        self.sent: list[ef.Send] = []
+        self.touched = {RUN: None}
+
+
+def _signed(value: Kept) -> Kept:
+    return value._replace(mac="signed")
 
 
 class World:
@@ -70,6 +94,8 @@ class World:
         moves: How often a move of a node is proposed. If above 0, half of the nodes have safe points.
         pace: A factor for the duration of nodes, which is a few seconds.
         second_thoughts: How often other results are proposed: a node runs again, gets a value, or the run is reverted.
+        studies: How many studies people try to open. They need the nodes of `study_actors.pipeline`, which is then the
+            default graph.
     """
 
     def __init__(
@@ -85,13 +111,16 @@ class World:
         moves: int = 0,
         pace: float = 1.0,
         second_thoughts: int | None = None,
+        studies: int = 0,
     ) -> None:
         self.seed, self.rng, self.now = seed, Random(seed), START
         self.more = Random(f"{seed}/more")
         self.busy = seed % 5 == 3  # every fifth seed also has a budget, delayed proposals, and replies to proposals
         rng = self.rng
-        self.apply, self.effects_first, self.judged, self.moves = apply, effects_first, judged, moves
-        self.pace = pace
+        self.apply = partial(decide.apply, sign=_signed) if apply is decide.apply else apply
+        self.effects_first, self.judged, self.moves = effects_first, judged, moves
+        self.pace, self.studies = pace, studies
+        dag = study_actors.pipeline() if studies and dag is None else dag
         self.second_thoughts = seed % 4 if second_thoughts is None else second_thoughts
         self.crashes = rng.choice((0.0, 0.02, 0.05, 0.1)) if crashes is None else crashes
         self.dag = crowd.graph(rng, rng.randrange(3, 14)) if dag is None else dag
@@ -100,8 +129,10 @@ class World:
         )
         self.names = sorted(self.dag)
         self.seats = crowd.seats(rng)
-        self.state, self.journal, self.events = RunState(), list[bytes](), list[AnyEvent]()
-        self.inbox: list[tuple[ms.Message, _Command | None]] = []
+        self.states, self.journal, self.events = {RUN: RunState()}, list[bytes](), list[AnyEvent]()
+        self.journals = {RUN: self.journal}
+        self.confined: dict[str, ConfinedPool] = {}
+        self.inbox: list[tuple[str, ms.Message, _Command | None]] = []
         self.agenda: list[tuple[float, int, Callable[[], None]]] = []
         self.planned = 0
         self.notes: dict[Any, dict[str, Any]] = {}
@@ -113,12 +144,18 @@ class World:
         self.pool = self._new_pool()
         self.leases, self.looking = SimLeases(self.more), False
         self.slow, self.effects_until = Random(f"{seed}/effects"), 0.0
-        self.actors = Actors(self)
+        self.actors, self.study_actors = Actors(self), study_actors.StudyActors(self)
+
+    @property
+    def state(self) -> RunState:
+        """The state of the run."""
+        return self.states[RUN]
 
     def run(self) -> SimulatedRun:
         """Simulate to the end. Raises `WorldBroken` if there is an error."""
         try:
             self.actors.begin()
+            self.study_actors.begin(self.studies)
             while self.agenda:
                 self._next()
             self._check_end()
@@ -136,29 +173,29 @@ class World:
         self.planned += 1
         heappush(self.agenda, (ceil((self.now + seconds) * 1000) / 1000, self.planned, action))
 
-    def post(self, message: ms.Message, command: _Command | None = None) -> None:
+    def post(self, message: ms.Message, command: _Command | None = None, *, run: str = RUN) -> None:
         """Send the controller a message: usually soon, sometimes late, sometimes twice."""
         copies = 2 if self.rng.random() < 0.08 else 1
         for _ in range(copies):
             late = self.rng.random() < 0.05
             delay = self.rng.uniform(3, 90) if late else self.rng.expovariate(5)
-            self.later(delay, lambda: self._deliver(message, command))
+            self.later(delay, lambda: self._deliver(run, message, command))
 
     def tell(self, message: ms.Message) -> None:
         """Send the controller a message that is never late, lost or out of order."""
-        self._deliver(message, None)
+        self._deliver(RUN, message, None)
 
-    def ask(self, make: Callable[[], Any], then: Callable[[Any], None] | None = None) -> None:
+    def ask(self, make: Callable[[], Any], then: Callable[[Any], None] | None = None, *, run: str = RUN) -> None:
         """Send a command, and repeat it every 30 s until there is an answer, which `then` gets."""
-        self._send(_Command(make, then))
+        self._send(_Command(make, then, run))
 
     def _send(self, command: _Command) -> None:
         if not command.answered:
-            self.post(command.make(), command)
+            self.post(command.make(), command, run=command.run)
             self.later(30, lambda: self._send(command))
 
-    def _deliver(self, message: ms.Message, command: _Command | None) -> None:
-        self.inbox.append((message, command))
+    def _deliver(self, run: str, message: ms.Message, command: _Command | None) -> None:
+        self.inbox.append((run, message, command))
         self._wake(self.rng.choice((0, 0, 0.05, 0.3)))
 
     def _wake(self, seconds: float) -> None:
@@ -182,57 +219,71 @@ class World:
         self.seen.counts["steps"] += 1
         rng = self.rng
         dies = rng.choice(("before", "between", "during")) if rng.random() < self.crashes else ""
-        batch, self.inbox = self.inbox, []
-        due = self.state.next_due()
-        if due is not None and due <= self.now:
-            batch.append((ms.Tick(self.now), None))
-        before, events, effects, replies = self.state, list[AnyEvent](), list[ef.Effect](), list[tuple[Any, Any]]()
-        state = before
-        for message, command in (*batch, (ms.Dispatch(self.now), None)):
-            state = self._decide(state, message, command, events, effects, replies)
-        rows = [dumps(event) for event in events]
+        batch = self._decided()
+        effects = batch.effects
         if self.effects_first:
             self._perform(effects)
         if dies == "before" or (dies == "between" and self.effects_first):
             return self._crash()
-        self.state = state
-        self.journal += rows
-        self.events += events
-        self._write_index(effects)
+        self._commit(batch)
         if dies == "during":
             effects = effects[: rng.randrange(len(effects) + 1)]
         if not self.effects_first and dies != "between":
             self._begin(effects)
         if dies:
             return self._crash()
-        self._after(replies)
+        self._after(batch.replies)
         return None
 
-    def _decide(
-        self,
-        state: RunState,
-        message: ms.Message,
-        command: _Command | None,
-        events: list[AnyEvent],
-        effects: list[ef.Effect],
-        replies: list[tuple[Any, Any]],
-    ) -> RunState:
+    def _decided(self) -> _Batch:
+        """Decide the messages of the inbox, and those that the run and its studies send each other."""
+        items, self.inbox, batch = self.inbox, [], _Batch(self.states)
+        for run, state in self.states.items():
+            if (due := state.next_due()) is not None and due <= self.now:
+                items.append((run, ms.Tick(self.now), None))
+        for run, message, command in items:
+            self._decide(batch, run, message, command)
+        while batch.sent or batch.touched:
+            while batch.sent:
+                self._decide(batch, *batch.sent.pop(0))
+            for run in list(batch.touched):
+                self._decide(batch, run, ms.Dispatch(self.now))
+            batch.touched.clear()
+        return batch
+
+    def _decide(self, batch: _Batch, run: str, message: ms.Message, command: _Command | None = None) -> None:
         self.seen.counts["messages"] += 1
+        state = batch.states.get(run, RunState())
         after, made, asked = self.apply(state, message)
-        self.seen.note(state, made)
+        if run == RUN:
+            self.seen.note(state, made)
+        else:
+            self.seen.counts.update(event.kind for event in made)
         answers = [effect.value for effect in asked if isinstance(effect, ef.Reply)]
         if len(answers) != isinstance(message, ms.COMMANDS):
             raise Broken(f"{type(message).__name__} got {len(answers)} answers")
         if after is not state and (wrong := violations(after)):
             raise Broken("; ".join(wrong))
-        if state.resting and made and not isinstance(message, (*ms.COMMANDS, ms.ResultKept, ms.Lost)):
+        if state.resting and made and not isinstance(message, _WAKING):
             raise Broken(f"the run rested, and nobody asked for anything, yet there is {made[0].kind}")
-        replies += [(command, answer) for answer in answers]
-        events += made
-        effects += [effect for effect in asked if not isinstance(effect, ef.Reply)]
-        return after
+        batch.states[run], batch.touched[run] = after, None
+        batch.replies += [(command, answer) for answer in answers]
+        batch.events += [(run, event) for event in made]
+        batch.sent += [effect for effect in asked if isinstance(effect, ef.Send)]
+        batch.effects += [(run, effect) for effect in asked if not isinstance(effect, ef.Reply | ef.Send)]
 
-    def _begin(self, effects: list[ef.Effect]) -> None:
+    def _commit(self, batch: _Batch) -> None:
+        self.states = batch.states
+        for run, event in batch.events:
+            if run not in self.journals:
+                self.journals[run] = []
+                self.confined[run] = ConfinedPool(self, Random(f"{self.seed}/{run}"), partial(self.post, run=run))
+                self.inbox.append((run, self.confined[run].offer(), None))
+            self.journals[run].append(dumps(event))
+        self.events += [event for run, event in batch.events if run == RUN]
+        self._write_index([effect for _, effect in batch.effects])
+
+    def _begin(self, effects: list[tuple[str, ef.Effect]]) -> None:
         """Perform effects beside the controller: in order, but sometimes a while after they were decided."""
         life, slow = self.life, self.seed % 5 == 2 and self.slow.random() < 0.1  # in every fifth seed
         self.effects_until = max(self.now, self.effects_until) + (self.slow.uniform(0.1, 10) if slow else 0)
@@ -241,9 +292,11 @@ class World:
         elif effects:
             self.later(self.effects_until - self.now, lambda: self._perform(effects) if life == self.life else None)
 
-    def _perform(self, effects: list[ef.Effect]) -> None:
-        for effect in effects:
+    def _perform(self, effects: list[tuple[str, ef.Effect]]) -> None:
+        for run, effect in effects:
             match effect:
+                case _ if run != RUN:
+                    self._perform_for_study(self.confined[run], effect)
                 case ef.Submit():
                     self.pool.submit(effect.tasks)
                 case ef.Recall():
@@ -264,6 +317,19 @@ class World:
                 case ef.AskAnswer():
                     self.actors.asked_answer(effect.question, effect.agent)
 
+    def _perform_for_study(self, pool: ConfinedPool, effect: ef.Effect) -> None:
+        match effect:
+            case ef.Submit():
+                pool.submit(effect.tasks)
+            case ef.Recall():
+                pool.recall(fence for _, fence in effect.attempts)
+            case ef.Discard():
+                pool.discarded.update(effect.blobs)
+            case ef.Forget():
+                pass
+            case _:
+                raise Broken(f"a study asks for {type(effect).__name__}")
+
     def _write_index(self, effects: list[ef.Effect]) -> None:
         """Add the results that were just committed to the cache."""
         for effect in effects:
@@ -282,10 +348,11 @@ class World:
                 if command.then is not None:
                     command.then(answer)
         self.actors.look()
+        self.study_actors.look()
         self._look_at_leases()
-        due = self.state.next_due()
-        if due is not None:
-            self.later(max(0.0, due - self.now) + 0.001, lambda: self._wake(0))
+        dues = [due for state in self.states.values() if (due := state.next_due()) is not None]
+        if dues:
+            self.later(max(0.0, min(dues) - self.now) + 0.001, lambda: self._wake(0))
         if self.inbox:
             self._wake(0.05)
 
@@ -295,19 +362,22 @@ class World:
         self.effects_until = self.now
         self.pool.close()
         self.inbox = [item for item in self.inbox if self.rng.random() < 0.5]
-        state = replayed(map(loads, self.journal))
-        if wrong := differences(state, self.state):
+        states = {run: replayed(map(loads, journal)) for run, journal in self.journals.items()}
+        if wrong := [text for run in self.states for text in differences(states[run], self.states[run])]:
             raise Broken("the journal gives another state: " + "; ".join(wrong))
-        self.state = state
+        self.states, state = states, states[RUN]
         self.pool, self.leases = self._new_pool(), SimLeases(self.more)
         self.actors.crashed()
-        self._perform(decide.recover(state))
+        self._perform([(RUN, effect) for effect in decide.recover(state)])
         absent = ("hal",) if self.rng.random() < 0.2 else ()
         if state.started:
-            self.inbox.insert(0, (ms.Attach(self.now, "lab", absent), None))
+            self.inbox.insert(0, (RUN, ms.Attach(self.now, "lab", absent), None))
             if absent:
                 self.later(20, lambda: self.actors.join(self.seats[-1]))
-        self.inbox.append((self.pool.offer(), None))
+        self.inbox.append((RUN, self.pool.offer(), None))
+        for run, pool in self.confined.items():
+            pool.crashed()
+            self.inbox[:0] = [(run, ms.Attach(self.now, "lab"), None), (run, pool.offer(), None)]
         self._wake(self.rng.uniform(0.1, 3))
 
     def _new_pool(self) -> SimPool:
@@ -345,5 +415,9 @@ class World:
         if left := self.pool.leftovers():
             raise Broken(f"the run is over, and these wait in the pool: {', '.join(left)}")
         wrong = [*differences(replayed(map(loads, self.journal)), state), *audit(self.events, self.notes, self.sent)]
+        for run, pool in self.confined.items():
+            events = [loads(row) for row in self.journals[run]]
+            wrong += differences(replayed(events), self.states[run])
+            wrong += StudyAudit(state, self.states[run], pool, self.notes).errors(events, self.events)
         if wrong:
             raise Broken("; ".join(wrong))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ..base.persistent.heap import items
+from ..runs.experiment import BASELINE
 from ..runs.run import SETTLED, NodeState, RunStatus
 from ..votes.policies.people import opinion_of
 from ..votes.policy import Verdict
@@ -14,12 +15,15 @@ from .execution.attempts import capable
 from .execution.concurrency import MAIN, lane_of
 from .execution.readiness import lacks
 from .state import RunState
+from .studies.state import StudyState
 
 
 def violations(state: RunState) -> list[str]:
     """Sentences about violated invariants; empty if all hold."""
     if not state.started:
         return []
+    if (study := state.study) is not None:  # the nodes of its graph never run
+        return [*_experiments(study), *_evaluations(study), *_ending(state, study)]
     parts = (_nodes, _counts, _queues, _at_work, _order, _claims, _versions, _proposals)
     return [text for part in parts for text in part(state)]
 
@@ -169,3 +173,48 @@ def _proposals(state: RunState) -> Iterator[str]:
         voters = [ballot.voter for ballot in proposal.ballots]
         if len(set(voters)) != len(voters):
             yield f"{proposal.id}: somebody is counted twice"
+
+
+def _experiments(study: StudyState) -> Iterator[str]:
+    made = [one for one in study.experiments.values() if one.id != BASELINE]
+    looks = sum(bool(one.look) for one in made)
+    if (study.tried, study.looks) != (len(made) - looks, looks):
+        yield f"{study.tried} experiments and {study.looks} looks are counted, of {len(made) - looks} and {looks}"
+    if study.tried > study.terms.experiments:
+        yield f"there are {study.tried} experiments, and {study.terms.experiments} are allowed"
+    if sorted(study.queue) != sorted(one.id for one in made if one.state is NodeState.RUNNING):
+        yield "the queue does not have exactly the experiments that have not ended"
+    top = study.experiments[study.best].score
+    for one in made:
+        if one.parent not in study.experiments:
+            yield f"{one.id} is based on {one.parent}, which does not exist"
+        if (one.score is not None) != (one.state is NodeState.SUCCEEDED and not one.look):
+            yield f"{one.id} is {one.state}, and its score is {one.score}"
+        if (one.failure is not None) != (one.state is NodeState.FAILED):
+            yield f"{one.id} is {one.state}, and its failure is {one.failure}"
+        if one.score is not None and (top is None or study.terms.gain(top, one.score) > 0):
+            yield f"{one.id} is better than the best, {study.best}"
+
+
+def _evaluations(study: StudyState) -> Iterator[str]:
+    running = {str(one.fence): key for key, one in study.evaluations.items() if one.state is NodeState.RUNNING}
+    if running != dict(study.running) or set(study.payers) != set(running.values()):
+        yield "the list of running evaluations is wrong"
+    for one in study.evaluations.values():
+        if (one.result is not None) != (one.state is NodeState.SUCCEEDED):
+            yield f"an evaluation of {one.node} is {one.state}, and has {'no' if one.result is None else 'a'} result"
+        if one.node == study.terms.holdout and not study.ended:
+            yield "the holdout is evaluated before the end"
+
+
+def _ending(state: RunState, study: StudyState) -> Iterator[str]:
+    if study.ended and study.queue:
+        yield "the study has ended, but some of its experiments have not"
+    if (study.proposing or study.proposed) and not study.ended:
+        yield "an experiment is proposed before the end"
+    if study.proposing and study.experiments[study.proposing].score is None:
+        yield f"{study.proposing} is proposed without a score"
+    if state.resting and (study.running or study.proposing or not study.ended):
+        yield "the study rests, but something is left"
+    if state.outstanding or state.proposals or state.version != 1:
+        yield "a study's own graph runs or changes"

@@ -1,0 +1,127 @@
+"""The pool of a simulated study, whose attempts fail, get lost, report late, and end although they were recalled.
+
+Nothing is computed. A result is a note of what it was made from, and a score follows from that note.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterable
+from hashlib import sha256
+from random import Random
+from typing import Any, Protocol
+
+from ..core.machine import messages as ms
+from ..core.runs.attempt import Task
+from ..core.runs.run import Failure
+from ..core.runs.sandbox import Measure
+from ..core.runs.value import Kept
+from .simpool import Broken
+
+ROWS = 10  #: of the sequence that an objective or a holdout gives
+
+
+class Clock(Protocol):
+    """The part of the simulated world that the pool uses."""
+
+    now: float
+    notes: dict[Any, dict[str, Any]]
+
+    def later(self, seconds: float, action: Callable[[], None]) -> None: ...
+
+
+class ConfinedPool:
+    """The attempts of one study, under all its controllers.
+
+    Attributes:
+        tasks: All that were submitted, by fence.
+        discarded: The digests of the results that were deleted, and not made again.
+    """
+
+    def __init__(self, world: Clock, rng: Random, report: Callable[[ms.Message], None]) -> None:
+        self._world, self._rng, self._report = world, rng, report
+        self._slots = rng.randrange(1, 4)
+        self._waiting: list[int] = []
+        self._running: list[int] = []
+        self.tasks: dict[int, Task] = {}
+        self.discarded: set[str] = set()
+
+    def offer(self) -> ms.PoolChanged:
+        return ms.PoolChanged(self._world.now, self._slots, 0, (frozenset(),) * self._slots)
+
+    def submit(self, tasks: Iterable[Task]) -> None:
+        for task in tasks:
+            if task.fence in self.tasks:
+                raise Broken(f"attempt {task.fence} of {task.node} is submitted twice: its intent was lost")
+            if any(given.kept is not None and given.kept.sha256 in self.discarded for given in task.inputs):
+                raise Broken(f"{task.node} takes a result that was deleted")
+            self.tasks[task.fence] = task
+            self._waiting.append(task.fence)
+        self._start()
+
+    def recall(self, fences: Iterable[int]) -> None:
+        """Drop attempts. Some that are running end all the same."""
+        gone = {fence for fence in fences if fence in self._waiting or self._rng.random() < 0.6}
+        self._waiting = [fence for fence in self._waiting if fence not in gone]
+        self._running = [fence for fence in self._running if fence not in gone]
+        self._start()
+
+    def crashed(self) -> None:
+        """The controller has crashed, and some workers notice it late."""
+        self.recall([*self._waiting, *self._running])
+
+    def kill_worker(self) -> None:
+        """Lose a running attempt."""
+        if self._running:
+            task = self.tasks[self._running.pop(self._rng.randrange(len(self._running)))]
+            self._report(ms.Lost(self._world.now, task.node, task.fence, "its worker died"))
+            self._start()
+
+    def _start(self) -> None:
+        while self._waiting and len(self._running) < self._slots:
+            self._run(self.tasks[self._waiting.pop(0)], round(self._rng.uniform(0.1, 4.0), 3))
+
+    def _run(self, task: Task, seconds: float) -> None:
+        def end() -> None:
+            if task.fence in self._running:
+                self._running.remove(task.fence)
+                self._report(self._outcome(task, seconds))
+                self._start()
+
+        self._running.append(task.fence)
+        self._world.later(seconds, end)
+
+    def _outcome(self, task: Task, seconds: float) -> ms.Message:
+        now, luck = self._world.now, self._rng.random()
+        if luck < 0.05:
+            return ms.Lost(now, task.node, task.fence, "its worker died")
+        if luck < 0.12:
+            kind = self._rng.choice(("ValueError", "Timeout", "OSError"))
+            return ms.Failed(now, task.node, task.fence, seconds, Failure(kind, f"{task.node} did not work"))
+        if luck < 0.13:
+            return ms.Skipped(now, task.node, task.fence, seconds, "its condition says no")
+        result = self._keep(task)
+        return ms.Succeeded(now, task.node, task.fence, seconds, result, measure=self._measure(task, result))
+
+    def _keep(self, task: Task) -> Kept:
+        inputs = sorted([given.up, given.kept.sha256] for given in task.inputs if given.up and given.kept is not None)
+        note = {"study": task.run, "node": task.node, "code": task.code, "params": dict(task.params), "inputs": inputs}
+        data = json.dumps(note, sort_keys=True).encode()
+        digest = sha256(data).hexdigest()
+        self._world.notes[digest] = note
+        self.discarded.discard(digest)
+        return Kept("pickle", len(data), digest, where="blob")
+
+    def _measure(self, task: Task, result: Kept) -> Measure | None:
+        if task.confined is None or task.confined.metric is None:
+            return None
+        mean = score_of(result.sha256)
+        against, rows = task.confined.against, ROWS - (self._rng.random() < 0.05)
+        change = None if against is None else mean - score_of(against.sha256)
+        interval = None if change is None else (change - 0.1, change + 0.1)
+        return Measure(mean, rows, values=result if task.confined.paired else None, interval=interval)
+
+
+def score_of(digest: str) -> float:
+    """Return the score of a result, from 0 to 1."""
+    return int(digest[:4], 16) / 0x10000

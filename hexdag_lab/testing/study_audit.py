@@ -1,0 +1,187 @@
+"""Checks the journals of a simulated run and its studies after their end, independently of the core.
+
+- A study has an opening that a person made and the run approved, and it has ended.
+- Only its agents experiment, within its limits. Every experiment ends once, and keeps its score.
+- Only code within the terms runs, and all of it is confined. Nothing of the holdout runs before the end.
+- A score is that of the experiment's own code on its own inputs, and the evidence has these scores.
+- No result is signed or used in the run before a person has approved the proposal, and none that is needed is deleted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ..core.dag.code_text import is_text
+from ..core.dag.dag import Dag
+from ..core.machine import events as ev
+from ..core.machine.state import RunState
+from ..core.runs.experiment import BASELINE, ExperimentRecord
+from ..core.runs.run import NodeState
+from ..core.votes.agent import Role
+from ..core.votes.ballot import BY_DEFAULT, Choice
+from ..core.votes.proposal import ProposalState
+from .audit import ResultNotes
+from .confined_pool import ConfinedPool, score_of
+
+
+class StudyAudit:
+    """The audit of one study. `run`, `state`: the last states of its run and of itself."""
+
+    def __init__(self, run: RunState, state: RunState, pool: ConfinedPool, notes: ResultNotes) -> None:
+        assert state.study is not None
+        self._run, self._state, self._pool, self._notes = run, state, pool, notes
+        self._study, self._terms, self._dag = state.study, state.study.terms, state.dag
+        self._submitted = {BASELINE: state.study.experiments[BASELINE]}
+        self._scores: dict[str, float | None] = {}
+        self._results: list[str] = []
+        self._barred: set[str] = set()
+        self._ended = False
+
+    def errors(
+        self, events: Sequence[ev.AnyEvent], run_events: Sequence[ev.AnyEvent]
+    ) -> list[str]:
+        """Return the errors in the study's journal and in its run's as sentences; empty if there are none."""
+        found = [text for event in events for text in self._event(event)]
+        found += [*self._opening(), *self._end(), *self._proposals(), *self._quarantine(run_events)]
+        return [f"{self._terms.id}: {text}" for text in found]
+
+    def _event(self, event: ev.AnyEvent) -> Iterator[str]:
+        match event:
+            case ev.RunStarted():
+                self._barred = {seat.id for seat in event.seats if seat.role is Role.OBSERVER}
+            case ev.SeatTaken():
+                (self._barred.add if event.seat.role is Role.OBSERVER else self._barred.discard)(event.seat.id)
+            case ev.SeatLeft():
+                self._barred.add(event.agent)
+            case ev.ExperimentSubmitted():
+                yield from self._accepted(event.experiment)
+            case ev.EvaluationChanged() if event.evaluation.state is NodeState.RUNNING:
+                yield from self._started(event, self._submitted[event.experiment])
+            case ev.EvaluationChanged() if (result := event.evaluation.result) is not None:
+                self._results.append(result.sha256)
+                if result.mac:
+                    yield f"a result of {event.evaluation.node} is signed, though nobody has approved its code"
+            case ev.ExperimentEnded():
+                yield from self._scored(event)
+            case ev.StudyEnded():
+                self._ended = True
+
+    def _accepted(self, new: ExperimentRecord) -> Iterator[str]:
+        terms, dag = self._terms, self._dag.apply(new.change)
+        self._submitted[new.id] = new
+        if new.by in self._barred or new.by not in (*terms.agents, self._study.opener, self._state.owner):
+            yield f"{new.by} may not experiment, and submitted {new.id}"
+        if self._ended or new.at >= self._study.opened_at + terms.seconds:
+            yield f"{new.id} was accepted after the end"
+        if sum(not one.look for one in self._submitted.values()) - 1 > terms.experiments:
+            yield f"{new.id} is one experiment too many"
+        own = {*terms.may_change, *(set(dag) - set(self._dag))}
+        readable = own.union(*map(self._dag.dependencies, terms.may_change))
+        for name in sorted(set(self._dag) - own):
+            if name not in dag or _definition(dag, name) != _definition(self._dag, name):
+                yield f"{new.id} changes {name}, which is outside the terms"
+        for name in sorted(own.intersection(dag)):
+            spec, old = dag.nodes[name], self._dag.nodes.get(name)
+            if spec.effects or not (is_text(spec) or (old is not None and old.code == spec.code)):
+                yield f"{new.id} gives {name} code that is outside the terms"
+            if not readable.issuperset(dag.dependencies(name)):
+                yield f"{new.id} lets {name} take a result that is outside the terms"
+
+    def _started(self, event: ev.EvaluationChanged, experiment: ExperimentRecord) -> Iterator[str]:
+        terms, node, dag = self._terms, event.evaluation.node, self._dag.apply(experiment.change)
+        target = terms.holdout if self._ended else experiment.look or terms.objective
+        if not target or node not in dag.above(target) | {target}:
+            yield f"{node} runs for {experiment.id} {'after' if self._ended else 'before'} the end, and is not needed"
+        if not self._ended and event.at >= self._study.opened_at + terms.seconds:
+            yield f"{node} starts for {experiment.id} after the study's time"
+        if (task := self._pool.tasks.get(event.evaluation.fence)) is None:  # the controller crashed before it submitted
+            return
+        if task.confined is None or task.confined.sandbox != terms.sandbox or task.shares or task.runs:
+            yield f"{node} is not confined"
+        if task.timeout is None or task.timeout > terms.timeout:
+            yield f"{node} may take longer than the terms allow"
+        if (task.node, task.code, task.params) != (node, dag.nodes[node].blob or "", dag.nodes[node].data):
+            yield f"the task of {node} has other code than {experiment.id}"
+
+    def _scored(self, event: ev.ExperimentEnded) -> Iterator[str]:
+        if event.experiment in self._scores:
+            yield f"{event.experiment} has ended twice"
+        self._scores[event.experiment] = event.score
+        if event.score is not None and event.score != self._score(event.experiment, self._terms.objective):
+            yield f"the score of {event.experiment} is not that of its own code and inputs"
+
+    def _score(self, experiment: str, judge: str) -> float | None:
+        dag = self._dag.apply(self._submitted[experiment].change)
+        if judge == self._terms.objective and self._is_as_before(dag, judge):
+            return self._terms.baseline.mean
+        made = [digest for digest in self._results if self._is_result(digest, dag, judge)]
+        return score_of(made[-1]) if made else None
+
+    def _is_as_before(self, dag: Dag, node: str) -> bool:
+        names = dag.above(node) | {node}
+        return all(name in self._dag and _definition(dag, name) == _definition(self._dag, name) for name in names)
+
+    def _is_result(self, digest: str, dag: Dag, node: str) -> bool:
+        """Whether a node of a graph has made this result, of inputs that the same holds for."""
+        note, spec = self._notes.get(digest, {}), dag.nodes[node]
+        if "study" not in note:
+            return self._is_as_before(dag, node) and digest == self._terms.basis[node].sha256
+        if (note["node"], note["code"], note["params"]) != (node, spec.blob or "", dict(spec.data)):
+            return False
+        return all(up in dag.dependencies(node) and self._is_result(given, dag, up) for up, given in note["inputs"])
+
+    def _opening(self) -> Iterator[str]:
+        opening = self._run.proposals.get(self._study.opening)
+        if opening is None or opening.state is not ProposalState.APPLIED or opening.opens != self._terms:
+            yield "its run has not approved these terms"
+        elif not self._run.seats[opening.by].human:
+            yield f"{opening.by} has opened it, and is not a person"
+
+    def _end(self) -> Iterator[str]:
+        if not (self._ended and self._state.resting):
+            yield "nothing happens any more, and it has not ended"
+        for id_ in sorted(self._submitted.keys() - {BASELINE}):
+            if id_ not in self._scores:
+                yield f"{id_} has never ended"
+            elif id_ not in self._study.experiments or self._study.experiments[id_].score != self._scores[id_]:
+                yield f"{id_} has lost its score"
+
+    def _proposals(self) -> Iterator[str]:
+        terms, discarded = self._terms, self._pool.discarded
+        for experiment, id_ in self._study.proposed:
+            proposal = self._run.proposals.get(id_)
+            if proposal is None or (evidence := proposal.evidence) is None:
+                yield from () if self._run.finished else [f"its proposal {id_} has not reached the run"]
+                continue
+            if (evidence.before, evidence.after) != (terms.baseline.mean, self._scores[experiment]):
+                yield f"the evidence of {id_} has other scores than the baseline and {experiment}"
+            for one, score in ((BASELINE, evidence.holdout_before), (experiment, evidence.holdout_after)):
+                if score is not None and score != self._score(one, terms.holdout):
+                    yield f"the evidence of {id_} has another holdout than {one}"
+            if any(one.result is not None and one.result.sha256 in discarded for one in proposal.made):
+                yield f"a result that {id_} needs was deleted"
+        if any("study" not in self._notes[digest] for digest in discarded):
+            yield "a result of the run was deleted"
+
+    def _quarantine(self, run_events: Sequence[ev.AnyEvent]) -> Iterator[str]:
+        """Results leave the study only with a person's ballot for the proposal that has them."""
+        proposals, agreed, released = {id_ for _, id_ in self._study.proposed}, set[str](), set[str]()
+        for event in run_events:
+            match event:
+                case ev.BallotCast() if event.ballot.choice is Choice.APPROVE and event.ballot.via != BY_DEFAULT:
+                    seat = self._run.seats.get(event.ballot.voter)
+                    agreed.update([event.proposal] if seat is not None and seat.human else [])
+                case ev.VersionCommitted() if event.proposal in proposals:
+                    if event.proposal not in agreed:
+                        yield f"{event.proposal} was applied without a person's ballot"
+                    made = self._run.proposals[event.proposal].made
+                    released.update(one.result.sha256 for one in made if one.result is not None)
+                case ev.NodeReused() if event.made.run == self._terms.id:
+                    if event.made.result.sha256 not in released:
+                        yield f"the run uses a result of {event.node} that nobody has approved"
+                    if not event.made.result.mac:
+                        yield f"the run uses a result of {event.node} that is not signed"
+
+
+def _definition(dag: Dag, name: str) -> tuple[bytes, frozenset[str]]:
+    return dag.nodes[name].digest, frozenset(dag.dependencies(name))
