@@ -139,7 +139,7 @@ def _finished(state: RunState, e: ev.RunFinished) -> RunState:
 
 
 def _woken(state: RunState, e: ev.RunWoken) -> RunState:
-    return state._replace(status=RunStatus.RUNNING)
+    return state._replace(status=RunStatus.RUNNING, short=None)  # it may have been cancelled for lack of budget
 
 
 def _closed(state: RunState, e: ev.RunClosed) -> RunState:
