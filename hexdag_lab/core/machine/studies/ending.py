@@ -20,7 +20,7 @@ from .. import messages as ms
 from ..state import RunState
 from ..step import Step
 from .evolve_studies import study_of
-from .experiments import barred, mismatch, start, take_back
+from .experiments import barred, end_finished, mismatch, start, take_back
 from .progress import measure_of, progress
 from .scope import holdout_counts
 from .seeds import only_seeds
@@ -31,12 +31,15 @@ THE_STUDY = "study"  #: the proposer, if people wrote all the experiments; they 
 
 def end_study(step: Step, m: ms.EndStudy) -> None:
     """Stop a study, and propose one of its experiments if that is asked for."""
+    if refused := _may_end(step.state, m.by):
+        return step.reply(refused)
+    end_finished(step)
     study = study_of(step.state)
     chosen = study.best if m.propose == "best" else m.propose
     if m.if_better and chosen == BASELINE:
         chosen = ""
-    if refused := _may_end(step.state, m.by) or (_unproposable(step.state, chosen, m.by) if chosen else None):
-        return step.reply(refused)
+    if chosen and (unfit := _unproposable(step.state, chosen, m.by)):
+        return step.reply(unfit)
     if not study.ended:
         _end(step, m.why or f"{m.by} {'finished' if chosen else 'stopped'} it", m.by)
     if chosen and not study.proposing:
@@ -84,11 +87,12 @@ def watch_limits(step: Step) -> None:
     if study.full and not study.queue:
         _end(step, f"it has made its {study.terms.experiments:,} experiments")
     elif step.at >= study.deadline:
+        end_finished(step)
         _end(step, f"its {span(study.terms.seconds)} are over")
     else:
         return
-    if study.best != BASELINE:
-        step.emit(ev.ExperimentChosen, experiment=study.best)
+    if (best := study_of(step.state).best) != BASELINE:
+        step.emit(ev.ExperimentChosen, experiment=best)
 
 
 class _Holdout(NamedTuple):
@@ -143,7 +147,7 @@ def _propose(step: Step, chosen: ExperimentRecord, holdout: _Holdout) -> None:
         changeset=replace(chosen.change, handling=FrozenDict(handling)),
         by=authors[-1] if authors else THE_STUDY,
         evidence=_evidence(state, chosen, holdout),
-        made=tuple(replace(one, measure=None) for one in _evaluations(state, chosen)),
+        made=tuple(replace(one, measure=None) for one in _evaluations(state, chosen) if one.result is not None),
     )
     step.emit(ev.ExperimentProposed, experiment=chosen.id, id=id_)
     step.act(ef.Send(parent_of(state.run), message))
@@ -226,14 +230,14 @@ REASON = 300  #: characters of an experiment's reason in the evidence
 
 
 def _evaluations(state: RunState, experiment: ExperimentRecord) -> list[Evaluation]:
-    """The results that the study has of an experiment."""
+    """The evaluations of an experiment that have succeeded or were skipped."""
     terms = study_of(state).terms
     found = {
         one.key: one
         for judge in filter(None, (terms.objective, terms.holdout))
         for one in progress(state, experiment, judge).done.values()
     }
-    return [one for one in found.values() if one.result is not None]
+    return list(found.values())
 
 
 def _drop_losers(step: Step) -> None:

@@ -103,6 +103,13 @@ def advance(step: Step) -> None:
             place += 1
 
 
+def end_finished(step: Step) -> None:
+    """End all experiments that are done, so that the end of the study does not stop one whose score has arrived."""
+    for id_ in study_of(step.state).queue:
+        experiment = study_of(step.state).experiments[id_]
+        _end_if_done(step, experiment, progress(step.state, experiment, _target(step.state, experiment)))
+
+
 def start(step: Step, experiment: ExperimentRecord, found: Progress, against: Kept | None = None) -> None:
     """Start the evaluations of an experiment that have their inputs."""
     tasks = []

@@ -11,7 +11,7 @@ from ...runs.run import NodeRecord, NodeState, Outcome
 from ...runs.value import Kept
 from ...votes.evidence import Evidence
 from ...votes.proposal import Check, Proposal, ProposalState
-from ...votes.study import Basis, StudyTerms, parent_of
+from ...votes.study import Basis, StudyTerms, is_study, parent_of
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
@@ -70,7 +70,9 @@ def opening_checks(state: RunState, terms: StudyTerms) -> tuple[Check, ...]:
         return (Check("study", False, flaw.message, fix=flaw.fix),)
     if not 0 < terms.version <= state.version:
         return (Check("baseline", False, f"there is no version {terms.version}", fix=again),)
-    if parent_of(terms.id) != state.run or terms.id in opened(state):
+    if not is_study(terms.id) or parent_of(terms.id) != state.run:
+        return (Check("study", False, f"{terms.id} cannot be the id of a study of {state.run}", fix=again),)
+    if terms.id in opened(state):
         return (Check("study", False, f"there is a study {terms.id} already", fix=again),)
     now = basis_of(state, terms.objective, terms.may_change, terms.holdout)
     why = next(_changes(state, terms, everything=True), "")
