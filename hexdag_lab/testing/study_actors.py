@@ -99,7 +99,7 @@ class StudyActors:
     def _soon(self, least: float, most: float, action: Callable[[], None]) -> None:
         self._home.later(self._rng.uniform(least, most), action)
 
-    def _send(self, message: Any, run: str = "") -> None:
+    def _send(self, message: ms.Message, run: str = "") -> None:
         self._home.ask(lambda: replace(message, at=self._home.now), run=run or self._home.state.run)
 
     # -- the opening
@@ -159,7 +159,9 @@ class StudyActors:
             end = ms.EndStudy(0.0, by, rng.choice(("", "best", "best", "e1", "e2", "look1")), rng.random() < 0.3)
             self._soon(20, 120, partial(self._send, end, study))
         if rng.random() < 0.3:
-            self._soon(0.1, 20, partial(self._send, ms.Join(0.0, Seat("ivy", rng.choice((Role.EXECUTOR, Role.OBSERVER))))))
+            self._soon(
+                0.1, 20, partial(self._send, ms.Join(0.0, Seat("ivy", rng.choice((Role.EXECUTOR, Role.OBSERVER)))))
+            )
         if rng.random() < 0.2:
             self._soon(5, 40, partial(self._send, ms.Leave(0.0, rng.choice(("cal", "ivy")), OWNER)))
 

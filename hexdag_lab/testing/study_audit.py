@@ -13,8 +13,11 @@ from collections.abc import Iterator, Sequence
 
 from ..core.dag.code_text import is_text
 from ..core.dag.dag import Dag
+from ..core.dag.node import NodeSpec
 from ..core.machine import events as ev
 from ..core.machine.state import RunState
+from ..core.machine.studies.progress import NEVER
+from ..core.runs.attempt import Task
 from ..core.runs.experiment import BASELINE, ExperimentRecord
 from ..core.runs.run import NodeState
 from ..core.votes.agent import Role
@@ -34,12 +37,11 @@ class StudyAudit:
         self._submitted = {BASELINE: state.study.experiments[BASELINE]}
         self._scores: dict[str, float | None] = {}
         self._results: list[str] = []
+        self._skipped: list[Task] = []
         self._barred: set[str] = set()
         self._ended = False
 
-    def errors(
-        self, events: Sequence[ev.AnyEvent], run_events: Sequence[ev.AnyEvent]
-    ) -> list[str]:
+    def errors(self, events: Sequence[ev.AnyEvent], run_events: Sequence[ev.AnyEvent]) -> list[str]:
         """Return the errors in the study's journal and in its run's as sentences; empty if there are none."""
         found = [text for event in events for text in self._event(event)]
         found += [*self._opening(), *self._end(), *self._proposals(), *self._quarantine(run_events)]
@@ -57,6 +59,8 @@ class StudyAudit:
                 yield from self._accepted(event.experiment)
             case ev.EvaluationChanged() if event.evaluation.state is NodeState.RUNNING:
                 yield from self._started(event, self._submitted[event.experiment])
+            case ev.EvaluationChanged() if event.evaluation.state is NodeState.SKIPPED:
+                self._skipped.append(self._pool.tasks[event.evaluation.fence])
             case ev.EvaluationChanged() if (result := event.evaluation.result) is not None:
                 self._results.append(result.sha256)
                 if result.mac:
@@ -100,15 +104,20 @@ class StudyAudit:
             yield f"{node} is not confined"
         if task.timeout is None or task.timeout > terms.timeout:
             yield f"{node} may take longer than the terms allow"
-        if (task.node, task.code, task.params) != (node, dag.nodes[node].blob or "", dag.nodes[node].data):
+        if not _runs(task, dag.nodes[node]):
             yield f"the task of {node} has other code than {experiment.id}"
 
     def _scored(self, event: ev.ExperimentEnded) -> Iterator[str]:
         if event.experiment in self._scores:
             yield f"{event.experiment} has ended twice"
         self._scores[event.experiment] = event.score
-        if event.score is not None and event.score != self._score(event.experiment, self._terms.objective):
+        if self._submitted[event.experiment].look:
+            return
+        score = self._score(event.experiment, self._terms.objective)
+        if event.score not in (None, score):
             yield f"the score of {event.experiment} is not that of its own code and inputs"
+        if score is not None and event.failure is not None and event.failure.kind == "Stopped":
+            yield f"{event.experiment} was stopped, though its score had been computed"
 
     def _score(self, experiment: str, judge: str) -> float | None:
         dag = self._dag.apply(self._submitted[experiment].change)
@@ -125,10 +134,22 @@ class StudyAudit:
         """Whether a node of a graph has made this result, of inputs that the same holds for."""
         note, spec = self._notes.get(digest, {}), dag.nodes[node]
         if "study" not in note:
-            return self._is_as_before(dag, node) and digest == self._terms.basis[node].sha256
+            given = self._state.nodes[node].result if self._is_as_before(dag, node) else None
+            return given is not None and digest == given.sha256 and self._terms.basis[node].sha256 in ("", digest)
         if (note["node"], note["code"], note["params"]) != (node, spec.blob or "", dict(spec.data)):
             return False
-        return all(up in dag.dependencies(node) and self._is_result(given, dag, up) for up, given in note["inputs"])
+        inputs, ups = dict(note["inputs"]), dag.dependencies(node)
+        return inputs.keys() <= set(ups) and all(
+            self._is_result(inputs[up], dag, up) if up in inputs else self._may_be_void(dag, up) for up in ups
+        )
+
+    def _may_be_void(self, dag: Dag, node: str) -> bool:
+        """Whether a node or one above it was skipped, in the study or in the baseline."""
+        basis = self._terms.basis.get(node)
+        if basis is not None and basis.attempt != NEVER and self._state.nodes[node].result is None:
+            return True
+        skipped = any(_runs(task, dag.nodes[node]) for task in self._skipped)
+        return skipped or any(self._may_be_void(dag, up) for up in dag.dependencies(node))
 
     def _opening(self) -> Iterator[str]:
         opening = self._run.proposals.get(self._study.opening)
@@ -181,6 +202,10 @@ class StudyAudit:
                         yield f"the run uses a result of {event.node} that nobody has approved"
                     if not event.made.result.mac:
                         yield f"the run uses a result of {event.node} that is not signed"
+
+
+def _runs(task: Task, spec: NodeSpec) -> bool:
+    return (task.node, task.code, task.params) == (spec.name, spec.blob or "", spec.data)
 
 
 def _definition(dag: Dag, name: str) -> tuple[bytes, frozenset[str]]:

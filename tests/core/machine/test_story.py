@@ -12,8 +12,10 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.explain.story import sentence, story
 from hexdag_lab.core.machine.explain.why import why
+from hexdag_lab.core.runs.experiment import Evaluation, ExperimentRecord
 from hexdag_lab.core.runs.reuse import Made
 from hexdag_lab.core.runs.run import Failure, NodeState, RunStatus
+from hexdag_lab.core.runs.sandbox import Measure
 from hexdag_lab.core.runs.trial import Tried
 from hexdag_lab.core.runs.worker import WorkerState
 from hexdag_lab.core.votes.agent import Role, Seat
@@ -25,12 +27,14 @@ from hexdag_lab.core.votes.policies.weights import Majority
 from hexdag_lab.core.votes.policy import Deadline
 from hexdag_lab.core.votes.proposal import Effect, Judgement, Proposal
 from hexdag_lab.core.votes.question import Ask
+from hexdag_lab.core.votes.study import StudyTerms
 from tests.core.machine.diary import Diary, graph, result, seats, spec, text
 
 DAG = graph("load > fit")
 CHANGE = Changeset.on(DAG).replace_node("load", spec("load", "2"), finished="rerun").add_node(spec("plot"))
 FROM_V1 = "reused from v1: same code, same inputs"
 MADE = Made("r", "fit", 1, 1.5, result("fit"))
+TERMS = StudyTerms("r~s1", "fit", "", "min", ("load",), Measure(1.0), 1, FrozenDict())
 
 SENTENCES = [
     (ev.RunStarted(1, 0.0, "r", DAG, FrozenDict(), Majority(), (), "ada", "ada"), "run r started by ada"),
@@ -152,6 +156,18 @@ SENTENCES = [
         "hal is not called any more: it failed 3 times in a row, the last time: KeyError; "
         "add it again when that is fixed",
     ),
+    (ev.StudyOpened(1, 0.0, TERMS, "p1", "ada"), "p1 of ada opens the study"),
+    (ev.StudyAttached(1, 0.0, "lab"), "another controller goes on with the study"),
+    (ev.ExperimentSubmitted(1, 0.0, ExperimentRecord("e2", "hal", CHANGE, "e1")), "hal submits e2, based on e1"),
+    (ev.EvaluationChanged(1, 0.0, Evaluation("ab12", "fit", NodeState.RUNNING)), "an evaluation of fit is RUNNING"),
+    (ev.ExperimentEnded(1, 0.0, "e2", 0.25), "e2 scores 0.25"),
+    (ev.ExperimentEnded(1, 0.0, "e2", None, "fit", Failure("KeyError", "'x'")), "e2 failed: KeyError: 'x'"),
+    (ev.ExperimentEnded(1, 0.0, "look1"), "look1 has ended"),
+    (ev.ExperimenterFailed(1, 0.0, "hal", "KeyError: 'x'"), "hal made no experiment: KeyError: 'x'"),
+    (ev.StudyEnded(1, 0.0, "ada stopped it", "ada"), "the study ends: ada stopped it"),
+    (ev.ExperimentChosen(1, 0.0, "e2"), "e2 is chosen"),
+    (ev.ExperimentProposed(1, 0.0, "e2", "r/s1"), "e2 is proposed as r/s1"),
+    (ev.EvaluationsDropped(1, 0.0, ("ab12",)), "the results of the other experiments are deleted"),
 ]
 
 
