@@ -25,6 +25,7 @@ from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE
 from ...core.votes.proposal import Proposal, ProposalState
 from ...core.votes.study import StudyTerms, number, parent_of
+from ...runtime.journal import store_schema
 from ...runtime.publish.feed import Feed
 from ...worker.results.preview import Preview
 from .. import runs
@@ -452,4 +453,13 @@ def _by_node(given: object, what: str) -> dict[str, Any]:
 def studies_of(connection: Connection, run_id: str) -> list[Study]:
     """Return the studies of a run that were opened or wait for their vote, the latest last."""
     found = openings(connection.feed(run_id).state).items()
-    return [Study(connection, id_) for id_, p in found if not p.terminal or p.state is ProposalState.APPLIED]
+    applied = ProposalState.APPLIED
+    return [
+        Study(connection, id_) for id_, p in found if not p.terminal or (p.state is applied and _kept(connection, id_))
+    ]
+
+
+def _kept(connection: Connection, study: str) -> bool:
+    """Whether the store has a study's journal. A run can be imported without it."""
+    key = store_schema.summary(study)
+    return connection.feed(study).state.started or connection.in_store(lambda store: store.get(key)) is not None

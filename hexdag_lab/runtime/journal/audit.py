@@ -2,7 +2,9 @@
 
 It reads only the store, and trusts nothing in it. It checks the rows against their hash chain, the chain against its
 signed head, ballots and proposals against the signatures of their agents, and versions against the votes that approved
-them. Each error is a `Finding` with its row. If something cannot be checked, the report has a note.
+them. The journals of its studies are checked in the same way, and against the run's: their terms against the
+approved ones, and their experiments against the evidence. Each error is a `Finding` with its row. If
+something cannot be checked, the report has a note.
 """
 
 from __future__ import annotations
@@ -15,9 +17,11 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import Refused, SchemaError
 from ...core.base.serial import loads
+from ...core.machine import effects as ef
 from ...core.machine import events as ev
 from ...core.machine import messages as ms
 from ...core.machine.budget.budget_requests import ASKER
+from ...core.machine.decide import decide
 from ...core.machine.evolve import evolve
 from ...core.machine.proposals.renewal import is_copy
 from ...core.machine.proposals.signatures import Signable, refused
@@ -28,11 +32,13 @@ from ...core.machine.studies.opening import opened, openings
 from ...core.machine.studies.scope import overstep
 from ...core.votes.agent import Seat
 from ...core.votes.ballot import BY_DEFAULT, Ballot, Choice
+from ...core.votes.evidence import Evidence
 from ...core.votes.policies.custom import own_parts
 from ...core.votes.policies.people import deadline_of
 from ...core.votes.policy import Verdict
 from ...core.votes.proposal import Proposal
 from ...core.votes.signed import Proof, is_canonical, whole
+from ...core.votes.study import is_study, parent_of
 from ...ports import Blobs, Row, Store
 from . import hash_chain
 from .agent_keys import good
@@ -80,7 +86,8 @@ class ProposalOutcome(NamedTuple):
 
 class Report(NamedTuple):
     """The result of an audit. `chained`: the first row that the hash chain covers, or 0; `head`: the signed head in the
-    store; `outcomes`: by proposal; `missing`: those of the findings that are missing blobs, not changes."""
+    store; `outcomes`: by proposal; `missing`: those of the findings that are missing blobs, not changes;
+    `studies`: the reports of its studies, whose votes, findings and notes are also among its own."""
 
     run: str
     rows: int
@@ -92,20 +99,60 @@ class Report(NamedTuple):
     findings: tuple[Finding, ...]
     notes: tuple[str, ...]
     missing: tuple[Finding, ...] = ()
+    studies: tuple[Report, ...] = ()
 
 
 async def audited(
     store: Store, run: str, lab_key: str | None = None, saved: Proof | None = None, blobs: Blobs | None = None
 ) -> Report:
-    """Audit a run. `lab_key`: the public half of the key that must have signed the head; `saved`: a head that was saved
+    """Audit a run with its studies.
+
+    `lab_key`: the public half of the key that must have signed the head; `saved`: a head that was saved
     elsewhere; `blobs`: the blob store, which has archived rows and is checked for missing blobs.
 
     Raises `Refused` if the run does not exist and there is no saved head, and `StoreUnavailable` if it cannot be
     read."""
+    if is_study(run):
+        raise Refused(f"{run} is a study", rule="study", fix=f"audit {parent_of(run)}, which includes its studies")
+    audit = _Audit(run)
+    report = await _report(audit, store, lab_key, saved, blobs)
+    if report is None:
+        raise Refused(f"there is no run {run!r} in this store", rule="unknown-run", fix="hexdag-lab runs")
+    for id_ in opened(audit.state):
+        study = _Audit(id_)
+        if (part := await _report(study, store, lab_key, None, blobs)) is None:
+            note = f"the journal of study {id_} is not in this store, so its experiments and evidence were not checked"
+            report = report._replace(notes=(*report.notes, note))
+        else:
+            report = _with_study(report, part, tuple(audit.against(study)))
+    return report
+
+
+def _with_study(report: Report, study: Report, disagreements: tuple[Finding, ...]) -> Report:
+    """Add the report of a study to that of its run."""
+
+    def named(findings: Iterable[Finding]) -> Iterator[Finding]:
+        return (Finding(seq, f"in study {study.run}: {text}") for seq, text in findings)
+
+    notes = (f"study {study.run}: {note}" for note in study.notes if note not in report.notes)
+    return report._replace(
+        votes=(*report.votes, *study.votes),
+        findings=(*report.findings, *disagreements, *named(study.findings)),
+        notes=(*report.notes, *notes),
+        missing=(*report.missing, *named(study.missing)),
+        studies=(*report.studies, study),
+    )
+
+
+async def _report(
+    audit: _Audit, store: Store, lab_key: str | None, saved: Proof | None, blobs: Blobs | None
+) -> Report | None:
+    """Audit one journal. None if the store has no trace of it."""
+    run = audit.run
     rows, kept, row = await Journal(store, blobs).whole(run)
     if not rows and not kept and row is None and saved is None:
-        raise Refused(f"there is no run {run!r} in this store", rule="unknown-run", fix="hexdag-lab runs")
-    audit = _Audit(run, rows)
+        return None
+    audit.rows = rows
     links = audit.chained(kept)
     head = audit.head(row or b"{}", links, lab_key)
     audit.fold()
@@ -117,7 +164,7 @@ async def audited(
     missing = tuple(Finding(blob.seq, f"{blob} is missing or damaged") for blob in lost)
     findings = tuple(sorted({*audit.findings, *missing}))
     outcomes = {
-        p.id: ProposalOutcome(p.changeset.summary, p.state.value, p.decided_by, p.version)
+        p.id: ProposalOutcome(p.summary if p.opens else p.changeset.summary, p.state.value, p.decided_by, p.version)
         for p in audit.state.proposals.values()
     }
     outcomes |= {
@@ -129,13 +176,19 @@ async def audited(
 
 
 class _Audit:
-    def __init__(self, run: str, rows: Sequence[Row]) -> None:
-        self.run, self.rows = run, rows
+    def __init__(self, run: str) -> None:
+        self.run = run
+        self.rows: Sequence[Row] = ()
         self.state = RunState()
         self.findings, self.notes, self.votes = list[Finding](), list[str](), list[Vote]()
-        self.last = rows[-1].seq if rows else 0
         self.keyed = 0  # the first row that gives a seat a key
         self.summary: dict[str, Any] = {}
+        self.made: dict[str, tuple[int, Proposal]] = {}  # of a run: openings and proposals of studies, with their rows
+        self.sent: dict[str, ms.ProposeFinding] = {}  # of a study: the proposals that follow from its journal
+
+    @property
+    def last(self) -> int:
+        return self.rows[-1].seq if self.rows else 0
 
     def wrong(self, seq: int, text: str) -> None:
         self.findings.append(Finding(seq, text))
@@ -264,6 +317,8 @@ class _Audit:
         return None
 
     def _look(self, event: ev.AnyEvent) -> None:
+        if isinstance(event, ev.ProposalMade) and (event.proposal.opens or event.proposal.evidence):
+            self.made[event.proposal.id] = event.seq, event.proposal
         match event:
             case ev.RunStarted():
                 self._seats(event.seq, event.seats)
@@ -283,6 +338,8 @@ class _Audit:
                 self.votes.append(_vote(event.proposal, event.by, "tried", event.at, event.via, proof, event.proof))
             case ev.ExperimentSubmitted():
                 self._experiment(event)
+            case ev.ExperimentProposed():
+                self._proposed(event)
             case ev.ProposalApproved():
                 self._approved(event)
             case ev.VersionCommitted():
@@ -334,6 +391,32 @@ class _Audit:
         verb = "looked" if one.look else "experimented"
         self.votes.append(_vote(study.opening, one.by, f"{verb} ({one.id})", event.at, "", proof, event.proof))
 
+    def _proposed(self, event: ev.ExperimentProposed) -> None:
+        """Work out again what a study had to propose at this point."""
+        for effect in decide(self.state, ms.Dispatch(event.at))[1]:
+            if isinstance(effect, ef.Send) and isinstance(effect.message, ms.ProposeFinding):
+                self.sent[effect.message.id] = effect.message
+
+    def against(self, study: _Audit) -> Iterator[Finding]:
+        """Check this run's journal against that of one of its studies."""
+        opening, found = openings(self.state)[study.run], study.state.study
+        seq, terms = self.made[opening.id][0], opening.opens
+        assert terms is not None
+        if found is None or (found.terms, found.opening) != (terms, opening.id):
+            yield Finding(seq, f"the journal of study {study.run} does not have the terms that {opening.id} approved")
+        elif study.state.dag.digest not in [v.digest for v in self.state.versions if v.number == terms.version]:
+            yield Finding(seq, f"study {study.run} did not start from v{terms.version}, as {opening.id} says")
+        for seq, p in self.made.values():
+            if p.evidence is None or p.evidence.study != study.run or p.renews:
+                continue
+            if (sent := study.sent.get(p.id)) is None:
+                yield Finding(seq, f"{p.id} is not in the journal of study {study.run}")
+                continue
+            if replace(p.sent or p.changeset, base=sent.changeset.base).digest != sent.changeset.digest:
+                yield Finding(seq, f"the change of {p.id} is not that of {sent.evidence.experiment} in {study.run}")
+            if _figures(p.evidence) != _figures(sent.evidence) or any(one not in sent.made for one in p.made):
+                yield Finding(seq, f"the evidence or the results of {p.id} differ from the journal of {study.run}")
+
     def _renewal(self, seq: int, p: Proposal) -> None:
         """A renewal has no signature of its own: that of the expired proposal covers it."""
         same = is_copy(self.state, p)
@@ -380,6 +463,7 @@ class _Audit:
     def _signature(self, seq: int, m: Signable, at: float) -> str:
         """The proof that a message is from its agent, in words."""
         kinds: dict[type, str] = {ms.CastBallot: "the ballot", ms.AnswerQuestion: "the answer", ms.TryOut: "the trial"}
+        kinds[ms.SubmitExperiment] = "the experiment"
         what = f"{kinds.get(type(m), 'the proposal')} of {m.by}"
         if m.by not in self.state.seats:
             self.wrong(seq, f"{what}: {m.by} is not a member of this run")
@@ -421,6 +505,11 @@ class _Audit:
 
 def _vote(id_: str, who: str, said: str, at: float, via: str, words: str, proof: Proof | None) -> Vote:
     return Vote(id_, who, said, at, via, words, proof.key if proof else "", proof.counter if proof else 0)
+
+
+def _figures(evidence: Evidence) -> Evidence:
+    """Evidence without its wording, which releases change, and without what the run adds."""
+    return replace(evidence, why="", holdout_uses=0, outdated="")
 
 
 def _net(sent: Any, state: RunState) -> bytes | None:

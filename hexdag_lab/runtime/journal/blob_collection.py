@@ -1,8 +1,8 @@
 """Removes blobs that are no longer used.
 
 A blob is in use if its name occurs anywhere in the journals and archives of all runs, in drafts, or in waiting
-commands. To be safe, every text that looks like a name counts. Blobs that are younger than a grace period are kept,
-because they may be used soon.
+commands, unless a study has dropped it since. To be safe, every text that looks like a name counts. Blobs that are
+younger than a grace period are kept, because they may be used soon.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from ...core.replica.packing import unpack
 from ...ports import ListedBlob, ListedBlobs, Store
 from . import store_schema
 from .journal import Journal, drafts_of, rows_of
+from .missing_blobs import dropped_by
 
 _NAME = re.compile(rb"(?<![0-9a-f])[0-9a-f]{64}(?![0-9a-f])")
 
@@ -36,6 +37,15 @@ def names_of(texts: Iterable[bytes]) -> set[str]:
     return {name.decode() for text in texts for name in _NAME.findall(text)}
 
 
+def names_in_journal(rows: Iterable[bytes]) -> set[str]:
+    """All possible names of the blobs that one journal still uses."""
+    found = set[str]()
+    for row in rows:
+        found |= names_of([row])
+        found.difference_update(dropped_by(row))
+    return found
+
+
 async def names_in(store: Store, journal: Journal) -> set[str]:
     """All possible names of blobs in a store. Raises `StoreUnavailable` if something cannot be read."""
     found = names_of(row.data for row in await rows_of(store, store_schema.INBOX))
@@ -43,7 +53,7 @@ async def names_in(store: Store, journal: Journal) -> set[str]:
         run = row.data.decode()
         archive = await store.get(store_schema.archive(run))
         found |= names_of([archive.data] if archive is not None else [])
-        found |= names_of(row.data for row in await journal.rows(run))
+        found |= names_in_journal(row.data for row in await journal.rows(run))
     for draft in await drafts_of(store):
         rows = await rows_of(store, store_schema.draft(draft))
         found |= names_of(json.dumps(unpack(row.data)).encode() for row in rows)

@@ -1,7 +1,9 @@
 """Exports a run to a file, and imports it again, for backups and to move runs between stores of any kind.
 
 The file is a ZIP with the run's journal, its hash chain, its summary with the signed head, and all blobs that these
-use. All data is copied unchanged, so signatures stay valid, and an audit of the copy gives the same result. The
+use, and the same for each of its studies.
+
+All data is copied unchanged, so signatures stay valid, and an audit of the copy gives the same result. The
 manifest has the SHA-256 of each part, and a separate file has that of the manifest. Importing executes no code from the
 file. Signatures by the key of another lab are kept, and `hexdag-lab audit` shows them.
 """
@@ -20,11 +22,12 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import Refused, SchemaError, StoreUnavailable
 from ...core.machine.state import RunState
+from ...core.votes.study import MARK, is_study, parent_of
 from ...ports import Blobs, CommitRefused, Row, Store
 from ..stores.segments import packed, unpacked
 from . import missing_blobs, store_schema
-from .blob_collection import names_of
-from .journal import Journal, folded
+from .blob_collection import names_in_journal
+from .journal import Journal, folded, rows_of
 
 FORMAT = 1
 _WHAT = "hexdag-lab run"
@@ -42,6 +45,15 @@ class Moved(NamedTuple):
     missing: tuple[missing_blobs.Reference, ...] = ()
 
 
+class StudyCopy(NamedTuple):
+    """The journal, hash chain and summary of a study in a file."""
+
+    run: str
+    rows: list[bytes]
+    links: list[bytes]
+    summary: bytes
+
+
 class Package(NamedTuple):
     """A run that was read from a file and checked. `blobs`: their names; `digest`: that of the manifest."""
 
@@ -52,6 +64,7 @@ class Package(NamedTuple):
     lessons: bytes | None
     blobs: tuple[str, ...]
     digest: str
+    studies: tuple[StudyCopy, ...] = ()
 
 
 # -- export
@@ -66,6 +79,8 @@ async def exported(
         Refused: If the run does not exist.
         StoreUnavailable: If it cannot be read, or if it lacks blobs and `allow_missing` is false.
     """
+    if is_study(run):
+        raise Refused(f"{run} is a study", rule="study", fix=f"export {parent_of(run)}, which includes its studies")
     whole = await journal.whole(run)
     if whole.summary is None:
         raise Refused(f"there is no run {run!r} in this store", rule="unknown-run", fix="hexdag-lab runs")
@@ -74,21 +89,40 @@ async def exported(
     parts = {"journal": packed(rows), "chain": packed(whole.links), "summary": whole.summary}
     if lessons is not None:
         parts["lessons"] = lessons.data
-    named = await asyncio.to_thread(lambda: sorted(name for name in names_of(rows) if blobs.has(name)))
-    missing = await asyncio.to_thread(missing_blobs.missing_blobs, whole.rows, blobs)
+    journals, ids = [whole.rows], (row.data.decode() for row in await rows_of(store, store_schema.RUNS))
+    studies = [id_ for id_ in ids if is_study(id_) and parent_of(id_) == run]
+    for id_ in studies:
+        study = await journal.whole(id_)
+        journals.append(study.rows)
+        parts[f"{id_}/journal"] = packed([row.data for row in study.rows])
+        parts[f"{id_}/chain"], parts[f"{id_}/summary"] = packed(study.links), study.summary or b"{}"
+    names = {name for one in journals for name in names_in_journal(row.data for row in one)}
+    named = await asyncio.to_thread(lambda: sorted(filter(blobs.has, names)))
+    missing = await asyncio.to_thread(_missing, journals, blobs)
     if missing and not allow_missing:
         raise StoreUnavailable(
             f"run {run} is not exported, because blobs are missing in {blobs!r}: {missing_blobs.listed(missing)};"
             f" {missing_blobs.FIX}. If they are elsewhere, pass --blobs; to export the rest, pass --allow-missing"
         )
-    await asyncio.to_thread(_write, path, run, parts, named, blobs)
-    return Moved(run, len(rows), len(named), tuple(missing))
+    await asyncio.to_thread(_write, path, run, studies, parts, named, blobs)
+    return Moved(run, sum(map(len, journals)), len(named), missing)
 
 
-def _write(path: Path, run: str, parts: dict[str, bytes], named: Sequence[str], blobs: Blobs) -> None:
+def _missing(journals: Sequence[Sequence[Row]], blobs: Blobs) -> tuple[missing_blobs.Reference, ...]:
+    found: dict[str, missing_blobs.Reference] = {}
+    for rows in journals:
+        for reference in missing_blobs.missing_blobs(rows, blobs):
+            found.setdefault(reference.sha256, reference)
+    return tuple(found.values())
+
+
+def _write(
+    path: Path, run: str, studies: list[str], parts: dict[str, bytes], named: Sequence[str], blobs: Blobs
+) -> None:
     aside = path.with_name(f".{path.name}.part")
     digests = {name: hashlib.sha256(data).hexdigest() for name, data in parts.items()}
     manifest = {"what": _WHAT, "format": FORMAT, "run": run, "parts": digests, "blobs": list(named)}
+    manifest |= {"studies": studies} if studies else {}
     text = json.dumps(manifest, sort_keys=True).encode()
     try:
         with zipfile.ZipFile(aside, "w") as archive:
@@ -140,12 +174,21 @@ def _checked(archive: zipfile.ZipFile) -> Package:
             f"it has format {manifest['format']}, and this hexdag_lab reads up to {FORMAT}; upgrade hexdag-lab"
         )
     parts = {name: _part(archive, name, wanted) for name, wanted in manifest["parts"].items()}
-    rows = [row.data for row in unpacked(0, parts["journal"])]
-    links = [row.data for row in unpacked(0, parts["chain"])]
+    rows, links = _rows(parts["journal"]), _rows(parts["chain"])
+    studies = tuple(
+        StudyCopy(id_, _rows(parts[f"{id_}/journal"]), _rows(parts[f"{id_}/chain"]), parts[f"{id_}/summary"])
+        for id_ in manifest.get("studies", ())
+    )
+    if foreign := [study.run for study in studies if not study.run.startswith(manifest["run"] + MARK)]:
+        raise SchemaError(f"{foreign[0]} is not a study of run {manifest['run']}; {FIX}")
     for name in manifest["blobs"]:
         _part(archive, f"blobs/{name}", name)
     package = (manifest["run"], rows, links, parts["summary"], parts.get("lessons"), tuple(manifest["blobs"]), digest)
-    return Package(*package)
+    return Package(*package, studies)
+
+
+def _rows(part: bytes) -> list[bytes]:
+    return [row.data for row in unpacked(0, part)]
 
 
 def _part(archive: zipfile.ZipFile, name: str, wanted: str) -> bytes:
@@ -166,9 +209,11 @@ async def imported(store: Store, blobs: Blobs, path: Path) -> Moved:
     Raises `SchemaError` if the file cannot be used or has rows that are too large for this store, and `Refused` if the
     run already exists. The store is then unchanged."""
     package = await asyncio.to_thread(opened, path)
-    rows = [Row(seq, data) for seq, data in enumerate(package.rows, 1)]
-    folded(package.run, RunState(), rows)
-    _check_fits(store, package)
+    copies: list[Package | StudyCopy] = [package, *package.studies]
+    journals = [[Row(seq, data) for seq, data in enumerate(copy.rows, 1)] for copy in copies]
+    for copy, rows in zip(copies, journals, strict=True):
+        folded(copy.run, RunState(), rows)
+        _check_fits(store, copy)
     value = await store.get(store_schema.importing(package.run))
     if await store.get(store_schema.summary(package.run)) is not None:
         text = f"run {package.run} already exists in this store"
@@ -179,11 +224,11 @@ async def imported(store: Store, blobs: Blobs, path: Path) -> Moved:
         raise Refused(text, rule="run-exists", fix="finish that import first, or import this run into another store")
     await asyncio.to_thread(_put_blobs, path, package, blobs)
     await _journal(store, package, 0 if value is None else value.rev)
-    missing = await asyncio.to_thread(missing_blobs.missing_blobs, rows, blobs)
-    return Moved(package.run, len(package.rows), len(package.blobs), tuple(missing))
+    missing = await asyncio.to_thread(_missing, journals, blobs)
+    return Moved(package.run, sum(map(len, journals)), len(package.blobs), missing)
 
 
-def _check_fits(store: Store, package: Package) -> None:
+def _check_fits(store: Store, package: Package | StudyCopy) -> None:
     largest, most = max(map(len, [*package.rows, package.summary])), store.limits.value
     if largest > most:
         raise SchemaError(
@@ -200,17 +245,20 @@ def _put_blobs(path: Path, package: Package, blobs: Blobs) -> None:
 async def _journal(store: Store, package: Package, rev: int) -> None:
     """Append the missing rows. The last commit adds the run to the list of runs."""
     key, summary, mark = store_schema.importing(package.run), store_schema.summary(package.run), package.digest.encode()
-    for stream, rows in (
-        (store_schema.journal(package.run), package.rows),
-        (store_schema.chain(package.run), package.links),
-    ):
-        done = await _count(store, stream)
-        for batch in _batches(rows[done:]):
-            rev = _done(await store.commit({key: rev, summary: 0}, {key: mark}, {stream: batch}), package.run)
+    copies: list[Package | StudyCopy] = [package, *package.studies]
+    for copy in copies:
+        for stream, rows in ((store_schema.journal(copy.run), copy.rows), (store_schema.chain(copy.run), copy.links)):
+            done = await _count(store, stream)
+            for batch in _batches(rows[done:]):
+                rev = _done(await store.commit({key: rev, summary: 0}, {key: mark}, {stream: batch}), package.run)
+    for study in package.studies:
+        written = {key: mark, store_schema.summary(study.run): study.summary}
+        rev = _done(await store.commit({key: rev, summary: 0}, written), package.run)
     puts: dict[str, bytes | None] = {key: None, summary: package.summary}
     if package.lessons is not None:
         puts[store_schema.lessons(package.run)] = package.lessons
-    _done(await store.commit({key: rev, summary: 0}, puts, {store_schema.RUNS: [package.run.encode()]}), package.run)
+    listed = {store_schema.RUNS: [copy.run.encode() for copy in copies]}
+    _done(await store.commit({key: rev, summary: 0}, puts, listed), package.run)
 
 
 async def _count(store: Store, stream: str) -> int:

@@ -13,7 +13,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
-from ...core.base.errors import StoreUnavailable
+from ...core.base.errors import SchemaError, StoreUnavailable
+from ...core.base.serial import loads
+from ...core.machine.events import EvaluationsDropped
 from ...ports import Blobs, Row
 
 FIX = "restore the files from a copy; or run.reload(function) restores code, and run.rerun(node) a result"
@@ -40,6 +42,8 @@ def missing_blobs(rows: Iterable[Row], blobs: Blobs, *, verify: bool = False) ->
     With `verify`, each blob is read, and a damaged one counts as missing."""
     found: dict[str, Reference] = {}
     for row in rows:
+        for sha256 in dropped_by(row.data):
+            found.pop(sha256, None)
         if _MAY_REFER.search(row.data):
             try:
                 for sha256, what in _references(json.loads(row.data), ""):
@@ -48,6 +52,17 @@ def missing_blobs(rows: Iterable[Row], blobs: Blobs, *, verify: bool = False) ->
                 continue  # the audit reports damaged rows
     exists = partial(_is_whole, blobs) if verify else blobs.has
     return [reference for reference in found.values() if not exists(reference.sha256)]
+
+
+def dropped_by(row: bytes) -> tuple[str, ...]:
+    """Return the blobs that a study gives up with this row. Only a later row can need them again."""
+    if EvaluationsDropped.__name__.encode() not in row:
+        return ()
+    try:
+        event = loads(row)
+    except SchemaError:
+        return ()
+    return event.blobs if isinstance(event, EvaluationsDropped) else ()
 
 
 def _is_whole(blobs: Blobs, sha256: str) -> bool:

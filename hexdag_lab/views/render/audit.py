@@ -46,6 +46,8 @@ def as_json(report: Any) -> str:
         "outcomes": {id_: outcome._asdict() for id_, outcome in report.outcomes.items()},
         "findings": [finding._asdict() for finding in report.findings], "notes": list(report.notes),
     }  # fmt: skip
+    if report.studies:
+        data["studies"] = {study.run: {"rows": study.rows, "commits": study.links} for study in report.studies}
     return json.dumps(data, indent=1)
 
 
@@ -61,6 +63,7 @@ def _outcome(report: Any, proposal: str) -> str:
 def _verdict(report: Any) -> str:
     count = len(report.findings)
     size = f"{report.run}: {report.rows} rows in {report.links} commits"
+    size += "".join(f", study {study.run}: {study.rows} rows" for study in report.studies)
     if count:
         return f"{size}; {count} finding{'s' * (count != 1)}"
     complete = report.chained == 1 and not report.notes
