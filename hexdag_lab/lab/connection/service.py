@@ -51,9 +51,9 @@ class Service:
         self._controller: Controller | None = None
 
     def states(self) -> list[RunState]:
-        """The states of its runs, for messages to people; none while it stands by."""
+        """The states of its runs and their studies; none while it stands by."""
         controller = self._controller  # this is called on other threads
-        return [] if controller is None else [state for state in controller.published() if state.study is None]
+        return [] if controller is None else controller.published()
 
     def stop(self) -> None:
         """Stop leading once large results are written, or immediately if called again. A standby takes over."""

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from ...core.base.safe_text import safe_line
 from ...core.machine.state import RunState, Version
+from ...core.machine.studies.opening import evidence_now
 from ...core.votes.ballot import Choice
 
 SUBJECT = 72  #: columns of the first line
@@ -32,6 +33,8 @@ def _paragraph(state: RunState, version: Version) -> list[str]:
     approvers = ", ".join(_approvers(state, version))
     lines = [f"v{version.number}: {what}", f"Reason: {version.reason}" if version.reason else ""]
     lines.append(f"Proposed by {version.by}" + (f", approved by {approvers}" if approvers else ""))
+    if proposal is not None and (evidence := evidence_now(state, proposal)) is not None:
+        lines += [f"Evidence of study {evidence.study}:", *evidence.lines()]
     return [safe_line(line) for line in lines if line]
 
 

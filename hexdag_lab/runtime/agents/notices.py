@@ -4,6 +4,7 @@ time."""
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from enum import StrEnum
 from math import inf
 from typing import Any, NamedTuple
@@ -13,12 +14,16 @@ from ...core.base.safe_text import safe_line
 from ...core.machine.explain.review import new_code, set_by_hand
 from ...core.machine.questions.questions import may_answer, unanswered
 from ...core.machine.state import RunState
+from ...core.machine.studies.opening import evidence_now
+from ...core.machine.studies.state import StudyState
+from ...core.runs.experiment import BASELINE
 from ...core.runs.run import NodeState, RunStatus
 from ...core.votes.agent import Seat
 from ...core.votes.policies.people import deadline_of
 from ...core.votes.policy import Electorate
 from ...core.votes.proposal import Proposal, ProposalState
 from ...core.votes.question import Question
+from ...core.votes.study import number, parent_of
 
 WORDS = 500  #: characters of the proposer's reason that go along
 MOST_NAMES = 20  #: nodes with new code, or with values set by hand, that are named
@@ -56,7 +61,12 @@ class Notice(NamedTuple):
 def notices(state: RunState, now: float, since: float = inf) -> Iterator[Notice]:
     """All notices for the people of a run at a time, in unix seconds, including earlier ones.
 
-    For a resting run there is a notice if it came to rest after `since`."""
+    For a resting run there is a notice if it came to rest after `since`. A study has one only if it ends without
+    a proposal, because its run tells of that."""
+    if state.study is not None:
+        if state.resting and state.at >= since and not state.study.proposed:
+            yield _study_ended(state, state.study)
+        return
     if state.resting:
         if state.at >= since:
             yield _at_rest(state)
@@ -97,7 +107,7 @@ def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, n
     assert proposal.electorate is not None
     opened = proposal.electorate.opened_at
     id_ = f"{proposal.id}/{seat.id}/{told}/{opened:.3f}"  # a revised proposal is opened again, and so told again
-    body = {
+    body: dict[str, Any] = {
         "schema": 1,
         "id": id_,
         "type": told.value,
@@ -117,6 +127,11 @@ def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, n
         "deadline": due,
         "otherwise": seat.otherwise and seat.otherwise.value,
     }
+    if proposal.opens is not None:
+        body["study"] = list(proposal.opens.lines())
+    elif (evidence := evidence_now(state, proposal)) is not None:
+        body["study"] = list(evidence.lines(steps=False))
+        body["evidence"] = replace(evidence, steps=()).to_dict()  # hundreds of steps would not fit a message
     return Notice(id_, body)
 
 
@@ -144,10 +159,28 @@ def _at_rest(state: RunState) -> Notice:
     return Notice(id_, body)
 
 
+def _study_ended(state: RunState, study: StudyState) -> Notice:
+    terms, id_ = study.terms, f"{state.run}/{NoticeKind.RESTS}"
+    before, best = number(terms.baseline.mean), number(study.experiments[study.best].score or 0.0)
+    outcome = f"none beats {before}" if study.best == BASELINE else f"the best, {study.best}, has {before} -> {best}"
+    body = {
+        "schema": 1,
+        "id": id_,
+        "type": NoticeKind.RESTS.value,
+        "person": state.owner,
+        "run": parent_of(state.run),
+        "kind": "study",
+        "summary": f"study {state.run} has ended without a proposal",
+        "by": study.opener,
+        "reason": f"{study.ended}; {terms.label} in {study.tried:,} experiments: {outcome}"[:WORDS],
+    }
+    return Notice(id_, body)
+
+
 def linked(notice: Notice, address: str) -> Notice:
     """A notice with a link to its subject. `address`: that of a dashboard. Opening the link decides nothing."""
     parts = urlsplit(address)
-    page = "Run" if notice.body["kind"] == "run" else "Proposals"
+    page = "Proposals" if notice.body["type"] in DECISIONS else "Run"
     where = {"run": notice.body["run"], "page": page, "for": notice.body["person"]}
     query = urlencode({**dict(parse_qsl(parts.query)), **where})
     return notice._replace(body={**notice.body, "link": urlunsplit(parts._replace(query=query))})
@@ -172,6 +205,7 @@ def _wording(body: dict[str, Any]) -> tuple[str, list[str]]:
     what = "asks" if body["kind"] == "question" else "proposes"
     title = f"{person}: run {run} needs you" + (" soon" if body["type"] == NoticeKind.REMINDER else "")
     lines = [f"{body['by']} {what}: {body.get('action', about)}", f"“{body['reason']}”" if body.get("reason") else ""]
+    lines += body.get("study", ())
     lines += [f"Answers: {', '.join(body['options'])}" if body.get("options") else "", body.get("effect") or ""]
     for key, sentence in _TO_READ.items():
         lines += [sentence.format(", ".join(body[key]))] if body.get(key) else []

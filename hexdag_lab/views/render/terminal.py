@@ -22,8 +22,10 @@ from rich.text import Text
 
 from ...core.base.safe_text import UNSAFE, safe, safe_line
 from ...core.machine.state import RunState
+from ...core.machine.studies.opening import evidence_now, handover
 from ...core.runs.run import NodeState
 from ...core.votes.proposal import Proposal
+from ...core.votes.study import UNCONFINED
 from ...runtime.publish.receipts import Score
 from ..model import card_model, models, outcomes, wording
 from ..model.questions import question_card
@@ -196,7 +198,7 @@ def card(
 ) -> Panel:
     """A proposal's card with its whole diff; or without it, if `diff_is` says where it is instead."""
     c = card_model.card(state, proposal, now, viewer)
-    lines = [Text(line, "dim") for line in c.thread]
+    lines = study_lines(state, proposal) + [Text(line, "dim") for line in c.thread]
     lines += [Text(f'"{c.reason}"  — {wording.clean(proposal.by, 40)}', "italic")] if c.reason else []
     for line in card_model.changes(proposal.changeset, state.dag, card_model.MOST_CHANGES - bool(diff_is)):
         lines.append(Text("  " + line, SIGNS.get(line[:1], "dim"), overflow="ellipsis", no_wrap=True))
@@ -212,8 +214,9 @@ def card(
     table.add_column(overflow="fold")
     for line in c.standing + c.rivals:
         table.add_row("now", Text(safe_line(line)))
-    table.add_row("effect", Text(c.effect))
-    table.add_row("estimate", Text(c.estimate))
+    if proposal.opens is None:
+        table.add_row("effect", Text(c.effect))
+        table.add_row("estimate", Text(c.estimate))
     if c.outlook and width >= NARROW:
         table.add_row("outlook", Text(c.outlook))
     table.add_row("checks", _checks(c.checks))
@@ -225,6 +228,17 @@ def card(
         Group(*lines, table), title=title, title_align="left", width=min(width, WIDEST_CARD), border_style="yellow",
         subtitle=Text(f"{c.id} · {c.state}{left}"), subtitle_align="right",
     )  # fmt: skip
+
+
+def study_lines(state: RunState, proposal: Proposal) -> list[Text]:
+    """The terms of the study that a proposal opens, or the evidence of the study that has made it."""
+    if proposal.opens is not None:
+        lines = proposal.opens.lines()
+    elif (evidence := evidence_now(state, proposal)) is not None:
+        lines = (*evidence.lines(), handover(state, proposal))
+    else:
+        return []
+    return [Text(safe_line(line), "bold red" if line == UNCONFINED else "") for line in lines if line]
 
 
 def _with_since(whole: tuple[str, ...], since: tuple[str, ...]) -> tuple[str, ...]:

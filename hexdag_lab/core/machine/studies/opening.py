@@ -6,12 +6,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from ...base.frozen import FrozenDict
+from ...dag.conflict import Conflict
 from ...runs.reuse import Made
 from ...runs.run import NodeRecord, NodeState, Outcome
 from ...runs.value import Kept
 from ...votes.evidence import Evidence
 from ...votes.proposal import Check, Proposal, ProposalState
-from ...votes.study import Basis, StudyTerms, is_study, parent_of
+from ...votes.study import Basis, StudyTerms, is_study, listed, parent_of
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
@@ -170,6 +171,30 @@ def take_over(step: Step, proposal: Proposal) -> None:
             result = Made(terms.id, name, state.version, one.seconds, step.sign(one.result), one.preview)
             fields = {"node": name, "version": state.version, "files": one.files, "output": one.output}
             step.emit(ev.NodeReused, **fields, made=result, why=why)
+
+
+def handover(state: RunState, proposal: Proposal) -> str:
+    """Say which results an approval takes over from a study, and which nodes then run. Empty for other proposals, and
+    for those that are decided."""
+    if proposal.evidence is None or proposal.effect is None or proposal.terminal:
+        return ""
+    rebased = proposal.changeset.rebase(state.dag)
+    if isinstance(rebased, Conflict) or rebased.target is None:
+        return ""
+    dag, effect, terms = rebased.target, proposal.effect, terms_of(state, proposal.evidence.study)
+    affected = {*effect.start, *effect.restart, *effect.rerun} & dag.nodes.keys()
+    made, taken, running = {one.node: one for one in proposal.made}, dict[str, str](), list[str]()
+    for name in sorted(affected, key=lambda name: (dag.level(name), name)):
+        ups, one = dag.dependencies(name), made.get(name)
+        results = {up: taken[up] for up in ups if up in taken}
+        results |= {up: _digest(state, terms, up) for up in ups if up not in affected and not state.nodes[up].void}
+        if one and one.result and key_of(dag.entries[name], results, state.inputs) == one.key:
+            taken[name] = one.result.sha256
+        else:
+            running.append(name)
+    takes = f"the study's results of {listed(list(taken))}" if taken else "no result of the study"
+    runs = f"{listed(running)} will run, outside of the sandbox" if running else "No node has to run"
+    return f"An approval takes over {takes}. {runs}."
 
 
 def _digest(state: RunState, terms: StudyTerms, name: str) -> str:
