@@ -16,6 +16,7 @@ from ...lab.connection.discovery import Announcement
 from ...lab.connection.paths import login
 from ...lab.connection.service import Service, end, leader_of
 from ...lab.notifiers import Notifiers
+from ...lab.study.stand_in import StandIn
 from ...runtime.journal import store_schema
 from ...runtime.leader.leader_lease import SERVICE_SECONDS
 from ...runtime.pools import checked_regions, pool_from_text
@@ -137,10 +138,12 @@ async def _run(options: argparse.Namespace, how: str) -> None:
         notifiers.to(address, person, None, options.link)
     for number in (signal.SIGTERM, signal.SIGINT):  # a clean stop releases the lease
         asyncio.get_running_loop().add_signal_handler(number, leading.stop)
+    stand_in = StandIn(options.store, owner, leading.states)
     try:
         await (leading.up() if how == "up" else leading.standby())
     finally:
         notifiers.end()
+        await asyncio.to_thread(stand_in.end)
     say("has ended")
 
 

@@ -197,6 +197,8 @@ def _warnings(connection: Connection, view: RunView, terms: StudyTerms) -> Itera
     for name in terms.agents:
         if name not in state.seats:
             yield f"{name} is not a member of this run yet: lab.invite({name!r}), or lab.add_agent(…)."
+        elif state.seats[name].experiments == "here":
+            yield f"The function of {name} cannot be stored, so {name} stops when the process that added it ends."
     nodes = sorted(chain(state.dag, terms.may_change, terms.objective))
     if cost := sum(state.dag.nodes[name].cost for name in nodes):
         yield f"Each experiment may cost {float(cost):g}, which the run's budget does not count."
