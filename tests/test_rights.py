@@ -39,7 +39,7 @@ ACTED = (
     ev.RunResumed,
     ev.RunClosed,
 )
-NO_RIGHT = re.compile(r"may not|only a person|not signed in|token is missing")
+NO_RIGHT = re.compile(r"may not|may no longer|is not one of this study's|only a person|not signed in|token is missing")
 
 
 def table() -> list[dict[str, str]]:
@@ -107,6 +107,18 @@ def extra(load: int, depth: int = 1) -> int:
     return depth
 
 
+@hx.node
+def score(fit: int) -> int:
+    return fit
+
+
+IN_A_STUDY = ("experiments", "submit", "stop-study", "finish-study")
+
+
+def progress_of_studies(run: hx.Run) -> list[tuple[int, str]]:
+    return [(study.state.tried, study.state.ended) for study in run.studies if study.state]
+
+
 @contextmanager
 def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
     """The run "r" has a failed node, a stale one, a question, the rejected proposal r/p3 and the open one r/p4. It
@@ -116,7 +128,15 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
         for name, (role, person) in CALLERS.items():
             if role in ROLES:
                 lab.add_agent((hx.HumanAgent if person else hx.Agent)(name, role=role))
-        if verb == "finish":
+        if verb in ("improve", *IN_A_STUDY):
+            run = lab.start(hx.Dag.of(load, fit, score), run_id="r", policy="solo")
+            run.wait(30)
+            if verb in IN_A_STUDY:
+                study = run.improve("score", may_change="fit", agents=list(CALLERS)[:-1], sandbox=False)
+                study.opening.wait(30)
+                if verb == "finish-study":
+                    study.submit(params={"fit": {"depth": 2}}).wait(30)
+        elif verb == "finish":
             run = lab.start(hx.Dag.of(load), run_id="r")
             run.wait(30)
         else:
@@ -192,6 +212,11 @@ IN_A_TERMINAL = {
     "story": ["r fit"],
     "trust": ["bot"],
     "audit": ["r"],
+    "experiments": ["r"],
+    "improve": ["r score --may-change fit --no-sandbox --no-wait --pool inline"],
+    "submit": ["r --param fit.depth=3 --no-wait --pool inline"],
+    "stop-study": ["r --pool inline"],
+    "finish-study": ["r --pool inline"],
     "retry": ["r --pool inline"],
     "rerun": ["r fit --pool inline"],
     "run-stale": ["r --pool inline"],
@@ -298,9 +323,10 @@ def test_each_role_can_do_what_the_table_says_and_nothing_else(
             patch.setattr(lab, "drain", lambda worker, _, drained=drained: drained.append(worker))
             draft = conflict_in(lab) if name == "choose" else None
             for caller in callers:
-                before = run.seq
+                before, studies = run.seq, progress_of_studies(run)
                 told = TRIES[where][0](lab, caller, name, arguments)
                 acted = any(isinstance(event, ACTED) for event in run.events(before))
+                acted = acted or progress_of_studies(run) != studies
                 done = acted or bool(drained) or (draft is not None and not draft.conflicts)
                 assert done == (allowed[caller] and not looks), f"{caller}: {told}"
                 assert told in ("", "inline has stopped.") if allowed[caller] else NO_RIGHT.search(told), (caller, told)

@@ -50,7 +50,7 @@ def follow(
     gone    returns whether no process leads the run any more; then this returns
     after   in a log: print only events with a higher seq
     """
-    watch = _Watch(gone)
+    watch = LeaderWatch(gone)
     if not console.is_terminal:
         _lines(run, console, watch, after)
         return
@@ -61,13 +61,14 @@ def follow(
             screen.listen()
 
 
-class _Watch:
+class LeaderWatch:
     """Checks from time to time whether a process still leads the run."""
 
     def __init__(self, gone: Callable[[], bool]) -> None:
         self._ask, self._next = gone, time.monotonic() + POLL_INTERVAL
 
     def gone(self) -> bool:
+        """Whether no process leads; False between two checks."""
         if time.monotonic() < self._next:
             return False
         self._next = time.monotonic() + POLL_INTERVAL
@@ -100,6 +101,8 @@ class _Screen:
         shown = terminal.run(state, time.time(), self._notes(self._run), width, height, self._asked)
         live.update(Group(shown, *prompt))
         if proposal is not None and not self._above and not terminal.fits(state, proposal, width, height):
+            for line in terminal.study_lines(state, proposal):
+                self._console.print(line)
             terminal.print_diff(self._console, state, proposal)
             self._above = True
         live.refresh()
@@ -157,7 +160,7 @@ class _Screen:
         return ""
 
 
-def _lines(run: Run, console: Console, watch: _Watch, seen: int) -> None:
+def _lines(run: Run, console: Console, watch: LeaderWatch, seen: int) -> None:
     """Print one line for each event after `seen`, for logs and pipes."""
     while True:
         over = run.view.state.resting

@@ -31,6 +31,7 @@ from ..core.votes.ballot import ChoiceLike
 from ..core.votes.budget import Budget
 from ..core.votes.policies.presets import Preset, policy_of
 from ..core.votes.policy import Policy
+from ..core.votes.study import is_study
 from ..core.votes.trust import Standing
 from ..ports import Blobs, Durability, Pool, Store
 from ..runtime.agents.notifier import Notifier
@@ -312,6 +313,7 @@ class Lab:
         Raises:
             Refused: If there is no such run.
         """
+        runs.refuse_study(run_id)
         runs.attach(self._connection, run_id)
         keep_experimenting(self._connection)
         return self._watch_cells(Run(self._connection, run_id))
@@ -327,6 +329,7 @@ class Lab:
         Raises:
             Refused: If there is no such run.
         """
+        runs.refuse_study(run_id)
         runs.load(self._connection, run_id)
         return Run(self._connection, run_id)
 
@@ -336,6 +339,16 @@ class Lab:
         connection.check_open()
         here = {*connection.held.ids(), *connection.client.runs()} if connection.leads else None
         return connection.run(run_rows(connection.store, here))
+
+    def open_studies(self) -> list[RunRow]:
+        """Return a row for each study of this store that has not come to its end.
+
+        :meta private:"""
+        connection = self._connection
+        rows = connection.run(
+            run_rows(connection.store, {*connection.client.runs()} if self.leads else None, studies=True)
+        )
+        return [row for row in rows if is_study(row.id) and row.status in GOING_ON]
 
     def _watch_cells(self, run: Run) -> Run:
         if current_shell() is not None:
@@ -562,7 +575,7 @@ class Lab:
         connection = self._connection
         led = connection.client.runs() if connection.leads else ()
         states = connection.held.states() | {run: connection.feed(run).state for run in led}
-        return [state for state in states.values() if state.started and state.study is None]
+        return [state for state in states.values() if state.started]
 
     def dashboard(self) -> Any:
         """Return the dashboard's pages as a widget for a cell. `hexdag-lab serve` shows the same in a browser."""

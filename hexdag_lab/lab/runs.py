@@ -20,6 +20,7 @@ from ..core.runs.value import Kept
 from ..core.votes.agent import Seat
 from ..core.votes.budget import Budget
 from ..core.votes.policy import Policy
+from ..core.votes.study import is_study, parent_of
 from ..core.votes.trust import Lesson, Standing, Trust, standing
 from ..runtime.journal import store_schema
 from .agents.invitation import seat_guests
@@ -106,6 +107,14 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         done=done,
         known={name: replace(restored(state.nodes[name], 0), result=None) for name in done},
     )
+
+
+def refuse_study(run_id: str) -> None:
+    """Raise `Refused` if the id of a study is given for that of a run."""
+    if isinstance(run_id, str) and is_study(run_id):
+        run = parent_of(run_id)
+        fix = f"see run.studies of lab.attach({run!r}), or: hexdag-lab experiments {run} --study {run_id}"
+        raise Refused(f"{run_id} names a study, not a run", rule="study", fix=fix)
 
 
 def load(connection: Connection, run_id: str) -> None:

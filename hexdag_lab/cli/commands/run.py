@@ -18,6 +18,7 @@ from ...agents.model_config import Endpoint, check_extra
 from ...core.base.errors import HexdagError, Refused
 from ...core.dag.code_change import same_graph, with_current_code
 from ...core.dag.dag import Dag
+from ...core.votes.study import parent_of
 from ...lab import Lab, Run
 from ...lab.inputs import read_inputs
 from ...lab.run_index import GOING_ON
@@ -131,7 +132,7 @@ def _run(options: argparse.Namespace) -> int:
     from ...core.dag.dag import Dag
     from ...runtime.publish.receipts import VersionScores
     from ...views.render import terminal
-    from ..follow import follow
+    from ..follow_study import follow_with_studies
 
     dag = load(options.target, Dag, "dag")
     inputs = read_inputs(dag, dict(map(pair, options.input)))
@@ -148,7 +149,8 @@ def _run(options: argparse.Namespace) -> int:
                 raise
             run = _continued(lab, id_, dag, options.retry)
         _started(options, run, console)
-        follow(run, console, lab.owner.id)
+        if follow_with_studies(lab, run, console, lab.owner.id):
+            return 0
         console.print(terminal.versions(run.view.state, console.width, VersionScores().of(run.view)))
         _traces(run)
         for name, value in run.wait().items():
@@ -177,6 +179,8 @@ def _has_ended(options: argparse.Namespace, id_: str, console: Any) -> bool:
     with watched(options.store) as lab:
         row = next((row for row in lab.runs() if row.id == id_), None)
         if row is None or row.status in GOING_ON or (row.status != "SUCCEEDED" and options.retry):
+            return False
+        if any(parent_of(study.id) == id_ and not study.led for study in lab.open_studies()):
             return False
         run = lab.open_run(id_)
         _traces(run)
@@ -212,18 +216,20 @@ def _traces(run: Run) -> None:
 def _attach(options: argparse.Namespace) -> int:
     from ...runtime.publish.receipts import VersionScores
     from ...views.render import terminal
-    from ..follow import follow
+    from ..follow_study import follow_with_studies
 
     console = screen()
     must_exist(options.store)
     with Lab(pool=options.pool, store=options.store) as lab:
         # Asked first, because a short run may end while it is attached.
         over = any(row.id == options.run and row.status not in GOING_ON for row in lab.runs())
+        over = over and not any(parent_of(study.id) == options.run for study in lab.open_studies())
         run = lab.attach(options.run)
         what = "showing" if over else "continuing" if lab.leads else "watching"
         console.print(f"{what} {run.id}")
         options.started = run.id
-        follow(run, console, lab.owner.id if sys.stdin.isatty() else None, gone=lambda: not lab.led)
+        if follow_with_studies(lab, run, console, lab.owner.id if sys.stdin.isatty() else None):
+            return 0
         console.print(terminal.versions(run.view.state, console.width, VersionScores().of(run.view)))
         _traces(run)
         if run.status in GOING_ON:

@@ -11,8 +11,11 @@ import sys
 import threading
 import time
 from dataclasses import replace
+from typing import Any
 
 from ...core.votes.proposal import ProposalState
+from ...core.votes.study import parent_of
+from ...lab import Lab
 from ...lab.run_index import GOING_ON
 from ...runtime.stores import where
 from ..parser import Commands, screen, version, watched
@@ -47,6 +50,7 @@ def add(commands: Commands) -> None:
     inbox = commands.add("inbox", _inbox, "list open proposals and questions, the most urgent first")
     inbox.add_argument("--full", action="store_true", help="show long reasons in full")
     inbox.add_argument("--expired", action="store_true", help="also show expired proposals that can be renewed")
+    inbox.add_argument("--json", action="store_true", help="print the open ones as JSON")
     diff = commands.add("diff", _diff, "show the diff between two versions of a run", "run")
     diff.add_argument("old", type=version, help="the number of a version")
     diff.add_argument("new", type=version, help="the number of another version")
@@ -66,11 +70,16 @@ def _runs(options: argparse.Namespace) -> int:
     table = Table("run", "status", "version", "nodes", "open", "by")
     with watched(options.store) as lab:
         rows, survives = lab.runs(), lab.durability.words
+        studies = lab.open_studies()
     for row in rows:
         orphaned = row.status in GOING_ON and not row.led
         status = f"{row.status} (orphaned: hexdag-lab attach {row.id})" if orphaned else row.status
         table.add_row(row.id, status, f"v{row.version}", f"{row.done}/{row.nodes}", str(row.open), row.by)
     screen().print(table if rows else f"no runs in {where(options.store)}")
+    for study in studies:
+        run = parent_of(study.id)
+        how = f": hexdag-lab experiments {run}" if study.led else f", but paused: hexdag-lab attach {run}"
+        screen().print(f"study {study.id} is open{how}", soft_wrap=True)
     screen().print(f"saved data survives {survives}", style="dim")
     return 0
 
@@ -130,6 +139,9 @@ def _inbox(options: argparse.Namespace) -> int:
 
     console = screen()
     with watched(options.store) as lab:
+        if options.json:
+            print(json.dumps(_inbox_as_data(lab), indent=1))
+            return 0
         found = lab.inbox()
         for proposal in found:
             if proposal.kind == "question":
@@ -150,6 +162,22 @@ def _inbox(options: argparse.Namespace) -> int:
         if renewals and not options.expired:
             console.print(f"{len(renewals)} expired, and can be renewed: hexdag-lab inbox --expired", style="dim")
     return 0
+
+
+def _inbox_as_data(lab: Lab) -> list[dict[str, Any]]:
+    found: list[dict[str, Any]] = []
+    for item in lab.inbox():
+        if item.kind == "question":
+            question = item.run_state.questions[item.id]
+            found.append({"id": item.id, "kind": item.kind, "by": question.node, "summary": question.ask.text})
+            continue
+        proposal = lab.proposal(item.id)
+        terms, evidence = proposal.terms, proposal.evidence
+        data = {name: getattr(proposal, name) for name in ("id", "kind", "by", "summary", "reason", "diff")}
+        data["terms"] = None if terms is None else terms.lines()
+        data["evidence"] = None if evidence is None else evidence.to_dict()
+        found.append(data)
+    return found
 
 
 def _diff(options: argparse.Namespace) -> int:

@@ -1,0 +1,233 @@
+"""Commands for studies: `improve`, `experiments`, `submit`, `stop-study`, `finish-study`."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import sys
+from contextlib import nullcontext, redirect_stdout
+from pathlib import Path
+from typing import Any
+
+from ...core.base.errors import Refused
+from ...core.runs.run import NodeState
+from ...core.runs.sandbox import Sandbox
+from ...lab import Experiment, Lab, Run, Study
+from ...text_files import read_text
+from ..parser import Commands, given, must_exist, pair, screen, watched
+
+POOL = 'where experiments run if no process leads the lab: "dask" (own workers), "inline" or a scheduler address'
+SANDBOX_FLAGS = ("read", "env", "network", "gpu", "memory")
+
+
+def add(commands: Commands) -> None:
+    """Add them to the parser."""
+    improve = commands.add("improve", _improve, "open a study, in which agents try changes in a sandbox", "run")
+    _add_terms(improve)
+    ledger = commands.add("experiments", _experiments, "list the experiments of a study, or show one of them", "run")
+    ledger.add_argument("experiment", nargs="?", help='show its diff, error and output: an id such as e3, or "best"')
+    ledger.add_argument("--follow", action="store_true", help="show each experiment as it ends, until the study ends")
+    submit = commands.add("submit", _submit, "try a change in a study, and print its score", "run")
+    many: dict[str, Any] = {"action": "append", "default": []}
+    submit.add_argument("--code", **many, metavar="NODE=FILE", help="a file with the node's function; repeatable")
+    submit.add_argument("--param", **many, metavar="NODE.NAME=VALUE", help="a value, as JSON or text; repeatable")
+    submit.add_argument("--remove", **many, metavar="NODE", help="a node to remove; repeatable")
+    submit.add_argument("--base", default="best", help='what to change: "best" (the default), "baseline" or an id')
+    submit.add_argument("--reason", default="", help="the idea behind it")
+    stop = commands.add("stop-study", _stop, "end a study without a proposal", "run")
+    finish = commands.add("finish-study", _finish, "end a study, and propose an experiment with its evidence", "run")
+    finish.add_argument("experiment", nargs="?", help="its id; default: the best")
+    for command in (ledger, submit, stop, finish):
+        command.add_argument("--study", metavar="ID", help="such as s1; default: the run's latest study")
+    for command in (improve, submit, stop, finish):
+        command.add_argument("--by", help="who does it; default: your login name")
+        command.add_argument("--pool", default="dask", help=POOL)
+    for command in (improve, submit):
+        command.add_argument("--no-wait", dest="wait", action="store_false", help="return without waiting for its end")
+    for command in (improve, ledger, submit, finish):
+        command.add_argument("--json", action="store_true", help="print the result as JSON")
+
+
+def _add_terms(improve: argparse.ArgumentParser) -> None:
+    names: dict[str, Any] = {"action": "extend", "type": _names, "metavar": "NAME,…"}
+    improve.add_argument("objective", help="the node that returns the score, or NODE.KEY")
+    improve.add_argument("--may-change", **names, required=True, help="the nodes that experiments may change")
+    improve.add_argument("--best", choices=["min", "max"], help="which is better; default: by the node or its name")
+    improve.add_argument("--holdout", metavar="NODE", help="a node like the objective, on other data")
+    text = "who may experiment besides you; default: agents with an experiment function, and invited assistants"
+    improve.add_argument("--agents", **names, help=text)
+    improve.add_argument("--goal", default="", metavar="TEXT", help="what the agents should know and try")
+    improve.add_argument("--experiments", type=int, default=100, metavar="N", help="at most; default: %(default)s")
+    improve.add_argument("--seconds", type=float, default=8 * 3600, help="how long it stays open; default: 8 hours")
+    text = "the most work for one experiment; default: %(default)s"
+    improve.add_argument("--timeout", type=float, default=600, metavar="SECONDS", help=text)
+    sandbox = improve.add_argument_group("what the code may reach")
+    sandbox.add_argument("--read", action="append", default=[], metavar="PATH", help="a file or folder; repeatable")
+    sandbox.add_argument("--env", **names, default=[], help="environment variables")
+    sandbox.add_argument("--network", action="store_true", help="the network, and the servers on this machine")
+    sandbox.add_argument("--gpu", action="store_true", help="the machine's GPUs")
+    sandbox.add_argument("--memory", metavar="SIZE", help="for one experiment, such as 4GB; default: half of all")
+    sandbox.add_argument("--no-sandbox", action="store_true", help="everything: it runs with your rights")
+
+
+def _names(text: str) -> list[str]:
+    return [name.strip() for name in text.split(",") if name.strip()]
+
+
+def _sandbox(options: argparse.Namespace) -> Sandbox | bool:
+    allowed = {name: getattr(options, name) for name in SANDBOX_FLAGS}
+    if not options.no_sandbox:
+        return Sandbox(**allowed)
+    if flags := [f"--{name}" for name, value in allowed.items() if value]:
+        raise ValueError(f"{flags[0]} describes the sandbox, and --no-sandbox turns it off; leave one of them out")
+    return False
+
+
+def _improve(options: argparse.Namespace) -> int:
+    from ..follow_study import follow_opening
+
+    sandbox = _sandbox(options)
+    with _lab(options) as lab:
+        with redirect_stdout(sys.stderr) if options.json else nullcontext():
+            run = lab.attach(options.run)
+            with redirect_stdout(None):  # the card has these remarks
+                study = run.improve(
+                    options.objective,
+                    may_change=options.may_change,
+                    best=options.best,
+                    holdout=options.holdout,
+                    agents=options.agents,
+                    goal=options.goal,
+                    experiments=options.experiments,
+                    seconds=options.seconds,
+                    timeout=options.timeout,
+                    sandbox=sandbox,
+                    by=options.by,
+                )
+            follow_opening(lab, run, study, screen(), wait=options.wait)
+        if options.json:
+            _print_json(_as_data(lab, study))
+        return 1 if study.state is None and study.opening.terminal else 0
+
+
+def _experiments(options: argparse.Namespace) -> int:
+    from ...views.render import terminal_study
+    from ..follow_study import follow_study, status
+
+    with watched(options.store) as lab:
+        study = _chosen(lab.open_run(options.run), options.study)
+        one = None if options.experiment is None else study.experiment(options.experiment)
+        if options.follow:
+            with redirect_stdout(sys.stderr) if options.json else nullcontext():
+                follow_study(lab, study, screen(), until=lambda: one is not None and one.state is not NodeState.RUNNING)
+        if options.json:
+            _print_json(_as_data(lab, study) if one is None else _in_detail(one))
+        elif one is not None:
+            screen().print(terminal_study.experiment(one), soft_wrap=True)
+        else:
+            if not options.follow and study.state is not None:
+                screen().print(terminal_study.ledger(study))
+            screen().print(terminal_study.summary(study, status(lab, study)), soft_wrap=True)
+    return 0
+
+
+def _submit(options: argparse.Namespace) -> int:
+    from ...views.render import terminal_study
+    from ..follow_study import conclude, wait_for
+
+    code = {node: read_text(Path(file)) for node, file in (pair(text, "--code") for text in options.code)}
+    params: dict[str, dict[str, Any]] = {}
+    for name, value in (given(text, "--param") for text in options.param):
+        node, _, parameter = name.rpartition(".")
+        if not (node and parameter):
+            raise ValueError(f"--param must be NODE.NAME=VALUE, as in model.depth=6, not {name}=…")
+        params.setdefault(node, {})[parameter] = value
+    if not (code or params or options.remove):
+        raise ValueError("this experiment changes nothing; give --code, --param or --remove")
+    with _lab(options) as lab:
+        study = _chosen(lab.attach(options.run), options.study)
+        one = study.submit(
+            code=code, params=params, remove=options.remove, base=options.base, reason=options.reason, by=options.by
+        )
+        if options.wait:
+            wait_for(lab, study, lambda: one.state is not NodeState.RUNNING)
+            conclude(lab, study)
+        if options.json:
+            _print_json(_in_detail(one))
+        else:
+            screen().print(terminal_study.experiment(one, with_diff=False), soft_wrap=True)
+        return 1 if one.state is NodeState.FAILED else 0
+
+
+def _stop(options: argparse.Namespace) -> int:
+    from ..follow_study import conclude
+
+    with _lab(options) as lab:
+        study = _chosen(lab.attach(options.run), options.study)
+        study.stop(options.by)
+        conclude(lab, study)
+        print(f"study {study.id}: {study.status}")
+    return 0
+
+
+def _finish(options: argparse.Namespace) -> int:
+    from ..follow_study import print_proposal
+
+    with _lab(options) as lab:
+        run = lab.attach(options.run)
+        study = _chosen(run, options.study)
+        proposal = study.propose(options.experiment, by=options.by)
+        if options.json:
+            _print_json(_as_data(lab, study))
+        else:
+            print_proposal(lab, run, proposal.id, screen())
+    return 0
+
+
+def _lab(options: argparse.Namespace) -> Lab:
+    """A lab that leads if no other process does."""
+    must_exist(options.store)
+    options.started = options.run
+    return Lab(pool=options.pool, store=options.store)
+
+
+def _chosen(run: Run, name: str | None) -> Study:
+    """The study that `--study` names, or the latest."""
+    studies = run.studies
+    if not studies:
+        fix = f"hexdag-lab improve {run.id} OBJECTIVE --may-change NODE"
+        raise Refused(f"run {run.id} has no study", rule="unknown-study", fix=fix)
+    for study in reversed(studies):
+        if name in (None, study.id, study.id.removeprefix(run.id)[1:]):
+            return study
+    fix = f"use one of {', '.join(study.id for study in studies)}"
+    raise Refused(f"there is no study {name!r} in run {run.id}", rule="unknown-study", fix=fix)
+
+
+def _as_data(lab: Lab, study: Study) -> dict[str, Any]:
+    from ..follow_study import status
+
+    state, proposal = study.state, study.proposal
+    evidence = None if proposal is None else proposal.evidence
+    return {
+        "study": study.id,
+        "status": status(lab, study),
+        "open": study.open,
+        "opening": study.opening.id,
+        "terms": study.terms.lines(),
+        "objective": study.terms.label,
+        "baseline": study.terms.baseline.mean,
+        "best": None if state is None else state.best,
+        "experiments": [one.to_dict() | {"params": one.params} for one in study.experiments],
+        "errors": study.errors,
+        "proposal": None if proposal is None else proposal.id,
+        "evidence": None if evidence is None else evidence.to_dict(),
+    }
+
+
+def _in_detail(one: Experiment) -> dict[str, Any]:
+    return one.to_dict() | {"params": one.params, "diff": one.diff, "traceback": one.traceback, "output": one.output}
+
+
+def _print_json(data: dict[str, Any]) -> None:
+    print(json.dumps(data, indent=1, default=repr))

@@ -1,0 +1,167 @@
+"""Shows a study while it goes on: a progress bar in a terminal, plain lines in a pipe."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable
+from contextlib import suppress
+
+from rich.console import Console
+from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn
+
+from ..core.base.errors import HexdagError
+from ..core.runs.run import NodeState
+from ..core.votes.study import parent_of, span
+from ..lab import Lab, Run, Study
+from ..views.render import terminal, terminal_study
+from .follow import FRAME, LeaderWatch, follow
+
+
+def follow_opening(lab: Lab, run: Run, study: Study, console: Console, *, wait: bool) -> None:
+    """Show a new study's terms. Stay until its end if this process leads it, or in a terminal."""
+    opening = study.opening
+    if opening.terminal:
+        console.print(f"study {study.id}: {study.status}", soft_wrap=True)
+        for line in terminal.study_lines(run.view.state, run.view.state.proposals[opening.id]):
+            console.print(line, soft_wrap=True)
+    else:
+        print_proposal(lab, run, opening.id, console)
+    if wait and (lab.leads or console.is_terminal):
+        if not opening.terminal:
+            _say_who_leads(lab, study, console)
+            follow(run, console, lab.owner.id, gone=lambda: opening.terminal or not lab.led, after=run.seq)
+        if study.state is not None:
+            follow_to_the_end(lab, run, study, console)
+    elif lab.leads:
+        console.print(f"no other process leads the lab; to go on: hexdag-lab attach {run.id}", soft_wrap=True)
+    else:
+        console.print(f"another process leads it; to watch: hexdag-lab experiments {run.id} --follow", soft_wrap=True)
+
+
+def follow_with_studies(lab: Lab, run: Run, console: Console, person: str | None) -> bool:
+    """Show a run until it rests, and its open studies until they end.
+
+    Returns whether the run was left waiting for the vote on a study's proposal, which nobody can cast here."""
+    began, seen = time.time(), 0
+    studies = [study for study in run.studies if _is_active(study)]
+
+    def left_to_vote() -> bool:
+        state = run.view.state
+        waiting = [p.evidence is not None and (bool(studies) or p.at >= began) for p in state.open_proposals()]
+        return not _asks(console) and not state.left and bool(waiting) and all(waiting)
+
+    while True:
+        follow(run, console, person, gone=lambda: not lab.led or left_to_vote(), after=seen)
+        seen = run.seq
+        studies += [study for study in run.studies if _is_active(study) and study not in studies]
+        active = [study for study in studies if _is_active(study)]
+        if not active or not (lab.leads or console.is_terminal) or not lab.led:
+            return left_to_vote()
+        for study in active:
+            follow_to_the_end(lab, run, study, console, vote=False)
+
+
+def follow_to_the_end(lab: Lab, run: Run, study: Study, console: Console, *, vote: bool = True) -> None:
+    """Show a study until it ends, and then its proposal. With `vote`, a person at a terminal is asked about that."""
+    _say_who_leads(lab, study, console)
+    try:
+        follow_study(lab, study, console)
+    except KeyboardInterrupt:
+        how = "is paused, and its time limit still runs" if lab.leads else "goes on in the process that leads it"
+        print(f"\nhexdag-lab: study {study.id} {how}", end="", file=sys.stderr)
+        raise
+    proposal = study.proposal
+    if proposal is None or proposal.terminal:
+        console.print(terminal_study.summary(study, study.status), soft_wrap=True)
+        return
+    console.print(f"study {study.id}: {study.status}", soft_wrap=True)
+    if not _asks(console):
+        print_proposal(lab, run, proposal.id, console)
+    elif vote:
+        follow(run, console, lab.owner.id, gone=lambda: not lab.led)
+        console.print(f"proposal {proposal.id} is {proposal.state}")
+
+
+def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], bool] = lambda: False) -> None:
+    """Print each experiment when it ends, until the study has ended or `until` holds. Raises as `wait_for` does."""
+    columns = (BarColumn(), MofNCompleteColumn(), TextColumn("{task.description}", markup=False))
+    bar = Progress(*columns, console=console, transient=True, redirect_stdout=False, redirect_stderr=False)
+    task, running, known = bar.add_task("", total=study.terms.experiments), list[str](), 0
+
+    def drawn() -> bool:
+        nonlocal known
+        over = until() or (study.opening.terminal and not _is_active(study))
+        if (state := study.state) is None:
+            bar.update(task, description=study.status)
+            return over
+        running.extend(f"e{number}" for number in range(known + 1, state.tried + 1))
+        known = state.tried
+        for id_ in [id_ for id_ in running if state.experiments[id_].state is not NodeState.RUNNING]:
+            running.remove(id_)
+            console.print(terminal_study.line(study.experiment(id_)), soft_wrap=True)
+        left = f"{len(running)} running, {span(max(0, round(state.deadline - time.time())))} left"
+        text = f"{terminal_study.scores(study)} · {'computing the holdout' if state.proposing else left}"
+        bar.update(task, completed=known - len(running), description=text)
+        return over
+
+    if not console.is_terminal:
+        return wait_for(lab, study, drawn)
+    with bar:
+        return wait_for(lab, study, drawn)
+
+
+def wait_for(lab: Lab, study: Study, met: Callable[[], bool]) -> None:
+    """Wait until something holds. Raises `HexdagError` if no process leads the lab any more."""
+    watch = LeaderWatch(lambda: not lab.led)
+    while not met():
+        if watch.gone() and not met():
+            raise HexdagError(f"no process leads study {study.id}; {_how_to_go_on(study)}")
+        if _is_active(study):
+            with suppress(TimeoutError):
+                study.wait(FRAME)  # also ends the study if its agents have no more ideas
+        else:
+            time.sleep(FRAME)
+
+
+def conclude(lab: Lab, study: Study) -> None:
+    """If this process leads a study that has reached its end, stay for its holdout and its proposal."""
+    state = study.state
+    if lab.leads and state is not None and (state.ended or (state.full and not state.queue)):
+        study.wait()
+
+
+def status(lab: Lab, study: Study) -> str:
+    """Where a study stands, and how to go on if nobody leads it."""
+    if _is_active(study) and not any(row.id == study.id and row.led for row in lab.open_studies()):
+        return f"{study.status}, but paused; {_how_to_go_on(study)}"
+    return study.status
+
+
+def print_proposal(lab: Lab, run: Run, id_: str, console: Console) -> None:
+    """Print a proposal's card, and how to vote on it."""
+    proposal = run.view.state.proposals[id_]
+    terminal.print_card(console, run.view.state, proposal, lab.owner.id)
+    if not proposal.terminal:
+        then = f", then: hexdag-lab attach {run.id}" if lab.leads and proposal.evidence is not None else ""
+        console.print(f"to decide: hexdag-lab vote {id_} approve|reject{then}", soft_wrap=True)
+
+
+def _say_who_leads(lab: Lab, study: Study, console: Console) -> None:
+    if lab.leads:
+        until = "its vote is decided" if study.state is None else "it ends"
+        text = f"no other process leads the lab, so this one stays with study {study.id} until {until}"
+        console.print(f"{text}; Ctrl-C pauses it", soft_wrap=True)
+
+
+def _how_to_go_on(study: Study) -> str:
+    return f"continue with hexdag-lab attach {parent_of(study.id)}"
+
+
+def _is_active(study: Study) -> bool:
+    """Whether it is open, or computes its holdout."""
+    return study.state is not None and not study.feed.state.resting
+
+
+def _asks(console: Console) -> bool:
+    return console.is_terminal and sys.stdin.isatty()
