@@ -124,6 +124,8 @@ if not TYPE_CHECKING:  # a type checker would take any name for one of ours
 
 
 def _render(value: object, screen: str) -> Any:
+    if screen == "panel":
+        return import_module(".widgets.panels", __name__).panel_of(value)
     return import_module(".views.screens", __name__).render(value, screen)
 
 

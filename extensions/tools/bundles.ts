@@ -9,7 +9,7 @@ import { type Files, filesIn, publish, read, ROOT, STATIC } from "./output.ts";
 const BUNDLES = `${STATIC}/bundles`;
 const PACKAGE = /^.*node_modules\/(@[^/]+\/)?[^/]+/;
 const ENTRIES: { name: string; source: string; format: Format }[] = [
-  { name: "workbench", source: "workbench/workbench.js", format: "esm" },
+  { name: "workbench", source: "widgets/hosts.js", format: "esm" },
   { name: "first", source: "workbench/first.js", format: "iife" },
   { name: "graph", source: "graph/graph.js", format: "esm" },
   { name: "report", source: "report.js", format: "iife" },

@@ -7,7 +7,7 @@ import { ROOT, STATIC } from "./output.ts";
 
 export const DECLARATIONS = [`${STATIC}/messages.d.ts`, `${STATIC}/graph/host.d.ts`];
 const ADDED_WHEN_SENT = ["t", "n"];
-const ENVELOPES = ["data", "json"]; // Panel and views/web/pane.py wrap messages in these
+const ENVELOPES = ["data", "json"]; // Panel and views/component.py wrap messages in these
 
 /** The declared messages, and what is wrong with a piece of code that builds or reads one. */
 class Protocol {

@@ -1217,6 +1217,9 @@ class Run:
         done = sum(rec.state == "SUCCEEDED" for rec in state.nodes.values())
         return f"<Run {self.id}: {state.status}, v{state.version}, {done}/{len(state.nodes)} nodes>"
 
+    def __panel__(self) -> Any:
+        return screens.show(self, "panel")
+
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
         return screens.bundle(self, repr(self))
 

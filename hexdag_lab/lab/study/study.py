@@ -437,6 +437,9 @@ class Study:
         count = f"{state.tried} of {terms.experiments} experiments"
         return f"<Study {self.id}: {self.status}, {count}, {terms.label} {scores}>"
 
+    def __panel__(self) -> Any:
+        return screens.show(self, "panel")
+
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
         return screens.bundle(self, repr(self))
 

@@ -258,6 +258,7 @@ class ShownParts(TypedDict, total=False):
     more: dict[str, Any]
     group: dict[str, Any] | None
     pane: dict[str, Any]
+    waves: dict[str, Any]
     # the other pages
     decide: dict[str, Any]
     runs: dict[str, Any]

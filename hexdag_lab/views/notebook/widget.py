@@ -5,6 +5,8 @@ A thread of its own sends the updates, so the view stays live while other cells 
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import anywidget
@@ -14,27 +16,31 @@ from ...lab import Lab, Run
 from ...lab.kernel import deaf_in_cells
 from ..model.messages import ToPage, ToServer
 from ..render.module import workbench_module
+from ..session.bench import Bench
 from ..session.updates import Gone
 from ..session.user_session import Identity, UserSession
-from ..session.workbench import Workbench
+from ..session.workbench import SendToPage, Workbench
 from .kernel import NEEDS_IPYKERNEL_7, heard_beside_cells
 
 
-class WorkbenchWidget(anywidget.AnyWidget):
-    """The pages of a lab, or with `only` one run of it."""
+class BenchWidget(anywidget.AnyWidget):
+    """A screen in a cell. `open_bench(send)` makes its server's side, and `heard` gives it the page's messages."""
 
     _esm = workbench_module()
     cell = traitlets.Bool(True).tag(sync=True)
+    kind = traitlets.Unicode().tag(sync=True)  # its view in static/widgets/views.js
 
-    def __init__(self, lab: Lab, identity: Identity | None, only: Run | None = None) -> None:
-        super().__init__()
-        warning = NEEDS_IPYKERNEL_7 if deaf_in_cells() else ""
-        self.bench = Workbench(lab, identity, self._put, only=only, warning=warning)
-        self.on_msg(self._heard)
+    def __init__(
+        self,
+        open_bench: Callable[[SendToPage], Bench],
+        *,
+        heard: Callable[[Bench, ToServer], None] = lambda bench, message: bench.receive(message),
+        **traits: Any,
+    ) -> None:
+        super().__init__(**traits)
+        self.bench = open_bench(self._put)
+        self.on_msg(lambda _, message, __: heard(self.bench, message))
         heard_beside_cells(self)
-
-    def _heard(self, _: Any, message: ToServer, __: Any) -> None:
-        self.bench.receive(message)
 
     def _put(self, message: ToPage) -> None:
         if self.comm is None:
@@ -45,6 +51,14 @@ class WorkbenchWidget(anywidget.AnyWidget):
         """Stop the updates, and remove the widget."""
         self.bench.stop()
         super().close()
+
+
+class WorkbenchWidget(BenchWidget):
+    """The pages of a lab, or with `only` one run of it."""
+
+    def __init__(self, lab: Lab, identity: Identity | None, only: Run | None = None) -> None:
+        warning = NEEDS_IPYKERNEL_7 if deaf_in_cells() else ""
+        super().__init__(partial(Workbench, lab, identity, only=only, warning=warning))
 
 
 class RunWidget(WorkbenchWidget):

@@ -27,6 +27,7 @@ from ..model.questions import asked
 from ..model.replay import Moment, Replay
 from ..model.shown_diff import between
 from ..model.spans import Span, Spans
+from ..model.waves import wave_progress
 from ..render import versions
 from .expired import Renewals
 
@@ -120,6 +121,20 @@ class RunScreen:
             "more": self._more(moment), "group": group_panel(view, self.group, found) if self.group else None,
             "pane": self._pane(moment, view, found),
         }  # fmt: skip
+
+    def wave_parts(self) -> ShownParts:
+        """The header and the waves. It also sends the labels of the graph."""
+        parts, state = self.parts(whole=False), self.run.feed.state
+        self._label(run_panel.labels(state, self._found), list(outdated(state)))
+        return {**parts, "waves": wave_progress(state)}
+
+    def node_parts(self) -> ShownParts:
+        """The selected node alone."""
+        moment, view = self._moment(), self.run.view
+        if self.node not in moment.state.nodes:
+            return {"node": None}
+        panel = node_panel(view, self.node, self._metrics(view, moment.state), moment.lines_of(self.node))
+        return {"node": panel, "more": self._more(moment)}
 
     def _seconds_left(self, moment: Moment) -> float | None:
         """The estimated remaining time. A slow estimate is reused for a while."""

@@ -31,12 +31,18 @@ class Updates:
     what changes without it. All of them, and all that `do` is given, run on this one thread, so they need no lock.
 
     New proposals are told at once, before the graph is drawn, because drawing a large graph takes long. Without
-    `refresh` and a run to follow, the thread ends until there is something to do: a notebook has many idle screens."""
+    `refresh` and a run to follow, the thread ends until there is something to do: a notebook has many idle screens.
+    `ended()` is the thread's last call after `stop`."""
 
     def __init__(
-        self, draw: Callable[[RunState], None], tell: Callable[[RunState], None], refresh: Work | None = None
+        self,
+        draw: Callable[[RunState], None],
+        tell: Callable[[RunState], None],
+        refresh: Work | None = None,
+        *,
+        ended: Work = lambda: None,
     ) -> None:
-        self._draw, self._tell, self._refresh = draw, tell, refresh
+        self._draw, self._tell, self._refresh, self._ended = draw, tell, refresh, ended
         self._feed: Feed | None = None
         self._work: deque[Work] = deque()
         self._woken, self._over = threading.Event(), False
@@ -111,7 +117,9 @@ class Updates:
             if not self._over:
                 self._guarded(self._look)
             time.sleep(max(SHORTEST_PAUSE, began + DRAW_INTERVAL - time.monotonic()))
-        self._end_listening()  # it may have begun to follow a run while it was stopped
+        if self._over:
+            self.follow(None)  # it may have begun to follow a run while it was stopped
+            self._ended()
 
     def _guarded(self, work: Work) -> None:
         try:

@@ -38,6 +38,7 @@ ORPHANED = (
 )
 
 AWAY = "The store does not answer: {}. This page continues when it does."
+OUT_OF_SCOPE = "This widget cannot do that. Use the dashboard."
 
 SendToPage = Callable[[ToPage], None]
 
@@ -52,6 +53,13 @@ class PageAddress(NamedTuple):
 
 
 START = PageAddress()
+
+
+class Scope(NamedTuple):
+    """The pages and actions that a widget is limited to. It starts on the first page, and has no navigation."""
+
+    pages: tuple[str, ...]
+    actions: tuple[str, ...]
 
 
 class Workbench:
@@ -69,7 +77,10 @@ class Workbench:
         moved: Callable[[PageAddress], None] = lambda _: None,
         only: Run | None = None,
         warning: str = "",
+        *,
+        scope: Scope | None = None,
     ) -> None:
+        self._scope = scope
         self.user = UserSession(lab, identity)
         self._lab, self._to_page, self._moved = lab, send, moved
         # not the run itself, which would stay in memory
@@ -83,7 +94,7 @@ class Workbench:
         self._greeted, self._drawn, self._warning = False, False, warning  # drawn: the page shows a graph
         self._key = secrets.token_hex(8)
         self._sides = ("", "")  # of the page Compare
-        self.updates = Updates(self._draw, self._tell, None if only is not None else self._refresh)
+        self.updates = Updates(self._draw, self._tell, None if only is not None else self._refresh, ended=self._forget)
 
     # -- messages
 
@@ -132,6 +143,9 @@ class Workbench:
     def stop(self) -> None:
         """The page is closed."""
         self.updates.stop()
+
+    def _forget(self) -> None:
+        self._run = None  # now, and not when the garbage collector finds this screen
 
     def _send(self, message: ToPage) -> None:
         self._to_page(message)
@@ -189,13 +203,15 @@ class Workbench:
         via, survives = found.via if found else "", self._lab.durability.words
         return {
             "name": self.user.viewer, "who": self.user.who, "via": via, "cell": self._only is not None,
-            "keys": bool(found) and via != "notebook", "survives": survives, "panes": PANES,
-            "warning": self._warning,
+            "keys": bool(found) and via not in ("notebook", "app"), "survives": survives, "panes": PANES,
+            "warning": self._warning, "pages": self._scope and self._scope.pages,
         }  # fmt: skip
 
     def _go(self, message: GoMessage) -> None:
         """Look at another page, run, node, moment or pane."""
         page, run = str(message.get("page", self._place.page)), str(message.get("run", self._place.run))
+        if self._scope is not None and page not in self._scope.pages:
+            return
         if self._only is None and run != self._place.run:
             self._open(run)
         if page != self._place.page:
@@ -220,7 +236,8 @@ class Workbench:
         """Execute an action of the user, and report its outcome."""
         run = None if self._run is None else self._run.run
         try:
-            text = perform(self.user, run, message)
+            allowed = self._scope is None or message.get("act") in self._scope.actions
+            text = perform(self.user, run, message) if allowed else OUT_OF_SCOPE
         except Exception as error:  # the button waits for an answer, whatever happens
             text = str(error) or type(error).__name__
             if not isinstance(error, (HexdagError, ValueError, TypeError, KeyError)):

@@ -311,6 +311,9 @@ export interface ShownParts {
   pane?: {
     [k: string]: unknown;
   };
+  waves?: {
+    [k: string]: unknown;
+  };
   decide?: {
     [k: string]: unknown;
   };

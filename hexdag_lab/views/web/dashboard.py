@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import gc
 import json
-import logging
 import signal
 from collections.abc import Callable, Mapping
 from contextvars import Context
 from functools import cache, partial
-from typing import Any
+from typing import Any, ClassVar
 
 import panel as pn
 from bokeh.document import Document
@@ -17,16 +16,17 @@ from panel.io.resources import BASE_TEMPLATE, get_dist_path
 from tornado.ioloop import IOLoop
 
 from ...lab import Lab
+from ..component import Component, on_loop
 from ..render.module import first_script
+from ..session.bench import Bench
 from ..session.user_session import Identity
-from ..session.workbench import PageAddress, Workbench
+from ..session.workbench import START, PageAddress, SendToPage, Workbench
 from . import api
-from .access import GUEST, Access, checked_options, is_local, passwords_of, tokens_for
-from .pane import Page, WorkbenchPane
+from .access import GUEST, Access, checked_options, is_local, tokens_for
+from .logins import passwords
+from .pane import WorkbenchPane
 
 __all__ = ["TITLE", "in_cell", "run", "serve", "session", "tokens_for"]
-
-_log = logging.getLogger(__name__)
 
 TITLE = "hexdag_lab"
 SIGN_IN = "This lab is not public. Open the address with the token that its server printed, or log in."
@@ -52,34 +52,65 @@ def session(lab: Lab, tokens: Mapping[str, str], logins: Mapping[str, str] | Non
     """Create the workbench for the session that Panel is opening.
 
     Without a token or a login, a visitor on this machine can only look, and one on another host sees nothing.
+    Served by itself, it fills the page. It can also stand in a layout or a template.
 
     Args:
         lab: The lab to show.
         tokens: The agent of each token.
         logins: The agent of each login. By default, a login with a password is the agent of that name.
     """
-    arguments = pn.state.session_args
-    given = {key: values[0].decode("utf-8", "replace") for key, values in arguments.items() if values}
-    access = Access(tokens, logins, bool(pn.config.oauth_provider))
-    document, location = pn.state.curdoc, pn.state.location
-    pane = WorkbenchPane(sizing_mode="stretch_width", margin=0)
+    arguments, document = pn.state.session_args, pn.state.curdoc
     if document is None:  # not in a server
-        return pane
-    user = pn.state.user
+        return Dashboard(lab, None, START)
+    access, user = Access(tokens, logins, bool(pn.config.oauth_provider)), pn.state.user
     if access.identity(arguments, None) is None and (refusal := _refusal(document, user)):
+        return Refusal(refusal)
+    given = {key: values[0].decode("utf-8", "replace") for key, values in arguments.items() if values}
+    place = PageAddress(**{key: given[key] for key in PageAddress._fields if key in given})
+    return Dashboard(lab, access.identity(arguments, user), place)
+
+
+class Dashboard(Component):
+    """The pages of a lab for one session. Served by itself, it fills the page and keeps its place in the address. In a
+    layout or a template, it stays in its element."""
+
+    _constants: ClassVar = {"kind": "Dashboard"}
+
+    def __init__(self, lab: Lab, identity: Identity | None, place: PageAddress) -> None:
+        self._lab, self._identity, self._place = lab, identity, place
+        super().__init__(sizing_mode="stretch_width", height=760)
+
+    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+        return Workbench(self._lab, self._identity, send, self._place)
+
+    def server_doc(self, doc: Document | None = None, title: str | None = None, location: Any = True) -> Document:
+        document = doc or pn.state.curdoc
+        if document is None or document.session_context is None or document.roots:
+            return super().server_doc(doc, title, location)
+        return _whole_page(document, self._lab, self._identity, self._place).server_doc(document, title, location)
+
+
+class Refusal(pn.pane.Markdown):
+    """Says why a visitor may not see the lab. Served by itself, it is a page without scripts."""
+
+    def server_doc(self, doc: Document | None = None, title: str | None = None, location: Any = True) -> Document:
+        document = super().server_doc(doc, title, location)
         document.template = REFUSAL
-        document.template_variables.update(why=refusal)
-        return pn.Spacer()
-    identity = access.identity(arguments, user)
-    document.template, page = PAGE, Page(document)
+        document.template_variables.update(why=self.object)
+        return document
+
+
+def _whole_page(document: Document, lab: Lab, identity: Identity | None, place: PageAddress) -> WorkbenchPane:
+    """Make a page that draws the workbench at once, and return the component that connects it later."""
+    pane, location = WorkbenchPane(sizing_mode="stretch_width", margin=0), pn.state.location
 
     def moved(place: PageAddress) -> None:
         if location is not None:
-            page.do(partial(location.update_query, **place._asdict()))
+            on_loop(document, partial(location.update_query, **place._asdict()))
 
-    place = PageAddress(given.get("run", ""), given.get("page", ""), given.get("node", ""))
-    bench = Workbench(lab, identity, partial(pane.put, page), place, moved)
+    bench = Workbench(lab, identity, partial(pane.put, document), place, moved)
     first = json.dumps(bench.first()).replace("<", "\\u003c")
+    document.template = PAGE
     # Panel only sets `dist_url` when it renders a page. A page that reconnects after its session has expired gets a new
     # session without that, and would load its styles from Panel's CDN.
     document.template_variables.update(workbench=first_script(), first=first, dist_url=get_dist_path())
@@ -89,21 +120,15 @@ def session(lab: Lab, tokens: Mapping[str, str], logins: Mapping[str, str] | Non
         bench.stop()
         GARBAGE.collect_soon()
 
-    pn.state.on_session_destroyed(destroyed)
+    document.on_session_destroyed(destroyed)
     return pane
 
 
 def _refusal(document: Document, user: str | None) -> str:
     """Why a visitor without a token may not see the lab; empty if she may."""
     if pn.config.basic_auth and not pn.config.oauth_provider:  # `panel serve --basic-auth`, which checks nothing
-        try:
-            passwords = passwords_of(pn.config.basic_auth)
-        except ValueError as error:
-            _log.error("nobody can log in: %s", error)
-            return NO_LOGINS
-        # If the file is moved later, its name must not become a password. The public name is per session.
-        pn.config._basic_auth_ = passwords
-        return "" if user in passwords else SIGN_IN
+        known = passwords()
+        return NO_LOGINS if known is None else "" if user in known else SIGN_IN
     if user and user != GUEST:
         return ""
     request = getattr(document.session_context, "request", None)

@@ -5,7 +5,7 @@ import { render, say } from "./workbench.js";
 
 const { key, messages } = JSON.parse(document.getElementById("first").textContent);
 let connection = null, hear = () => {}, waiting = [];
-const receive = (message) => hear(message.json ? JSON.parse(message.json) : message); // see views/web/pane.py
+const receive = (message) => hear(message.json ? JSON.parse(message.json) : message); // see views/component.py
 
 render({
   el: document.body.appendChild(document.createElement("div")),

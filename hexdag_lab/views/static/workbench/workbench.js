@@ -7,9 +7,10 @@ import { render as graphWidget } from "../graph/graph.js";
 import { isDark } from "../graph/theme.js";
 import { Icon } from "../pages/icons.js";
 import { Moments } from "../pages/moments.js";
+import { Decisions, isOpen } from "../run/decisions.js";
 import SOURCE_STYLE from "../source.css";
 import MARKUP_STYLE from "../style.css";
-import { Card, Question } from "./card.js";
+import { Question } from "./card.js";
 import { duration } from "./format.js";
 import { GroupPanel, NodePanel } from "./node.js";
 import { Agents, Compare, Decide, Drafts, Runs, Workers } from "./pages.js";
@@ -36,7 +37,7 @@ export function say(model, ...messages) {
 // What the server has sent, and what it is told.
 class Bench {
   constructor(model, box) {
-    Object.assign(this, { model, box, parts: {}, changed: () => {}, graph: [], told: new Map(), count: 0, groupName: "", keys: true, order: [], sources: new Map() });
+    Object.assign(this, { model, box, parts: {}, changed: () => {}, graph: [], told: new Map(), count: 0, groupName: "", keys: true, sources: new Map() });
   }
 
   say(message) { say(this.model, message); }
@@ -65,13 +66,13 @@ class Bench {
 }
 
 // The graph draws itself; Preact only gives it a place.
-function Graph({ bench, node }) {
+export function Graph({ bench, node, groups = true }) {
   const at = useRef(), host = useRef(() => {});
   useEffect(() => {
     let searching = 0;
     const heard = { "msg:custom": (fn) => { bench.graph = [fn]; }, "msg:host": (fn) => { host.current = fn; } };
     const model = {
-      get: (name) => ({ theme: { fills: true }, groups: true })[name],
+      get: (name) => ({ theme: { fills: true }, groups })[name],
       on: (kind, fn) => heard[kind]?.(fn),
       off: () => { bench.graph = []; },
       send(message) {
@@ -88,7 +89,7 @@ function Graph({ bench, node }) {
   return html`<div class="graph" ref=${at} />`;
 }
 
-function Header({ run, nav, me, bench }) {
+export function Header({ run, nav, me, bench }) {
   const [said, say] = useState("");
   const steer = async (verb) => say(await bench.acts({ act: "steer", verb }));
   const facts = [
@@ -110,28 +111,21 @@ function Header({ run, nav, me, bench }) {
     ${said && html`<span role="status" class="bad">${said}</span>`}</header>`;
 }
 
-// Cards keep their place while they are on the screen, so that nothing jumps under the hand that decides.
-function inPlace(bench, cards) {
-  const known = new Map(cards.map((card) => [card.id, card]));
-  bench.order = [...bench.order.filter((id) => known.has(id)), ...cards.map((card) => card.id).filter((id) => !bench.order.includes(id))];
-  return bench.order.map((id) => known.get(id));
-}
-
 function Run({ bench, parts }) {
   const { run, decisions = [], questions = [], node, more = {}, group, pane, me } = parts, [side, turn] = useState("decisions");
   const selected = node?.node ?? (group ? bench.groupName : "");
   useEffect(() => { turn(selected ? "node" : "decisions"); }, [selected]);
   if (!run) return html`<main class="page">${parts.nav?.runs.length ? html`<${Empty}>Loading …<//>` : html`<h2>Run</h2><${NoRuns} />`}</main>`;
   const acts = (message) => bench.acts(message), go = (change) => bench.go(change), may = Boolean(me.name) && !run.past && !run.finished;
-  const waiting = questions.length + decisions.filter((card) => !["APPLIED", "REJECTED", "EXPIRED", "WITHDRAWN", "CONFLICTED"].includes(card.state)).length;
+  const waiting = questions.length + decisions.filter(isOpen).length;
   const names = [["decisions", waiting === 0 ? "Decisions" : waiting === 1 ? "1 decision" : `${waiting} decisions`], ...(selected ? [["node", selected]] : [])];
-  const cards = inPlace(bench, decisions), open = side === "node" && selected ? "node" : "decisions";
+  const open = side === "node" && selected ? "node" : "decisions";
   return html`<main class="run"><${Header} run=${run} nav=${parts.nav} me=${me} bench=${bench} />
     <section class="picture" aria-label="Graph"><${Graph} bench=${bench} node=${node?.node ?? ""} /></section>
     <aside class=${open === "decisions" && waiting > 0 ? "first" : ""}><${Tabs} names=${names} open=${open} pick=${turn} label="Beside the graph" />
       <div class="side">${open === "node" ? (node ? html`<${NodePanel} node=${node} more=${more} tab=${bench.tab ?? "Result"} acts=${acts} may=${may}
           go=${(change) => { if (change.tab) bench.tab = change.tab; go(change); }} />` : html`<${GroupPanel} group=${group} name=${bench.groupName} go=${go} />`)
-        : html`${questions.map((asked) => html`<${Question} key=${asked.id + asked.seen} asked=${asked} acts=${acts} />`)}${cards.map((card) => html`<${Card} key=${card.id} card=${card} acts=${acts} folded />`)}
+        : html`${questions.map((asked) => html`<${Question} key=${asked.id + asked.seen} asked=${asked} acts=${acts} />`)}<${Decisions} cards=${decisions} viewer=${me.name} acts=${acts} />
           ${waiting === 0 && html`<${Empty}>Nothing waits for a decision. Select a node to see its result.<//>`}
           ${run.failures.length > 0 && html`<${Failed} failures=${run.failures} go=${go} />`}
           ${waiting > 0 && me.keys && html`<${Keys} bench=${bench} />`}`}</div></aside>
@@ -147,7 +141,7 @@ const Failed = ({ failures, go }) => html`<section class="failures"><h4>Failed</
 const Keys = ({ bench }) => html`<label class="dim keys"><input type="checkbox" checked=${bench.keys} onChange=${(event) => { bench.keys = event.target.checked; }} />
   keys: a approve, r reject, c ask for changes, j and k next and previous, Enter details</label>`;
 
-function App({ bench }) {
+function App({ bench, View }) {
   const [, again] = useState(0);
   useEffect(() => {
     let due = 0;
@@ -160,7 +154,7 @@ function App({ bench }) {
   bench.box.classList.add(me.cell ? "single" : "pages");
   const acts = (message) => bench.acts(message), go = (change) => bench.go(change), told = bench.gone || notice || me.warning;
   const note = told && html`<p class="notice" role="alert">${told}</p>`;
-  if (me.cell) return html`${note}<${Run} bench=${bench} parts=${parts} />`;
+  if (me.cell) return html`${note}<${View ?? Run} bench=${bench} parts=${parts} />`;
   const pages = PAGES.filter((page) => page !== "Drafts" || nav?.drafts || place.page === "Drafts");
   const data = parts[place.page.toLowerCase()], loading = html`<main class="page"><${Empty}>Loading …<//></main>`;
   const shown = {
@@ -168,7 +162,7 @@ function App({ bench }) {
     Compare: () => html`<${Compare} data=${data} run=${parts.run} nav=${nav} go=${go} />`, Agents: () => html`<${Agents} data=${data} />`,
     Workers: () => html`<${Workers} data=${data} acts=${acts} />`, Drafts: () => html`<${Drafts} data=${data} acts=${acts} />`,
   };
-  return html`<nav aria-label="Pages">${pages.map((page) => html`<button type="button" key=${page} aria-current=${place.page === page ? "page" : undefined}
+  return html`<nav aria-label="Pages" hidden=${Boolean(me.pages)}>${pages.map((page) => html`<button type="button" key=${page} aria-current=${place.page === page ? "page" : undefined}
       aria-label=${page === "Decide" && nav?.waiting > 0 ? `${page}, ${nav.waiting} waiting` : page} onClick=${() => go({ page })}>
       <${Icon} name=${page} size=${20} />${page}${page === "Decide" && nav?.waiting > 0 && html`<b class="badge">${nav.waiting}</b>`}</button>`)}
       <small class="dim" title=${`Saved data survives ${me.survives}.`}>${me.who}</small></nav>
@@ -203,7 +197,8 @@ function pressed(event, root, bench) {
   };
 }
 
-export function render({ model, el }) {
+// `View` replaces the run of a cell, see widgets/views.js.
+export function render({ model, el, View = /** @type {unknown} */ (undefined) }) {
   const root = el.shadowRoot ?? el.attachShadow({ mode: "open" });
   el.dataset.lmSuppressShortcuts = "true"; // else JupyterLab takes keys that are typed here for its own
   const box = Object.assign(document.createElement("div"), { className: "wb" }), bench = new Bench(model, box);
@@ -213,12 +208,13 @@ export function render({ model, el }) {
   root.replaceChildren(Object.assign(document.createElement("style"), { textContent: STYLE + MARKUP_STYLE + SOURCE_STYLE }), box);
   const receive = (message) => bench.receive(message);
   const theme = () => box.classList.toggle("dark", isDark(el));
-  const themes = new MutationObserver(theme), system = matchMedia("(prefers-color-scheme: dark)");
+  const themes = new MutationObserver(() => restyled()), system = matchMedia("(prefers-color-scheme: dark)");
   for (const each of [document.documentElement, document.body]) themes.observe(each, { attributes: true });
   const restyled = () => { theme(); setTimeout(theme, 500); }; // the page may take a moment to follow the system
   system.addEventListener("change", restyled);
   const keys = (event) => pressed(event, root, bench);
-  document.addEventListener("keydown", keys);
+  const keyboard = model.get("cell") ? el : document; // keys that are typed elsewhere on a user's page are not ours
+  keyboard.addEventListener("keydown", keys);
   // ipywidgets tells a view that its connection to the kernel has changed; it has one when it is drawn.
   const disconnected = () => {
     const run = bench.parts.run?.run;
@@ -231,15 +227,13 @@ export function render({ model, el }) {
   theme();
   requestAnimationFrame(theme); // the element may not be on the page yet
   box.classList.toggle("embedded", Boolean(model.get("cell")));
-  paint(html`<${App} bench=${bench} />`, box);
+  paint(html`<${App} bench=${bench} View=${View} />`, box);
   return () => {
     paint(null, box);
     bench.say({ t: "bye" });
     themes.disconnect();
     system.removeEventListener("change", restyled);
-    document.removeEventListener("keydown", keys);
+    keyboard.removeEventListener("keydown", keys);
     model.off("msg:custom", receive);
   };
 }
-
-export default { render };

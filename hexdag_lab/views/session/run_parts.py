@@ -1,0 +1,133 @@
+"""The server's side of the widgets that show one part of a run. They send only that part, and allow no actions."""
+
+from __future__ import annotations
+
+import re
+from abc import ABC, abstractmethod
+from contextlib import suppress
+from functools import partial
+from typing import Any, cast
+
+from ...core.base.errors import HexdagError
+from ...core.machine.state import RunState
+from ...lab import Lab, Run
+from ...lab.run import reopener
+from ..model.messages import GoMessage, ShownParts, ToServer
+from ..model.shown_diff import without_known
+from .lab_pages import LabPages
+from .run_screen import RunScreen
+from .updates import Updates
+from .user_session import UserSession
+from .workbench import SendToPage
+
+ONLY_SHOWS = "This widget only shows the run. Use `widgets.Approvals`, `pn.panel(run)` or the dashboard to act on it."
+
+
+class RunPart(ABC):
+    """A screen that follows a run from the page's hello to its goodbye. `send` gets its messages."""
+
+    has_graph = False
+
+    def __init__(self, lab: Lab, run: Run, send: SendToPage) -> None:
+        self._lab, self._send = lab, send
+        self._reopen = reopener(run)  # not the run itself, which would stay in memory
+        self._screen: RunScreen | None = None
+        self._asked: GoMessage = {"t": "go"}  # all that it was asked to show
+        self._shown: dict[str, Any] = {}
+        self._diffs: set[str] = set()  # the keys of the long diffs that the page has
+        self._drawn = False  # whether the page shows a graph
+        self.updates = Updates(self._draw, self._tell, ended=self._forget)
+
+    @abstractmethod
+    def _parts(self, screen: RunScreen) -> ShownParts:
+        """Return what the widget shows now."""
+
+    def receive(self, message: ToServer) -> None:
+        """Handle a message of the page, on any thread."""
+        self.updates.do(partial(self._handle, message))
+
+    def stop(self) -> None:
+        """End the updates, and release the run."""
+        self.updates.stop()
+
+    def _forget(self) -> None:
+        self._screen, self._drawn = None, False
+
+    def _handle(self, message: ToServer) -> None:
+        match message["t"]:
+            case "hello":
+                self._hello()
+            case "graph":
+                self._greet()
+            case "go":
+                self._asked.update(message)
+            case "do":
+                self._send({"t": "done", "n": message["n"], "text": ONLY_SHOWS})
+            case "bye":
+                self._forget()
+                self.updates.follow(None)
+                self._send({"t": "there"})
+        self._tell()
+
+    def _hello(self) -> None:
+        self._shown, self._diffs = {}, set()
+        if self._screen is None:
+            run = self._reopen()
+            with suppress(HexdagError):  # a closed lab still shows what it has in memory
+                self._lab.open_run(run.id)
+            self._screen = RunScreen(run, "", self._send)
+            self.updates.follow(run.feed)
+
+    def _greet(self) -> None:
+        if self.has_graph and (screen := self._screen) is not None:
+            self._drawn = True
+            screen.greet()
+
+    def _draw(self, state: RunState) -> None:
+        if self._drawn and (screen := self._screen) is not None:
+            screen.draw(state)
+
+    def _tell(self, _: RunState | None = None) -> None:
+        if (screen := self._screen) is None:
+            return
+        parts: ShownParts = {"me": {"name": "", "cell": True}, "notice": str(self.updates.broken or "")}
+        try:
+            parts.update(self._parts(screen))
+        except HexdagError as error:
+            parts["notice"] = str(error)
+        new = {name: data for name, data in parts.items() if name not in self._shown or self._shown[name] != data}
+        if new:
+            self._shown |= new
+            self._send({"t": "show", "parts": cast(ShownParts, without_known(new, self._diffs))})
+
+
+class WavesPart(RunPart):
+    """The waves and the graph."""
+
+    has_graph = True
+
+    def _parts(self, screen: RunScreen) -> ShownParts:
+        return {**screen.wave_parts(), "place": {"node": self._asked.get("node", "")}}
+
+
+class NodePart(RunPart):
+    """One node. It may be one that a later version adds."""
+
+    def _parts(self, screen: RunScreen) -> ShownParts:
+        screen.node, screen.tab = self._asked.get("node", ""), self._asked.get("tab", "Result")
+        state = screen.run.feed.state
+        if screen.node and screen.node not in state.nodes:
+            names = ", ".join(sorted(state.nodes)[:8]) + (", …" if len(state.nodes) > 8 else "")
+            return {"node": None, "notice": f"Run {state.run} has no node {screen.node!r}. It has {names}."}
+        return screen.node_parts()
+
+
+class DiffPart(RunPart):
+    """The differences between two versions. They may be versions that the run does not have yet."""
+
+    def _parts(self, screen: RunScreen) -> ShownParts:
+        old, new = (side if re.fullmatch(r"v\d+", side) else "" for side in self._asked.get("sides", ("", "")))
+        return {
+            **screen.parts(whole=False),
+            "compare": LabPages(UserSession(self._lab, None)).compare(screen.run, old, new),
+        }

@@ -1,0 +1,51 @@
+// The cards beside a run's graph: open ones above decided ones, and the viewer's own edits folded away.
+
+import { html } from "htm/preact";
+import { useRef, useState } from "preact/hooks";
+import { Card } from "../workbench/card.js";
+
+/** @typedef {{ id: string, by: string, state: string }} Proposal */
+
+const DECIDED = ["APPLIED", "REJECTED", "EXPIRED", "WITHDRAWN", "CONFLICTED"];
+
+/** @param {Proposal} card */
+export const isOpen = (card) => !DECIDED.includes(card.state);
+
+/**
+ * Returns the cards in the order to show them. While the pointer is over them and no new one arrives, they keep the
+ * order `before`, so that no other proposal's button moves under it.
+ * @param {Proposal[]} cards open ones first, as the server sends them
+ * @param {string[]} before
+ * @param {boolean} pointed
+ */
+function ordered(cards, before, pointed) {
+  if (!pointed || cards.some((card) => !before.includes(card.id))) return cards;
+  return cards.toSorted((a, b) => before.indexOf(a.id) - before.indexOf(b.id));
+}
+
+/** @param {{ cards: Proposal[], viewer: string, show: (card: Proposal) => unknown }} props */
+function Listed({ cards, viewer, show }) {
+  const folded = cards.filter((card) => card.by === viewer && card.state === "APPLIED").slice(1); // the latest stays
+  const edits = folded.length === 1 ? "edit" : "edits";
+  return html`${cards.filter((card) => !folded.includes(card)).map(show)}
+  ${
+    folded.length > 0 &&
+    html`<details>
+      <summary class="dim">${folded.length} earlier ${edits} of yours</summary>
+      ${folded.map(show)}
+    </details>`
+  }`;
+}
+
+/** @param {{ cards: Proposal[], viewer: string, acts: (message: object) => Promise<string> }} props */
+export function Decisions({ cards, viewer, acts }) {
+  const [pointed, setPointed] = useState(false);
+  const order = useRef(/** @type {string[]} */ ([]));
+  const shown = ordered(cards, order.current, pointed);
+  order.current = shown.map((card) => card.id);
+  /** @param {Proposal} card */
+  const show = (card) => html`<${Card} key=${card.id} card=${card} acts=${acts} folded />`;
+  return html`<div onPointerEnter=${() => setPointed(true)} onPointerLeave=${() => setPointed(false)}>
+    <${Listed} cards=${shown} viewer=${viewer} show=${show} />
+  </div>`;
+}

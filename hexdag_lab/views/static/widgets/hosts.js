@@ -1,0 +1,75 @@
+// Gives the workbench its element and its connection, in a notebook's widget or in a Panel component.
+
+import { render as renderWorkbench } from "../workbench/workbench.js";
+import { VIEWS } from "./views.js";
+import STYLE from "./widgets.css";
+
+/**
+ * @typedef {(message: unknown) => void} Listener
+ * @typedef {object} Model The part of anywidget's model that the workbench uses.
+ * @property {(name: string) => unknown} get
+ * @property {(message: object) => void} send
+ * @property {(event: string, listener: Listener) => void} on
+ * @property {(event: string, listener: Listener) => void} off
+ * @typedef {object} PanelModel
+ * @property {{ kind: string }} esm_constants
+ * @property {(message: object) => void} send_msg
+ * @property {(event: string, listener: (packed: { json?: string }) => void) => void} on
+ * @property {(event: string, listener: (packed: { json?: string }) => void) => void} off
+ */
+
+/**
+ * Draws the widget that the model names as its `kind`; without one, the workbench. Returns a function that removes it.
+ * @param {Model} model
+ * @param {HTMLElement} el
+ */
+function draw(model, el) {
+  const kind = String(model.get("kind") ?? "");
+  const remove = renderWorkbench({ model, el, View: VIEWS[kind] });
+  if (kind) {
+    el.shadowRoot?.querySelector(".wb")?.setAttribute("data-widget", kind);
+    el.shadowRoot?.append(Object.assign(document.createElement("style"), { textContent: STYLE }));
+  }
+  return remove;
+}
+
+/** @type {WeakMap<object, () => void>} */
+const drawn = new WeakMap();
+
+/**
+ * @param {PanelModel} panel
+ * @param {HTMLElement} container
+ * @param {object} view Panel may render it again, without saying that the last rendering is gone.
+ */
+function drawInPanel(panel, container, view) {
+  drawn.get(view)?.();
+  /** @type {Listener | undefined} */
+  let listener;
+  /** @param {{ json?: string }} packed see views/component.py */
+  const receive = (packed) => listener?.(packed.json ? JSON.parse(packed.json) : packed);
+  panel.on("msg:custom", receive);
+  /** @type {Model} */
+  const model = {
+    get: (name) => ({ kind: panel.esm_constants.kind, cell: true })[name],
+    send: (message) => panel.send_msg(message),
+    on(event, added) {
+      if (event === "msg:custom") listener = added;
+    },
+    off: () => panel.off("msg:custom", receive),
+  };
+  // The size is that of Panel's element, which follows the component's parameters.
+  Object.assign(container.style, { width: "100%", height: "100%", minHeight: "inherit", maxHeight: "inherit" });
+  const el = container.appendChild(document.createElement("div"));
+  Object.assign(el.style, { height: "100%", maxHeight: "inherit" });
+  const remove = draw(model, el);
+  drawn.set(view, remove);
+  panel.on("remove", remove);
+}
+
+/** @param {{ model: Model, el: HTMLElement, view?: undefined } | { model: PanelModel, el: HTMLElement, view: object }} host */
+export function render(host) {
+  if (host.view) return drawInPanel(host.model, host.el, host.view);
+  return draw(host.model, host.el);
+}
+
+export default { render };

@@ -1,0 +1,48 @@
+// The widgets that show one part of a run. Their data comes from views/session/run_parts.py.
+
+import { html } from "htm/preact";
+import { useState } from "preact/hooks";
+import { WaveList } from "../run/waves.js";
+import { NodePanel } from "../workbench/node.js";
+import { Compare } from "../workbench/pages.js";
+import { Empty } from "../workbench/parts.js";
+import { Graph, Header } from "../workbench/workbench.js";
+
+/**
+ * @typedef {import("../messages.js").GoMessage} GoMessage
+ * @typedef {{ go: (change: Omit<GoMessage, "t">) => void }} Bench
+ * @typedef {{ bench: Bench, parts: import("../messages.js").ShownParts }} Props
+ */
+
+/** @param {Props} props */
+function Waves({ bench, parts }) {
+  const { run, waves, place, me } = parts;
+  if (!run || !waves) return null;
+  const selected = place?.node ?? "";
+  return html`<section class="run" aria-label=${`Waves of ${run.run}`}>
+    <${Header} run=${run} me=${me} bench=${bench} />
+    <${WaveList} waves=${waves} selected=${selected} select=${(/** @type {string} */ node) => bench.go({ node })} />
+    <div class="picture"><${Graph} bench=${bench} node=${selected} groups=${false} /></div>
+  </section>`;
+}
+
+/** @param {Props} props */
+function NodeResult({ bench, parts }) {
+  const [tab, setTab] = useState("Result");
+  if (!parts.node) return parts.notice ? null : html`<${Empty}>Select a node to see its result.<//>`;
+  /** @type {Bench["go"]} */
+  const go = (change) => {
+    if (change.tab) setTab(change.tab);
+    bench.go(change);
+  };
+  return html`<${NodePanel} node=${parts.node} more=${parts.more ?? {}} tab=${tab} go=${go} may=${false} />`;
+}
+
+/** @param {Props} props */
+function VersionDiff({ bench, parts }) {
+  if (!parts.compare) return null;
+  return html`<${Compare} data=${parts.compare} run=${parts.run} nav=${{ runs: [] }} go=${bench.go.bind(bench)} />`;
+}
+
+/** @type {Record<string, (props: Props) => unknown>} */
+export const VIEWS = { Waves, NodeResult, VersionDiff };

@@ -1,0 +1,11 @@
+"""Panel components that show a lab in your own app or in a cell.
+
+Example:
+    >>> waves = widgets.Waves(run)
+    >>> pn.Column(waves, widgets.NodeResult(run, waves.param.selected), widgets.Approvals(lab, by="dana")).servable()
+"""
+
+from .deciding import Approvals, RunPanel
+from .showing import NodeResult, VersionDiff, Waves
+
+__all__ = ["Approvals", "NodeResult", "RunPanel", "VersionDiff", "Waves"]

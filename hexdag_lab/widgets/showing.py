@@ -1,0 +1,103 @@
+"""The widgets that show one part of a run and change nothing."""
+
+from __future__ import annotations
+
+from typing import Any, ClassVar
+
+import param
+
+from ..core.dag.node import Node, NodeSpec, name_of
+from ..lab import Run
+from ..views.model.messages import GoMessage
+from ..views.session.bench import Bench
+from ..views.session.run_parts import DiffPart, NodePart, WavesPart
+from ..views.session.workbench import SendToPage
+from .base import RunComponent
+
+
+class Waves(RunComponent):
+    """The live waves of a run, each with its name and progress, above its graph.
+
+    Args:
+        run: The run to show.
+        **params: `selected`, and Panel's parameters such as `height` or `sizing_mode`.
+
+    Example:
+        >>> waves = widgets.Waves(run)
+        >>> pn.Row(waves, pn.bind(plot, waves.param.selected))
+    """
+
+    selected = param.String(None, allow_None=True, doc="The name of the selected node, or None.")
+
+    _constants: ClassVar = {"kind": "Waves"}
+    _selection = ("selected",)
+
+    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+        return WavesPart(self._lab, self._run(), send)
+
+    def _asked(self) -> GoMessage:
+        return {"t": "go", "node": self.selected or ""}
+
+    def _chosen(self, message: GoMessage) -> dict[str, Any]:
+        return {"selected": message["node"] or None} if "node" in message else {}
+
+
+class NodeResult(RunComponent):
+    """A node's live result, log, code, inputs and story.
+
+    Args:
+        run: The run to show.
+        node: The node or its name, or a reference such as `waves.param.selected`. A later version may add it.
+        **params: Panel's parameters.
+    """
+
+    node = param.String(None, allow_None=True, doc="The name of the node that is shown, or None.")
+
+    _constants: ClassVar = {"kind": "NodeResult"}
+    _selection = ("node",)
+
+    def __init__(self, run: Run, node: Any = None, **params: Any) -> None:
+        is_node = isinstance(node, Node | NodeSpec) or (callable(node) and not param.parameterized.resolve_ref(node))
+        super().__init__(run, node=name_of(node) if is_node else node, **params)
+
+    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+        return NodePart(self._lab, self._run(), send)
+
+    def _asked(self) -> GoMessage:
+        return {"t": "go", "node": self.node or ""}
+
+    def _chosen(self, message: GoMessage) -> dict[str, Any]:
+        return {"node": message["node"] or None} if "node" in message else {}
+
+
+class VersionDiff(RunComponent):
+    """What differs between two versions of a run: code, parameters, metrics and results.
+
+    Args:
+        run: The run to show.
+        old: The number of the first version, or a reference. Defaults to the version before `new`.
+        new: The number of the second version, or a reference. By default, it follows the latest version.
+        **params: Panel's parameters.
+    """
+
+    old = param.Integer(
+        None, bounds=(1, None), allow_None=True, doc="The first version; None for the one before `new`."
+    )
+    new = param.Integer(None, bounds=(1, None), allow_None=True, doc="The second version; None for the latest.")
+
+    _constants: ClassVar = {"kind": "VersionDiff"}
+    _selection = ("old", "new")
+
+    def __init__(self, run: Run, old: Any = None, new: Any = None, **params: Any) -> None:
+        super().__init__(run, old=old, new=new, **params)
+
+    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+        return DiffPart(self._lab, self._run(), send)
+
+    def _asked(self) -> GoMessage:
+        old = self.old or (self.new and max(1, self.new - 1))
+        return {"t": "go", "sides": (f"v{old}" if old else "", f"v{self.new}" if self.new else "")}
+
+    def _chosen(self, message: GoMessage) -> dict[str, Any]:
+        numbers = (side.removeprefix("v") for side in message.get("sides", ()))
+        return {name: int(text) for name, text in zip(self._selection, numbers, strict=False) if text.isdecimal()}
