@@ -109,7 +109,7 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
     )
 
 
-def refuse_study(run_id: str) -> None:
+def refuse_study(run_id: object) -> None:
     """Raise `Refused` if the id of a study is given for that of a run."""
     if isinstance(run_id, str) and is_study(run_id):
         run = parent_of(run_id)

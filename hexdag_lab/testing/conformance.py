@@ -266,7 +266,7 @@ async def a_stream_has_its_own_rows_only(make: MakeStore) -> None:
     """Names that begin alike, or like a number, are names of different streams."""
     async with opened(make) as store:
         name = name_of("run")
-        streams = [name, f"{name}/", f"{name}/1", f"{name}/0000000000000001", f"{name}1", f"{name} ä%2F"]
+        streams = [name, f"{name}/", f"{name}/1", f"{name}/0000000000000001", f"{name}~s1", f"{name}1", f"{name} ä%2F"]
         for stream in streams:
             await done(store, append={stream: [stream.encode()]})
         for stream in streams:
