@@ -12,7 +12,8 @@ const ENTRIES: { name: string; source: string; format: Format }[] = [
   { name: "workbench", source: "widgets/hosts.js", format: "esm" },
   { name: "first", source: "workbench/first.js", format: "iife" },
   { name: "graph", source: "graph/graph.js", format: "esm" },
-  { name: "report", source: "report.js", format: "iife" },
+  { name: "draft", source: "pages/draft_widget.js", format: "esm" },
+  { name: "report", source: "report/report.js", format: "iife" },
 ];
 
 /** Returns a bundle's code, and the folders of the packages in it. */

@@ -12,7 +12,7 @@ from ..lab import Lab, Run, SharedDraft
 from ..lab.kernel import in_kernel
 from ..lab.lab import lab_of
 from ..lab.notebook.live_graph import LiveGraph
-from .render.drafts import draft_text
+from .model.drafts import draft_text
 from .render.pictures import pictures_of
 from .render.svg import dag_svg, run_svg
 

@@ -16,7 +16,7 @@ from pydantic import BaseModel
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import Misbehaviour, in_turn
-from hexdag_lab.views.render import lists
+from hexdag_lab.views.model import tables
 from tests.agents.conftest import NEEDS_MODELS, Room, Serve, calls, clean, load, said
 from tests.runtime.kit import pass_gate, until
 
@@ -207,7 +207,7 @@ def test_what_it_has_asked_is_on_the_agents_page_and_so_is_that_it_was_suspended
     run = room.start()
     for name in ("a", "b", "c", "d"):
         run.propose(hx.Changeset.on(run.dag).add_node(hx.NodeSpec(name, clean))).wait(60)
-    shown = lists.agents(run.view.state, {})
+    shown = str(tables.agents(run.view.state, {}))
     assert "4 calls, 3 without an answer" in shown
     assert "answered by scripted" in shown
     assert "server error: scripted" in shown

@@ -82,6 +82,6 @@ def test_a_report_has_no_serious_fault(home: Path, pages: Pages, axe: str, tmp_p
     with hx.Lab(store=f"sqlite:///{home}/.hexdag/lab.db", leader=False) as watching:
         file = watching.attached("run-1").report(tmp_path / "run.html")
     page = pages.open(file.as_uri(), bypass_csp=True)
-    page.locator("#cards .box").first.wait_for()
+    page.locator("#cards [data-proposal]").first.wait_for()
     page.evaluate(axe)
     assert faults(page) == []

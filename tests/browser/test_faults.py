@@ -190,7 +190,7 @@ def test_a_page_goes_on_when_bokeh_loses_a_callback(
     page.get_by_text("inline").first.wait_for(timeout=10_000)
     open_gate(served.gate)
     tab(page, "Runs")
-    page.get_by_text("✓ Done").first.wait_for(timeout=10_000)
+    page.get_by_text("Succeeded").first.wait_for(timeout=10_000)
 
 
 @pytest.fixture

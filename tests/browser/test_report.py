@@ -55,18 +55,18 @@ def slide(page: Any, to: str) -> None:
 
 def test_the_file_shows_the_run_and_any_earlier_moment_and_asks_nobody_for_anything(file: Path, pages: Pages) -> None:
     page = pages.open(file.as_uri())
-    page.get_by_text("FAILED", exact=True).first.wait_for()
-    page.locator("#head").get_by_text("4/4 nodes done").wait_for()
+    page.get_by_text("Failed", exact=True).first.wait_for()
+    page.locator("#head").get_by_text("4 of 4 done").wait_for()
     page.locator("#graph").get_by_text("succeeded 3").wait_for()
     assert "third" in page.locator("#events").inner_text()
     slide(page, "Home")
-    page.locator("#head").get_by_text("0/3 nodes done").wait_for()
+    page.locator("#head").get_by_text("0 of 3 done").wait_for()
     page.locator("#graph").get_by_text("ready 1").wait_for()
-    assert page.locator("#head .status").inner_text() == "RUNNING"
+    assert page.locator("#head .chip").inner_text().strip() == "Running"
     assert "third" not in page.locator("#events").inner_text()
     page.get_by_text("No proposals yet").wait_for()
     slide(page, "End")
-    page.get_by_text("critic: add ").first.wait_for()
+    page.locator("#cards").get_by_text("Add third").first.wait_for()
     assert [url for url in pages.requests if not url.startswith(("file:", "data:", "blob:"))] == []
     assert pages.errors == []
 
@@ -77,7 +77,7 @@ def test_words_of_others_stay_words(file: Path, pages: Pages) -> None:
     page = context.new_page()
     page.on("dialog", lambda dialog: said.append(dialog.message))
     page.goto(file.as_uri())
-    page.get_by_text("one more look").first.wait_for()
+    page.get_by_role("table", name="Versions").get_by_text("one more look").wait_for()
     assert page.locator("img").count() == 0
     assert said == []
     assert "\u202e" not in file.read_text("utf-8")
@@ -91,13 +91,13 @@ def test_a_selected_node_shows_its_own_events_and_output(file: Path, pages: Page
     lines = page.locator("#events").inner_text().splitlines()
     assert lines
     assert all(re.match(r"\s*\d+ first ", line) for line in lines)
-    assert page.locator("#lines").inner_text() == "first | <b>first</b> is here"
+    assert page.locator("#lines").inner_text().strip() == "first | <b>first</b> is here"
 
 
 def test_playing_goes_from_the_beginning_to_the_end(file: Path, pages: Pages) -> None:
     page = pages.open(file.as_uri())
     page.get_by_role("button", name="Play").click()
-    page.locator("#head").get_by_text("0/3 nodes done").wait_for()
+    page.locator("#head").get_by_text("0 of 3 done").wait_for()
     page.get_by_role("button", name="Play").wait_for(timeout=30_000)
     assert page.locator("#slider").input_value() == page.locator("#slider").get_attribute("max")
 
@@ -107,7 +107,7 @@ def test_of_a_long_run_the_slider_stops_at_some_moments_and_at_the_last(monkeypa
     with hx.Lab(pool="inline", store="memory://") as lab:
         run = lab.start(hx.Dag.of(first, second))
         run.wait(30)
-        frames, state = report._frames(run.events(), "")
+        frames, state = report._frames(run.events(), report._Cards("", report._Diffs()), None)
         assert len(frames) <= 5
         assert frames[-1]["seq"] == run.seq
         assert state == run.feed.state
@@ -121,6 +121,6 @@ def test_results_follow_the_slider_and_the_selection(file: Path, pages: Pages) -
     page.get_by_role("button", name="Table").click()
     page.get_by_role("button", name="second").click()
     page.get_by_text("Result of second").wait_for()
-    assert page.locator("#results pre").all_inner_texts() == ["2"]
+    assert page.locator("#results .figure").all_inner_texts() == ["2"]
     slide(page, "Home")
     page.get_by_text("No results yet").wait_for()

@@ -13,7 +13,8 @@ from rich.console import Console
 import hexdag_lab as hx
 from hexdag_lab.lab.waiting import people_only
 from hexdag_lab.views.model import card_model
-from hexdag_lab.views.render import html, terminal
+from hexdag_lab.views.model.decision import decision
+from hexdag_lab.views.render import terminal
 from tests.lab import gates
 from tests.lab.conftest import report, until
 from tests.runtime.kit import until as found
@@ -52,7 +53,7 @@ def test_a_run_asks_for_more_and_goes_on_when_it_gets_it(lab: hx.Lab) -> None:
     assert (run.budget, run.spent, run.limits, run.used.nodes) == (4, 4, hx.Budget(cost=4), 2)
     assert "lacks 2.00" in (run.why("third") or "")
     state = run.view.state
-    for text in (shown(state, state.proposals[asked.id]), html.card(state, state.proposals[asked.id])):
+    for text in (shown(state, state.proposals[asked.id]), str(decision(state, state.proposals[asked.id], state.at))):
         assert "hexdag_lab: raise the budget by 2.00" in text
         assert "the run may use 2.00 more" in text
     asked.vote("dana", "approve")
@@ -209,7 +210,7 @@ def test_a_card_says_how_the_graph_moved_on_what_it_waits_for_and_what_is_asked(
     assert "dana requests changes on report: why?" in card().standing
     q = running.propose(base.add_node(report.as_node("other").after("fit")), apply_from="after:held")
     state = running.view.state
-    for text in (shown(state, state.proposals[q.id]), html.card(state, state.proposals[q.id])):
+    for text in (shown(state, state.proposals[q.id]), str(decision(state, state.proposals[q.id], state.at))):
         assert "approved, waits for held" in text
     gates.open_gate("held")
     running.wait(10)
@@ -251,7 +252,7 @@ def test_a_card_says_p50_p90_losses_and_how_far_an_approval_goes(lab: hx.Lab, ru
     assert ", at worst " in outlook
     assert "approval covers cost 2.50" in outlook
     assert "a rough estimate (little data yet)" in outlook
-    assert outlook in html.card(state, state.proposals[p.id])
+    assert decision(state, state.proposals[p.id], p.at)["outlook"] == outlook
     assert p.effect.lost == pytest.approx(state.nodes["fit"].seconds)
 
 

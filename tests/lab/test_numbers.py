@@ -15,10 +15,9 @@ from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.core.dag.diff import diff
 from hexdag_lab.runtime.publish.receipts import VersionScores
 from hexdag_lab.runtime.publish.results_shown import Change, Comparison, Receipt
-from hexdag_lab.views.model import run_panel
+from hexdag_lab.views.model import run_panel, tables
 from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.model.node_panel import node_panel
-from hexdag_lab.views.render import versions
 from tests.lab.conftest import until
 from tests.runtime.kit import open_gate, pass_gate
 
@@ -70,8 +69,8 @@ def test_a_receipt_and_the_history_keep_their_values_after_later_changes_and_a_r
         scores = VersionScores().of(run.view)
         history = run_panel.history(run.state, (), scores, "")
         assert (history["objective"], [v["score"] for v in history["versions"]]) == ("error", ["10", "50", "20"])
-        assert ">error</th>" in versions.versions(run.state, scores)
-        assert ">error</th>" in run.report(tmp_path / "report.html").read_text("utf-8")
+        assert tables.versions(run.state, scores)["numbers"] == ["error"]
+        assert '"numbers":["error"]' in run.report(tmp_path / "report.html").read_text("utf-8")
         assert "best error 20 -> 50" in Toolbox(lab, "dana").outcome("r/p1")["text"]
 
 

@@ -14,7 +14,7 @@ from rich.console import Console
 
 import hexdag_lab as hx
 from hexdag_lab.views.model.decision import decision
-from hexdag_lab.views.render import cards, terminal
+from hexdag_lab.views.render import terminal
 from tests.lab.conftest import fit, load, until
 
 FIRST = "def fit(load, depth=3):\n    leak = load\n    return leak\n"
@@ -124,12 +124,10 @@ def test_every_card_shows_the_thread_and_what_changed_since(run: hx.Run) -> None
 
     state, data, console = run.state, data_of(second), Console(file=(out := io.StringIO()), width=100)
     terminal.print_card(console, state, state.proposals[second.id], "dana")
-    html = cards.card(state, state.proposals[second.id])
-    for shown in (out.getvalue(), html, "\n".join(data["thread"] + data["since"])):
+    for shown in (out.getvalue(), "\n".join(data["thread"] + data["since"])):
         assert "scout proposed r/p1: simpler" in shown
         assert "critic requests changes: it leaks" in shown
         assert "-    return leak" in shown
-    assert "<b>the target" not in html
     assert LONG in data["whole"]
 
 
@@ -147,7 +145,7 @@ def test_open_proposals_for_one_node_name_each_other(run: hx.Run) -> None:
     assert (one.rivals, two.rivals) == (((two.id, "ranger", ("fit",)),), ((one.id, "scout", ("fit",)),))
     assert apart.rivals == ()
     assert (data_of(one)["standing"], data_of(one)["rivals"]) == (["competes with r/p2 by ranger for fit"], [two.id])
-    assert "competes with r/p1 by scout for fit" in cards.card(run.state, run.state.proposals[two.id])
+    assert data_of(two)["standing"] == ["competes with r/p1 by scout for fit"]
     two.withdraw()
     assert one.rivals == two.rivals == ()
 

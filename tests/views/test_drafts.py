@@ -12,8 +12,8 @@ import hexdag_lab as hx
 from hexdag_lab.core.replica.copies import Copy
 from hexdag_lab.core.replica.replica import Replica
 from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.views.model import drafts
 from hexdag_lab.views.notebook.draft_widget import DraftWidget
-from hexdag_lab.views.render import drafts
 from tests.lab.conftest import load
 from tests.runtime.kit import until
 from tests.views.screens import Screen
@@ -62,15 +62,14 @@ def test_a_draft_shows_itself_as_a_picture_where_no_widget_can(draft: Any) -> No
     assert repr_of(draft)["image/svg+xml"].startswith("<svg")
 
 
-def test_a_conflict_card_has_both_intents_and_no_markup_of_theirs(draft: Any) -> None:
+def test_a_conflict_card_has_both_intents(draft: Any) -> None:
     (held,) = draft.conflicts
-    card = drafts.conflict(held, draft.intents(held), 1_700_000_100)
-    assert "&lt;lea&gt;" in card
-    assert "<lea>" not in card
-    assert "changed by several" in card
-    assert "depth=3" in card
-    assert "depth=5" in card
-    assert "2 min ago" in card
+    card = drafts.conflict(draft, held, 1_700_000_100)
+    sides = {side["by"]: side for side in card["sides"]}
+    assert card["kind"] == "changed by several"
+    assert "depth=3" in sides["dana"]["text"]
+    assert "depth=5" in sides["<lea>"]["text"]
+    assert sides["<lea>"]["ago"] == "2 min ago"
 
 
 def test_what_is_known_of_a_copy_is_said_in_words() -> None:
@@ -82,23 +81,30 @@ def test_what_is_known_of_a_copy_is_said_in_words() -> None:
     assert (drafts.ago(known.at, now), drafts.ago(0, now)) == ("2 min ago", "")
 
 
+def labels(conflict: dict[str, Any]) -> list[str]:
+    return [choice["label"] for choice in conflict["choices"]]
+
+
+def press(widget: DraftWidget, label: str) -> None:
+    (conflict,) = widget.shown["conflicts"]
+    choice = {"draft": "next", "conflict": conflict["id"], "choice": labels(conflict).index(label)}
+    widget._handle_custom_msg({"t": "do", "n": 0, "act": "choose", **choice}, [])
+
+
 def test_the_buttons_of_a_cell_settle_a_conflict(draft: Any) -> None:
     widget = DraftWidget(draft)
-    (card,) = widget.cards.children
-    buttons = {button.description: button for button in card.children[1].children}
-    assert set(buttons) == {"Keep dana's", "Keep <lea>'s"}
-    buttons["Keep <lea>'s"].click()
+    assert set(labels(widget.shown["conflicts"][0])) == {"Keep dana's", "Keep <lea>'s"}
+    press(widget, "Keep <lea>'s")
     assert draft.dag.nodes["fit"].params == {"depth": 5}
-    assert widget.cards.children == ()
+    assert (widget.shown["conflicts"], widget.problem) == ([], "")
     assert draft.changes()[-1].by == "dana"
 
 
-def test_a_button_that_comes_too_late_says_so_and_the_card_is_the_new_one(draft: Any) -> None:
+def test_a_button_that_comes_too_late_says_so_and_changes_nothing(draft: Any) -> None:
     widget = DraftWidget(draft)
-    late = widget.cards.children[0].children[1].children[0]
     draft.replace_node("fit", hx.NodeSpec("fit", step, params={"depth": 7}))
-    late.click()
-    assert "has changed since this choice was offered" in widget._message.value
+    press(widget, "Keep dana's")
+    assert "has changed since" in widget.problem
     assert draft.dag.nodes["fit"].params == {"depth": 7}
 
 
@@ -123,7 +129,7 @@ def look(lab: hx.Lab) -> Iterator[Any]:
 
 def keep(screen: Screen, label: str) -> str:
     (conflict,) = drafts_of(screen)["next"]["conflicts"]
-    return screen.act("choose", draft="next", conflict=conflict["id"], choice=conflict["choices"].index(label))
+    return screen.act("choose", draft="next", conflict=conflict["id"], choice=labels(conflict).index(label))
 
 
 def test_the_page_settles_in_the_name_of_who_looks(lab: hx.Lab, look: Any, draft: Any) -> None:
@@ -139,9 +145,9 @@ def test_nobody_settles_nothing(look: Any, draft: Any) -> None:
     assert len(draft.conflicts) == 1
 
 
-def test_a_lab_without_drafts_says_how_to_begin_one(lab: hx.Lab, look: Any) -> None:
+def test_a_new_draft_appears_on_the_page(lab: hx.Lab, look: Any) -> None:
     screen = look("dana")
-    assert "lab.draft(name, of=run)" in screen.parts["drafts"]["none"]
+    assert drafts_of(screen) == {}
     lab.draft("first", of=hx.Dag.of(load))
     until(lambda: list(drafts_of(screen)) == ["first"])
 
@@ -150,5 +156,5 @@ def test_a_draft_that_cannot_be_read_says_so_and_the_others_are_shown(lab: hx.La
     lab.draft("other", of=hx.Dag.of(load))
     screen = look("marie")
     lab.in_store(lambda store: store.commit(append={store_schema.draft("next"): [b"nonsense"]}))
-    until(lambda: "not a message of a draft" in drafts_of(screen)["next"]["head"])
+    until(lambda: "not a message of a draft" in drafts_of(screen)["next"].get("error", ""))
     assert "other" in drafts_of(screen)

@@ -2,29 +2,21 @@
 
 from __future__ import annotations
 
-import html as std
-import re
 from pathlib import Path
 from typing import Any
-from xml.etree import ElementTree
 
 import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.runs.worker import Worker, WorkerState
 from hexdag_lab.runtime.publish.node_output import Line
-from hexdag_lab.views.model import models, wording
-from hexdag_lab.views.render import html, lists
+from hexdag_lab.views.model import card_model, run_panel, tables, wording
 from tests.runtime.kit import open_gate, pass_gate, until
 from tests.views.screens import Screen
 
 
 def line(node: str, text: str, **more: Any) -> Line:
     return Line(1, 0.0, node, 1, text, **more)
-
-
-def words(markup: str) -> str:
-    return std.unescape(re.sub(r"<style>.*?</style>|<[^>]+>", "", markup, flags=re.DOTALL))
 
 
 def fails(x: int = 0) -> float:
@@ -36,13 +28,6 @@ def talks() -> int:
     for epoch in range(20):
         print(f"epoch {epoch}")
     return 1
-
-
-def test_of_each_node_the_last_lines_are_shown_in_the_order_they_came() -> None:
-    lines = [line("a", str(n)) for n in range(50)] + [line("b", "x")] + [line("a", "last")]
-    shown = [(row.node, row.text) for row in models.tail(lines)]
-    assert shown == [("a", str(n)) for n in range(45, 50)] + [("b", "x"), ("a", "last")]
-    assert len(models.tail([line(f"n{n}", "x") for n in range(1000)])) == models.MOST_LINES
 
 
 @pytest.mark.parametrize(
@@ -74,12 +59,7 @@ def test_a_cell_shows_prints_tracebacks_and_the_count_of_what_is_not_there() -> 
         assert "return 1 / x  # the user's own line" in failed["trace"]
         assert "execute.py" not in failed["trace"], "no lines of ours"
         cell.bench.stop()
-        state = run.feed.state
-        page = words(html.output(state, run.log("fails")))
-        assert "close</i> to the edge" in page
-        assert "return 1 / x  # the user's own line" in page
-        flood = words(html.output(state, [line("talks", "end", left_out=1_234_567)]))
-        assert "talks | … 1,234,567 lines omitted" in flood
+    assert run_panel.log([line("talks", "end", left_out=1_234_567)], "") == [["talks", "end", "", 1_234_567]]
 
 
 def test_a_cell_of_a_lab_that_is_closed_says_how_to_go_on(tmp_path: Path) -> None:
@@ -106,23 +86,18 @@ def test_the_whole_of_what_a_card_cuts_can_be_seen() -> None:
         run = lab.start(hx.Dag.of(hx.NodeSpec("talks", talks, requires={"gpu"})))  # it waits for that
         change = hx.Changeset.on(run.dag).add_node(hx.NodeSpec("more", talks))
         short = run.propose(change, by="critic", reason="short")
-        assert html.whole(run.feed.state, run.feed.state.proposals[short.id]) == ""
+        assert card_model.whole(run.feed.state, run.feed.state.proposals[short.id]) == ""
         short.vote("lea", "approve", long)
-        shown = html.whole(run.feed.state, run.feed.state.proposals[short.id])
-        assert "<details>" in shown
-        assert "<b>" not in shown
-        assert words(shown).endswith("lea: <b>because</b>\nof " + "this and  " * 100)
+        shown = card_model.whole(run.feed.state, run.feed.state.proposals[short.id])
+        assert shown.endswith("lea: <b>because</b>\nof " + "this and  " * 100)
 
 
 def test_the_workers_page_says_who_runs_what_also_far_from_the_workers() -> None:
     with hx.Lab(pool="inline", store="memory://") as lab:
         run = lab.start(hx.Dag.of(talks))
-        assert "No worker has run" in words(lists.workers([]))
         run.wait(20)
-        rows = lab.workers()
-        assert words(lists.workers([], run.feed.state)) == "run-1workerrunningfinishedinlinenothing1"
-        assert "inline" in words(lists.workers(rows, run.feed.state)).partition("run-1")[0]
-        assert models.workers(run.feed.state) == (models.WorkerRow("inline", (), 1),)
+        assert tables.work(run.feed.state)["rows"] == [["inline", "nothing", "1"]]
+        assert tables.workers(lab.workers(), 0.0)["rows"][0][0] == "inline"
 
 
 def test_a_worker_is_told_in_words_and_what_no_worker_has_is_no_column() -> None:
@@ -131,9 +106,8 @@ def test_a_worker_is_told_in_words_and_what_no_worker_has_is_no_column() -> None
         Worker("w0", "h1", WorkerState.PAUSED, heartbeat=10.0, memory=1_500, why="asked to drain"),
         Worker("inline", heartbeat=None),
     ]
-    table = ElementTree.fromstring(lists.workers(rows, now=100.0))
-    heads = [head.text for head in table.iter("th")]
-    assert heads == [
+    table = tables.workers(rows, now=100.0)
+    assert table["heads"] == [
         "worker",
         "host",
         "state",
@@ -144,12 +118,9 @@ def test_a_worker_is_told_in_words_and_what_no_worker_has_is_no_column() -> None
         "last heartbeat",
         "reason",
     ]
-    cells = [["".join(cell.itertext()) for cell in row.iter("td")] for row in table.iter("tr")][1:]
-    assert cells == [
+    assert table["rows"] == [
         ["inline", "", "idle", "nothing", "1", "", "", "this process", ""],
         ["w0", "h1", "paused", "nothing", "1", "", "2 kB", "2 min ago", "asked to drain"],
         ["w1", "h1", "busy", "fit_1, fit_2", "2", "gpu", "68 MB of 2.0 GB", "3 s ago", ""],
     ]
-    assert [cell.get("data-head") for cell in table.iter("td")][:9] == heads, "a narrow screen names each cell"
-    alone = ElementTree.fromstring(lists.workers(rows[-1:]))
-    assert [head.text for head in alone.iter("th")] == ["worker", "state", "running", "slots", "last heartbeat"]
+    assert tables.workers(rows[-1:], 0.0)["heads"] == ["worker", "state", "running", "slots", "last heartbeat"]

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import json
+import re
+
 import numpy as np
 import pytest
 
@@ -20,6 +23,10 @@ def photo(frame):
     return Image.fromarray(np.random.default_rng(int(frame.iloc[0, 0] * 1e9)).integers(0, 255, (250, 300, 3), "uint8"))
 
 
+def previews_in(text):
+    return json.loads(re.search('id="data">(.*?)</script>', text)[1])["previews"]
+
+
 def test_a_report_shows_results_but_not_hidden_ones(tmp_path):
     words = hx.NodeSpec("words", lambda: f"<b>{6 * 7}")
     secret = hx.NodeSpec("secret", lambda: "fish"[::-1], preview=False)
@@ -27,9 +34,11 @@ def test_a_report_shows_results_but_not_hidden_ones(tmp_path):
         run = lab.start(hx.Dag.of(frame, words, secret))
         run.wait(30)
         text = run.report(tmp_path / "run.html").read_text("utf-8")
-    assert "<th>row-0</th>" in text
-    assert "<pre>&lt;b&gt;42</pre>" in text
-    assert "<pre>hsif" not in text
+    shown = {preview["kind"]: preview for preview in previews_in(text)}
+    assert shown["table"]["data"]["index"]["rows"][0] == ["row-0"]
+    assert shown["text"]["text"] == "<b>42"
+    assert "<b>42" not in text, "no text of a result is markup"
+    assert "hsif" not in text
 
 
 @pytest.mark.slow
@@ -44,5 +53,5 @@ def test_the_report_of_40_versions_with_a_photo_each_is_below_5_mb(tmp_path):
         file = run.report(tmp_path / "run.html")
     text = file.read_text("utf-8")
     assert file.stat().st_size < 5_000_000
-    assert text.count('<img alt="a picture, Image"') == 40
-    assert all(f"<th>row-{seed}</th>" in text for seed in range(40))
+    assert sum(preview["kind"] == "image" for preview in previews_in(text)) == 40
+    assert all(f'["row-{seed}"]' in text for seed in range(40))

@@ -9,7 +9,6 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.views.model import tally
-from hexdag_lab.views.render import cards
 from tests.lab import gates
 from tests.lab.conftest import fit, held, load, report, until
 
@@ -38,8 +37,6 @@ def test_the_bar_has_the_weight_for_and_against_and_the_threshold(run: hx.Run) -
     state = run.view.state
     found = tally.share(state, state.proposals[p.id])
     assert found == pytest.approx((1 / 3, 0, 2 / 3))
-    assert 'style="left:66.67%"' in cards.bar(found)
-    assert "0.33 for, 0.00 against, 0.67 needed" in cards.bar(found)
 
 
 def test_the_viewer_is_told_that_her_own_ballot_is_needed(run: hx.Run) -> None:
@@ -48,8 +45,6 @@ def test_the_viewer_is_told_that_her_own_ballot_is_needed(run: hx.Run) -> None:
     found = state.proposals[p.id]
     assert tally.needed(state, found, "marie") == ("you", "critic")
     assert tally.needed(state, found) == ("critic", "marie")
-    assert "needs you" in cards.votes(state, found, p.at, "marie")
-    assert "needs you" not in cards.votes(state, found, p.at, "dana")
 
 
 def test_a_policy_without_weights_has_no_bar() -> None:
@@ -58,7 +53,6 @@ def test_a_policy_without_weights_has_no_bar() -> None:
         run = lab.start(hx.Dag.of(load, held.after("load")))
         p = run.propose(hx.Changeset.on(run.dag).add_node(report.as_node("r", fit="x").after("load")), by="critic")
         assert tally.share(run.view.state, run.view.state.proposals[p.id]) is None
-        assert cards.bar(None) == ""
         gates.reset()
 
 
@@ -98,16 +92,3 @@ def test_risk_is_low_for_additions_middle_for_changes_and_high_where_work_is_los
     }
     raised = run.raise_budget(cost=5, by="worker")
     assert tally.risk(run.view.state, run.view.state.proposals[raised.id]).tier == tally.HIGH
-
-
-def test_a_card_draws_only_what_the_change_is_about(run: hx.Run) -> None:
-    p = proposal(run, hx.Changeset.on(run.dag).add_node(report.after("fit")))
-    state = run.view.state
-    picture = cards.picture(state, state.proposals[p.id])
-    assert "report: added" in picture
-    assert "fit: unchanged" in picture
-    assert "held" not in picture
-    p.vote("critic", "approve")
-    until(lambda: p.state == "APPLIED")
-    state = run.view.state
-    assert "report: added" in cards.picture(state, state.proposals[p.id]), "as it was when it was applied"

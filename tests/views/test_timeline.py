@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from pathlib import Path
 
 import pytest
@@ -12,7 +11,6 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.runs.run import Failure, RunStatus
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.views.model.spans import Span, Spans, spans_of
-from hexdag_lab.views.render.timeline import MOST_SPANS, rows, timeline
 
 NOTHING = Kept("inline", 0, "")
 
@@ -61,30 +59,6 @@ def test_what_was_taken_is_not_taken_twice() -> None:
     for upto in range(5):
         found.take(events[:upto])
     assert found.all == spans_of(events)
-
-
-def test_spans_of_one_worker_that_overlap_have_lanes_of_their_own() -> None:
-    spans = [Span("a", "w", 1, 0, 4), Span("b", "w", 1, 1, 2), Span("c", "w", 1, 2, 3), Span("d", "v", 1, 0, 1)]
-    assert {w: [[s.node for s in lane] for lane in lanes] for w, lanes in rows(spans, 5).items()} == {
-        "v": [["d"]], "w": [["a"], ["b", "c"]],
-    }  # fmt: skip
-
-
-def test_all_bars_lie_within_the_picture_and_say_what_they_are_in_words() -> None:
-    spans = [Span("<b>", "w", 1, 100.0, 101.0, "done"), Span("b", "w", 2, 101.0, None)]
-    text = timeline(spans, now=110.0)
-    assert "<b>" not in text
-    assert 'title="b, attempt 2: running, 9.0 s"' in text
-    for left, width in re.findall(r"left:([\d.]+)%;width:([\d.]+)%", text):
-        assert 0 <= float(left) <= 100
-        assert float(left) + float(width) <= 100.2
-
-
-def test_of_very_many_the_latest_are_drawn_and_the_others_counted() -> None:
-    spans = [Span(f"n{i}", "w", 1, i, i + 1.0, "done") for i in range(MOST_SPANS + 7)]
-    text = timeline(spans, now=10_000.0)
-    assert text.count("<i ") == MOST_SPANS
-    assert "7 earlier attempts are not shown" in text
 
 
 def test_a_real_run_has_a_span_for_each_attempt(tmp_path: Path) -> None:

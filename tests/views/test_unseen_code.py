@@ -6,7 +6,6 @@ import io
 import json
 import time
 from collections.abc import Iterator
-from html import escape
 from pathlib import Path
 
 import pytest
@@ -17,7 +16,7 @@ from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.runtime.agents.notices import as_message, notices
 from hexdag_lab.views.model import card_model, tally
 from hexdag_lab.views.model.decision import decision
-from hexdag_lab.views.render import cards, terminal
+from hexdag_lab.views.render import terminal
 from hexdag_lab.views.web.api import state_of
 from tests.cli.conftest import Shell
 from tests.lab.conftest import until
@@ -91,7 +90,6 @@ def test_each_kind_of_card_has_the_whole_diff_of_a_colleagues_function(run: hx.R
     state, lines = run.view.state, p.diff.removesuffix("\n").split("\n")
     assert "+    return split * 1.23456" in lines
     assert list(decision(state, state.proposals[p.id], 0, "dana")["source"]) == lines
-    assert all(escape(line, quote=False) in cards.card(state, state.proposals[p.id]) for line in lines)
     assert printed(run, p, 200)[-len(lines) - 1 : -1] == lines
 
 
@@ -189,7 +187,7 @@ def test_code_without_source_is_named_in_red(run: hx.Run) -> None:
     exec("def made(load):\n    return load\n", names)
     p = run.propose(run.dag.add_node(hx.NodeSpec("made", names["made"])), by="lea")
     (sentence,) = card(run, p).unseen
-    assert f'<p class="bad">{escape(sentence)}</p>' in cards.card(run.view.state, run.view.state.proposals[p.id])
+    assert decision(run.view.state, run.view.state.proposals[p.id], 0)["unseen"] == (sentence,)
 
 
 def test_a_page_gets_a_long_diff_once(lab: hx.Lab, run: hx.Run) -> None:
@@ -233,10 +231,10 @@ def test_compare_and_the_report_show_each_diff_and_no_text_among_parameters(
     screen.bench.stop()
     assert "+    return split * 9.87654" in screen.parts["compare"]["diff"]["source"]
     assert screen.parts["compare"]["params"] == []
-    assert "digest" not in screen.parts["compare"]["picture"]
+    assert "digest" not in str(screen.parts["compare"]["picture"])
     text = run.report(tmp_path / "run.html").read_text("utf-8")
     for line in ("-    return split * alpha", "+    return split * 9.87654", "def evaluate(model, split):"):
-        assert f">{line}</span>" in text
+        assert line in text
     assert "SECOND_STATEMENT" in text
 
 

@@ -9,6 +9,8 @@ from typing import Any, Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
+from .page_data import AgentsPage, DraftsPage, NoRunYet, RunsPage, WorkersPage
+
 # -- from the page
 
 
@@ -261,11 +263,11 @@ class ShownParts(TypedDict, total=False):
     waves: dict[str, Any]
     # the other pages
     decide: dict[str, Any]
-    runs: dict[str, Any]
+    runs: RunsPage
     compare: dict[str, Any]
-    agents: dict[str, Any]
-    workers: dict[str, Any]
-    drafts: dict[str, Any]
+    agents: AgentsPage | NoRunYet
+    workers: WorkersPage
+    drafts: DraftsPage
 
 
 class ShowMessage(TypedDict):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from ...core.machine.explain.why import why
@@ -47,9 +47,6 @@ class Header(NamedTuple):
     nodes: int
     running: int
     open: int
-
-
-MOST_OF_NODE, MOST_LINES = 6, 40  #: lines that are shown of a node, and of a run
 
 
 def header(state: RunState) -> Header:
@@ -130,16 +127,3 @@ def workers(state: RunState) -> tuple[WorkerRow, ...]:
             running.setdefault(rec.worker, []).extend([name] * (rec.state is NodeState.RUNNING))
             done[rec.worker] += rec.state in SETTLED
     return tuple(WorkerRow(worker, tuple(names), done[worker]) for worker, names in sorted(running.items()))
-
-
-def tail(lines: Sequence[Line]) -> list[Line]:
-    """The last lines: at most `MOST_OF_NODE` of each node, and `MOST_LINES` in total."""
-    count: Counter[str] = Counter()
-    found = []
-    for line in reversed(lines):
-        count[line.node] += 1
-        if count[line.node] <= MOST_OF_NODE:
-            found.append(line)
-        if len(found) == MOST_LINES:
-            break
-    return found[::-1]

@@ -37,7 +37,7 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
         "function": spec.code.name, "digest": spec.code.digest.hex()[:12],
         "ran": rec.code[:12] if rec.code and rec.code != spec.code.digest.hex() else "",
         "result": shown_as_data(view.result_preview(name)),
-        "peers": _peers(state, name, found), "failure": _failure(state, name),
+        "peers": _peers(state, name, found), "failure": failure_of(state, name),
         "log": run_panel.log(lines, ""), "params": {key: full_repr(value) for key, value in own_params(spec).items()},
         "inputs": [
             {"node": up, "state": state.nodes[up].state.value, "text": _short(view, up)}
@@ -66,7 +66,8 @@ def _short(view: RunView, name: str) -> str:
     return wording.clean(view.result_preview(name).text, LONGEST_INPUT)
 
 
-def _failure(state: RunState, name: str) -> dict[str, str] | None:
+def failure_of(state: RunState, name: str) -> dict[str, str] | None:
+    """A node's error, and the traceback through the user's code."""
     found = state.nodes[name].failure
     if found is None or state.nodes[name].state is NodeState.SUCCEEDED:
         return None

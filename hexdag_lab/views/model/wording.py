@@ -1,5 +1,5 @@
 """Formats times and sizes for people, and cleans text written by agents: one line, no control or bidirectional
-characters, shortened with "…". Escaping for HTML happens in `render`.
+characters, shortened with "…".
 """
 
 from __future__ import annotations

@@ -43,7 +43,7 @@ from ...lab.run_index import GOING_ON
 from ...llm import LLMAgent
 from ...runtime.thread import LoopThread
 from ..model.shown_diff import shown
-from ..render import cards, html
+from ..render.pictures import listing
 
 T = TypeVar("T")
 
@@ -327,7 +327,7 @@ def _show_diff(run: Run, change: Changeset) -> None:
     proposal = Proposal(id=f"{run.id}/proposed", by=state.owner, changeset=change, base=state.version)
     found, note = shown(proposal_diff(state, proposal)), objective_note(state, proposal)
     warnings = (*found.unseen, *([note.text] if note is not None and note.warns else []))
-    page = html.style() + html.wrap(cards.source(found.lines, warnings))
+    page = listing(found.lines, warnings)
     display({"text/plain": "\n".join((*found.lines, *warnings)), "text/html": page}, raw=True)
 
 

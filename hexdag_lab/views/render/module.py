@@ -23,6 +23,11 @@ def first_script() -> str:
     return _bundle("first")
 
 
+def draft_module() -> str:
+    """Return a draft's view as an ES module for anywidget."""
+    return _bundle("draft")
+
+
 def report_script() -> str:
     """Return the script of a report."""
     return _bundle("report")

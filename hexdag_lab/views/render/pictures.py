@@ -7,6 +7,7 @@ diff of large graphs shows only the changed nodes and their neighbours.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from html import escape
 from typing import Any
 
@@ -22,7 +23,6 @@ from .svg import FRAMES, PLAIN, SIGNS, box, curve, dag_svg, sheet
 
 HTML, SVG = "text/html", "image/svg+xml"
 MOST_NODES = 300  #: nodes that are drawn one by one
-MOST_ON_A_CARD = 40  #: the same, on a proposal's card
 MOST_NAMES = 30  #: names in one row of a table
 MOST_LINES = 100  #: rows of a table
 MOST_COMPARED = 5000  #: nodes; for larger graphs the nodes that would run are not computed
@@ -55,6 +55,14 @@ def pictures_of(value: Any) -> dict[str, str]:
     if isinstance(value, Diff):
         return _bundle(_title(value), _diff_svg(value), _diff_table(value))
     return {}
+
+
+def listing(lines: Sequence[str], warnings: Sequence[str]) -> str:
+    """A whole diff and its warnings as an output that needs no script, so that a saved notebook keeps it."""
+    tints = {"+": f"{FRAMES[ADDED]}24", "-": f"{FRAMES[REMOVED]}24"}
+    rows = (f'<div style="background:{tints.get(line[:1], "none")}">{escape(line) or " "}</div>' for line in lines)
+    notes = "".join(f"<p><b>⚠ {escape(text)}</b></p>" for text in warnings)
+    return f'<pre style="white-space:break-spaces;overflow-wrap:anywhere">{"".join(rows)}</pre>{notes}'
 
 
 def _bundle(title: str, svg: str, table: str) -> dict[str, str]:
@@ -120,18 +128,6 @@ def _diff_svg(diff: Diff) -> str:
     old, new = diff.graphs
     everything = {*old, *new}
     return _drawn(diff, everything if len(everything) <= MOST_NODES else _about(diff))
-
-
-def change_svg(diff: Diff) -> str:
-    """The changed nodes and their neighbours in the new graph; empty if that is too large for a card."""
-    if diff.graphs is None or not diff:
-        return ""
-    old, new = diff.graphs
-    core, near = _core(diff), set[str]()
-    for name in (*diff.removed, *diff.changed):
-        near |= old.dependencies(name) | old.dependents(name)
-    near = {name for name in near if name in new} | core
-    return next((_drawn(diff, shown) for shown in (near, core) if len(shown) <= MOST_ON_A_CARD), "")
 
 
 def side_by_side(diff: Diff) -> tuple[str, str]:

@@ -1,18 +1,19 @@
-"""The results in a report: the previews of all moments as HTML, within a number of bytes."""
+"""The results in a report: the previews of all moments, within a number of bytes."""
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable
-from html import escape
 from itertools import islice
+from typing import Any
 
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
 from ...core.runs.value import Kept
 from ...runtime.publish.run_view import RunView
 from ...worker.results.preview import Preview, fitted, size_of
-from ...worker.results.preview_html import html_of
 from ..model import wording
+from ..model.node_panel import shown_as_data
 
 MOST_METRICS = 12
 LATEST = 0.6  #: the share of the room that the latest results may take from earlier ones
@@ -49,36 +50,41 @@ class ReportResults:
             self._previews.append(self._view.in_state(state).result_preview(name))
         return self._numbers[stored]
 
-    def rendered(self, room: int) -> list[str]:
-        """Return the HTML of each preview, by its number. If all of them exceed `room` bytes, the largest shrink."""
-        texts = [_html(shown) for shown in self._previews]
+    def within(self, room: int) -> list[dict[str, Any]]:
+        """Return each preview as data, by its number. If all of them exceed `room` bytes, the largest shrink."""
+        found = [_data(shown) for shown in self._previews]
         latest = {number for number in self._latest.values() if number is not None}
-        earlier = set(range(len(texts))) - latest
-        reserved = min(int(room * (1 - LATEST)), sum(_size(texts[number]) for number in earlier))
-        used = self._shrink(texts, latest, room - reserved)
-        self._shrink(texts, earlier, room - used)
-        return texts
+        earlier = set(range(len(found))) - latest
+        reserved = min(int(room * (1 - LATEST)), sum(size_in_report(found[number]) for number in earlier))
+        used = self._shrink(found, latest, room - reserved)
+        self._shrink(found, earlier, room - used)
+        return found
 
-    def _shrink(self, texts: list[str], numbers: Iterable[int], room: int) -> int:
-        """Let some of the texts share `room`, and return the bytes that they take."""
-        ordered, used = sorted(numbers, key=lambda number: _size(texts[number])), 0
-        for done, number in enumerate(ordered):
-            share, shown = (room - used) // (len(ordered) - done), self._previews[number]
-            if (size := _size(texts[number])) > share:
-                texts[number] = _html(fitted(shown, size_of(shown) * share // size))
-                if _size(texts[number]) > share * 1.25:  # the size of HTML was only estimated
-                    texts[number] = html_of("text", wording.clean(shown.text, max(40, share // 2)), None)
-            used += _size(texts[number])
+    def _shrink(self, found: list[dict[str, Any]], numbers: Iterable[int], room: int) -> int:
+        """Let some of the previews share `room`, and return the bytes that they take."""
+        sizes, used = sorted((size_in_report(found[number]), number) for number in numbers), 0
+        for done, (size, number) in enumerate(sizes):
+            share, shown = (room - used) // (len(sizes) - done), self._previews[number]
+            if size > share:
+                found[number] = _data(fitted(shown._replace(curves={}), size_of(shown) * share // size))
+                if size_in_report(found[number]) > share * 1.25:  # `fitted` measures in its own way
+                    found[number] = _data(Preview("text", wording.clean(shown.text, max(40, share // 2))))
+            used += size_in_report(found[number])
         return used
 
 
-def _size(text: str) -> int:
-    return len(text.encode())
+def to_json(data: object) -> str:
+    """Return JSON that can stand in a script element: no text in it can end the element."""
+    return json.dumps(data, ensure_ascii=False, separators=(",", ":")).replace("<", "\\u003c")
 
 
-def _html(shown: Preview) -> str:
-    metrics = [] if shown.kind == "number" and len(shown.metrics) == 1 else shown.metrics.items()
-    numbers = " · ".join(f"{name} {value:g}" for name, value in islice(metrics, MOST_METRICS))
-    head = f"<p>{escape(wording.clean(numbers, 1000))}</p>" if numbers else ""
-    note = '<p class="dim">A report cannot draw charts; the dashboard does.</p>' if shown.kind == "chart" else ""
-    return head + html_of(shown.kind, shown.text, shown.data) + note
+def size_in_report(data: object) -> int:
+    """Return the bytes that data takes in a report."""
+    return len(to_json(data).encode(errors="replace"))
+
+
+def _data(shown: Preview) -> dict[str, Any]:
+    if shown.kind == "chart":  # its library has several megabytes
+        shown = shown._replace(kind="none", text=f"{shown.text}. A report cannot draw charts; the dashboard does.")
+        shown = shown._replace(data=None)
+    return shown_as_data(shown._replace(metrics=dict(islice(shown.metrics.items(), MOST_METRICS))))

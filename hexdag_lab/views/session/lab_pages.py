@@ -13,19 +13,22 @@ from ...core.runs.worker import WorkerState
 from ...core.votes.agent import Role
 from ...lab import Run, SharedDraft
 from ...lab.run_index import RunRow
-from ..model import tally
+from ..model import drafts, tables, tally
 from ..model.decision import decided, decision, expired
 from ..model.node_panel import shown_as_data
+from ..model.page_data import AgentsPage, DraftContent, DraftFailure, DraftsPage, RunsPage, WorkersPage
 from ..model.questions import asked
 from ..model.shown_diff import between, shown
-from ..render import drafts, html, lists, versions
-from ..render.regions import regions
+from ..render.svg import dag_svg
+from ..render.versions import side_by_side
 from .expired import MOST_RUNS, Renewals
+from .run_list import RunList
 from .run_screen import receipt_of
 from .user_session import UserSession
 
 MOST_DECIDED = 10
 MOST_COMPARED = 40  #: nodes whose previews are shown side by side
+MOST_DRAWN = 60  #: nodes; a larger draft is not drawn
 DAY = 24 * 3600.0
 TRUST_INTERVAL = 10.0  #: seconds between two computations of earned trust, which read all runs
 
@@ -37,7 +40,7 @@ class LabPages:
         self._user, self._lab = user, user.lab
         self._standings: dict[str, Any] = {}
         self._looked = -TRUST_INTERVAL
-        self._renewals = Renewals()
+        self._renewals, self._runs = Renewals(), RunList(user.lab, user.viewer)
 
     def decide(self, rows: Sequence[RunRow]) -> dict[str, Any]:
         """The open proposals of all runs, those that can be approved together, the expired ones that still fit, and
@@ -71,8 +74,9 @@ class LabPages:
             "decided": latest,
         }
 
-    def runs(self, rows: Sequence[RunRow]) -> dict[str, Any]:
-        return {"rows": [row._asdict() for row in reversed(rows)]}
+    def runs(self, rows: Sequence[RunRow]) -> RunsPage:
+        """All runs, the latest first."""
+        return self._runs.page(rows)
 
     def compare(self, run: Run, one: str, two: str) -> dict[str, Any]:
         """What differs between two versions ("v1"), runs ("run:weekly") or nodes ("node:fit"); by default between the
@@ -87,9 +91,9 @@ class LabPages:
         except (Refused, UnknownNode) as error:  # as in the address of a page that somebody has kept
             return {"one": one, "two": two, "error": str(error)}
         old, new = sides
-        picture, diff = "", None
+        picture, diff = None, None
         if isinstance(old, int) and isinstance(new, int):
-            picture = versions.side_by_side(run.feed.state, old, new) if old < new else ""
+            picture = side_by_side(run.feed.state, old, new) if old < new else None
             diff = between(run.feed.state, old, new).as_data()
         elif isinstance(new, Run):
             diff = shown(TextDiff(found.graph.text)).as_data()
@@ -111,7 +115,7 @@ class LabPages:
             return int(name[1:])
         return name if name in run.feed.state.nodes else self._lab.open_run(name)
 
-    def agents(self, state: RunState) -> dict[str, Any]:
+    def agents(self, state: RunState) -> AgentsPage:
         """The members of a run with their earned trust."""
         names = set(state.seats)
         if time.monotonic() > self._looked + TRUST_INTERVAL or not names <= self._standings.keys():
@@ -120,33 +124,38 @@ class LabPages:
                 self._standings |= self._lab.standings(names)
             except HexdagError:  # the store is unavailable, which the screen reports; keep the last known trust
                 self._standings = {name: self._standings.get(name) for name in names}
-        return {"html": lists.agents(state, self._standings)}
+        return {"run": state.run, "agents": tables.agents(state, self._standings)}
 
-    def workers(self, state: RunState | None) -> dict[str, Any]:
+    def workers(self, state: RunState | None) -> WorkersPage:
         """The workers and regions, and those that can be drained."""
         rows = self._lab.workers()
         may = self._user.role() is Role.ORCHESTRATOR
         drained = sorted(row.id for row in rows if row.state is not WorkerState.GONE) if may else []
-        return {"html": lists.workers(rows, state, time.time()) + regions(self._lab.regions()), "drain": drained}
+        return {
+            "workers": tables.workers(rows, time.time()),
+            "run": "" if state is None else state.run,
+            "work": tables.work(state),
+            "regions": tables.regions(self._lab.regions()),
+            "drain": drained,
+        }
 
-    def drafts(self) -> dict[str, Any]:
+    def drafts(self) -> DraftsPage:
         """All drafts with their conflicts."""
-        return {"drafts": [_draft(draft) for draft in self._lab.drafts()], "none": drafts.NONE}
+        return {"drafts": [draft_data(draft) for draft in self._lab.drafts()]}
 
 
-def _draft(draft: SharedDraft) -> dict[str, Any]:
+def draft_data(draft: SharedDraft) -> DraftContent | DraftFailure:
+    """Return a draft as a page or a cell shows it, or why it cannot be read."""
     now = time.time()
     try:
-        held = draft.conflicts
-        return {
-            "name": draft.name, "head": drafts.head(draft, held),
-            "body": drafts.who(draft.copies(), now) + drafts.picture(draft.dag) + drafts.changes(draft.changes(), now),
-            "conflicts": [
-                {"id": one.digest.hex(),
-                 "html": drafts.conflict(one, draft.intents(one), now) + drafts.choices(draft.dag, draft.choices(one)),
-                 "choices": [choice.label for choice in draft.choices(one)]}
-                for one in held
-            ],
-        }  # fmt: skip
+        held, dag = draft.conflicts, draft.dag
+        return DraftContent(
+            name=draft.name,
+            summary=drafts.summary(draft, held),
+            conflicts=[drafts.conflict(draft, one, now) for one in held],
+            copies=drafts.copies(draft.copies(), now),
+            svg=dag_svg(dag) if 0 < len(dag) <= MOST_DRAWN else "",
+            changes=drafts.changes(draft, now),
+        )
     except HexdagError as error:
-        return {"name": draft.name, "head": html.note(str(error)), "body": "", "conflicts": []}
+        return DraftFailure(name=draft.name, error=str(error))

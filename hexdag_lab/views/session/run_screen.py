@@ -220,7 +220,7 @@ class RunScreen:
     def _diff(self, state: RunState) -> dict[str, Any]:
         old, new = self.compared
         if not 0 < old < new <= len(state.versions):
-            return {"diff": "", "code": None}
+            return {"diff": None, "code": None}
         return {"diff": versions.side_by_side(state, old, new), "code": between(state, old, new).as_data()}
 
 

@@ -13,6 +13,7 @@ from ...core.votes.ballot import choice_of
 from ...lab import Lab, Run, SharedDraft
 from ...lab.proposal import Voted
 from ..model import messages, tally
+from ..model.drafts import SETTLED, offered
 from .editing import edited, literal
 
 VERBS = ("pause", "resume", "cancel", "finish")
@@ -268,10 +269,9 @@ def _drain(user: UserSession, m: messages.DoDrain) -> str:
 def _choose(user: UserSession, m: messages.DoChoose) -> str:
     """Settle a conflict of a draft."""
     for draft in user.lab.drafts():
-        for held in draft.conflicts if draft.name == m["draft"] else ():
-            if held.digest.hex() == m["conflict"]:
-                return user.choose(draft, draft.choices(held)[int(m["choice"])])
-    return "this conflict is settled already"
+        if draft.name == m["draft"] and (choice := offered(draft, m["conflict"], int(m["choice"]))) is not None:
+            return user.choose(draft, choice)
+    return SETTLED
 
 
 _ON_LAB: Mapping[str, Callable[[UserSession, Any], str]] = {

@@ -317,21 +317,157 @@ export interface ShownParts {
   decide?: {
     [k: string]: unknown;
   };
-  runs?: {
-    [k: string]: unknown;
-  };
+  runs?: RunsPage;
   compare?: {
     [k: string]: unknown;
   };
-  agents?: {
+  agents?: AgentsPage | NoRunYet;
+  workers?: WorkersPage;
+  drafts?: DraftsPage;
+}
+/**
+ * All runs, the latest first.
+ */
+export interface RunsPage {
+  rows: ListedRun[];
+}
+/**
+ * A run on the page Runs. `facts` is null until its journal has been read.
+ */
+export interface ListedRun {
+  id: string;
+  status: "RUNNING" | "PAUSED" | "SUCCEEDED" | "FAILED" | "CANCELLED";
+  word: string;
+  orphaned: boolean;
+  version: number;
+  done: number;
+  nodes: number;
+  by: string;
+  started: number;
+  facts: RunFacts | null;
+}
+/**
+ * What only a run's journal says. `seconds` is the time that it has run, without the time at rest.
+ */
+export interface RunFacts {
+  objective: RunObjective | null;
+  seconds: number;
+  waits: RunWaits[];
+}
+/**
+ * The name of a run's score, and its present value, which is empty if there is none.
+ */
+export interface RunObjective {
+  name: string;
+  value: string;
+}
+/**
+ * Something of a run that waits or goes on.
+ */
+export interface RunWaits {
+  text: string;
+  tone: "" | "ok" | "warn" | "bad" | "dim";
+  kind: "proposal" | "question" | "study" | "outdated";
+}
+/**
+ * The members of the open run.
+ */
+export interface AgentsPage {
+  run: string;
+  agents: TableData;
+}
+/**
+ * A table. The first cell of a row names it, and `numbers` are the heads of the columns that hold numbers.
+ */
+export interface TableData {
+  heads: string[];
+  rows: (string | TableCell)[][];
+  numbers: string[];
+}
+/**
+ * A cell with a `note` below its text, or with `details` that are folded away.
+ */
+export interface TableCell {
+  text: string;
+  tone: "" | "ok" | "warn" | "bad" | "dim";
+  note?: TonedText;
+  details?: TonedText[];
+}
+/**
+ * A text, and how much attention it needs.
+ */
+export interface TonedText {
+  text: string;
+  tone: "" | "ok" | "warn" | "bad" | "dim";
+}
+/**
+ * In place of a page that needs a run.
+ */
+export interface NoRunYet {
+  none: true;
+}
+/**
+ * The lab's workers and regions, the work of the open run by worker, and the workers that the viewer may drain.
+ */
+export interface WorkersPage {
+  workers: TableData;
+  run: string;
+  work: TableData;
+  regions: TableData;
+  drain: string[];
+}
+/**
+ * All drafts of a lab.
+ */
+export interface DraftsPage {
+  drafts: (DraftContent | DraftFailure)[];
+}
+/**
+ * A draft that can be read. `svg` is empty if its graph is too large to draw.
+ */
+export interface DraftContent {
+  name: string;
+  summary: string;
+  conflicts: DraftConflict[];
+  copies: TableData;
+  svg: string;
+  changes: TableData;
+}
+/**
+ * An open conflict of a draft.
+ */
+export interface DraftConflict {
+  id: string;
+  title: string;
+  kind: string;
+  text: string;
+  sides: ConflictSide[];
+  choices: ConflictChoice[];
+}
+/**
+ * What one author wants. `shown`: the draft has this side for now.
+ */
+export interface ConflictSide {
+  by: string;
+  text: string;
+  shown: boolean;
+  ago: string;
+}
+/**
+ * A way to settle a conflict, with the diff of the node that it puts into the draft, if that differs.
+ */
+export interface ConflictChoice {
+  label: string;
+  diff: {
     [k: string]: unknown;
-  };
-  workers?: {
-    [k: string]: unknown;
-  };
-  drafts?: {
-    [k: string]: unknown;
-  };
+  } | null;
+}
+/**
+ * A draft that cannot be read.
+ */
+export interface DraftFailure {
+  name: string;
+  error: string;
 }
 /**
  * The outcome of action `n`: a text for the user, which may be empty.

@@ -2,9 +2,9 @@
 
 import { html } from "htm/preact";
 import { useState } from "preact/hooks";
+import { Compare } from "../pages/compare.js";
 import { WaveList } from "../run/waves.js";
 import { NodePanel } from "../workbench/node.js";
-import { Compare } from "../workbench/pages.js";
 import { Empty } from "../workbench/parts.js";
 import { Graph, Header } from "../workbench/workbench.js";
 

@@ -4,7 +4,7 @@
 import { html } from "htm/preact";
 import { useState } from "preact/hooks";
 import { ago, countdown, duration, now } from "./format.js";
-import { Markup, useClock } from "./parts.js";
+import { useClock } from "./parts.js";
 import { Source } from "./source.js";
 
 const OUTCOMES = { APPLIED: "✓ Applied", REJECTED: "✕ Rejected", EXPIRED: "✕ Refused: no decision in time", WITHDRAWN: "– Withdrawn", CONFLICTED: "✕ In conflict with another change", APPROVED: "✓ Approved" };
@@ -183,5 +183,3 @@ function Parameters({ card, edits, edit }) {
             onInput=${(event) => change(row.node, key, event.target.value, row.params[key])} />` : row.params[key]}</td>`)}</tr>`)}
     </tbody></table>${more > 0 && html`<p class="dim">and ${more} more</p>`}</div>`;
 }
-
-export const Diff = ({ text }) => html`<${Markup} text=${text} />`;

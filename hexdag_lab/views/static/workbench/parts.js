@@ -1,4 +1,4 @@
-// Small parts that all screens use. Text is never parsed as markup; `Markup` is for what the server has escaped.
+// Small parts that all screens use. Text is never parsed as markup.
 
 import { html } from "htm/preact";
 import { useEffect, useRef, useState } from "preact/hooks";
@@ -27,8 +27,6 @@ export const Chip = ({ tone = "", text, title, onClick }) => (onClick
   : html`<span class=${`chip ${tone}`} title=${title}>${text}</span>`);
 
 export const StateChip = ({ state }) => html`<${Chip} tone=${state.toLowerCase()} text=${`${STATE_SIGNS[state]} ${STATE_WORDS[state]}`} />`;
-
-export const Markup = ({ text, ...rest }) => html`<div ...${rest} dangerouslySetInnerHTML=${{ __html: text }} />`;
 
 export const Empty = ({ children }) => html`<p class="empty">${children}</p>`;
 

@@ -5,19 +5,21 @@ import { html, render as paint } from "htm/preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { render as graphWidget } from "../graph/graph.js";
 import { isDark } from "../graph/theme.js";
+import { Compare } from "../pages/compare.js";
+import { Decide } from "../pages/decide.js";
+import { Drafts } from "../pages/drafts.js";
 import { Icon } from "../pages/icons.js";
+import { Agents, Workers } from "../pages/members.js";
 import { Moments } from "../pages/moments.js";
+import { Runs } from "../pages/runs.js";
 import { Decisions, isOpen } from "../run/decisions.js";
-import SOURCE_STYLE from "../source.css";
-import MARKUP_STYLE from "../style.css";
+import { STYLES } from "../styles.js";
 import { Question } from "./card.js";
 import { duration } from "./format.js";
 import { GroupPanel, NodePanel } from "./node.js";
-import { Agents, Compare, Decide, Drafts, Runs, Workers } from "./pages.js";
 import { Pane } from "./panes.js";
 import { Chip, Empty, NoRuns, Tabs, Twice } from "./parts.js";
 import { restoreSources, scrolledThrough } from "./source.js";
-import STYLE from "./workbench.css";
 
 const PAGES = ["Decide", "Run", "Runs", "Compare", "Agents", "Workers", "Drafts"]; // each has an icon in pages/icons.js
 const SEARCH_AFTER = 250; // milliseconds after the last key until the server searches as well
@@ -205,7 +207,7 @@ export function render({ model, el, View = /** @type {unknown} */ (undefined) })
   // VS Code puts a white background below all widgets, whatever its theme. This style is outside of the shadow root.
   el.classList.add("hexdag-workbench");
   el.append(Object.assign(document.createElement("style"), { textContent: ".cell-output-ipywidget-background:has(.hexdag-workbench) { background: transparent !important }" }));
-  root.replaceChildren(Object.assign(document.createElement("style"), { textContent: STYLE + MARKUP_STYLE + SOURCE_STYLE }), box);
+  root.replaceChildren(Object.assign(document.createElement("style"), { textContent: STYLES }), box);
   const receive = (message) => bench.receive(message);
   const theme = () => box.classList.toggle("dark", isDark(el));
   const themes = new MutationObserver(() => restyled()), system = matchMedia("(prefers-color-scheme: dark)");

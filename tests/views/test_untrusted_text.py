@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import json
+
 import hexdag_lab as hx
+from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.model.wording import clean
-from hexdag_lab.views.render import html, svg
+from hexdag_lab.views.render import pictures, svg, versions
 
 NASTY = '<script>alert(1)</script><img src=x onerror="alert(2)">\u202edetrevni\u202c\x07\x1b[31m\u200b'
 
@@ -24,7 +27,7 @@ def test_long_text_is_cut_with_a_mark() -> None:
     assert clean("short", 300) == "short"
 
 
-def test_markup_in_reasons_votes_and_errors_stays_text() -> None:
+def test_markup_in_reasons_and_votes_stays_text() -> None:
     with hx.Lab(pool="inline", store="memory://", policy=hx.Supermajority(2 / 3)) as lab:
         for name in ("critic", "lea"):
             lab.add_agent(hx.Agent(name, trust=0.8))
@@ -33,16 +36,16 @@ def test_markup_in_reasons_votes_and_errors_stays_text() -> None:
         p = run.propose(hx.Changeset.on(run.dag).add_node(hx.NodeSpec("b", render)), by="author", reason=NASTY * 130)
         p.vote("critic", "approve", NASTY)
         state = run.feed.state
-        pages = [
-            html.card(state, state.proposals[p.id]), html.header(state), html.note(NASTY), svg.run_svg(state),
-        ]  # fmt: skip
-        for page in pages:
-            assert "<script" not in page
-            assert "<img" not in page
-            assert "\u202e" not in page
-            assert len(page) < 100_000
-        assert "needs lea" in pages[0]
-        p.vote("lea", "reject", NASTY)
+        card = json.dumps(decision(state, state.proposals[p.id], state.at), ensure_ascii=False)
+        assert "\u202e" not in card
+        assert len(card) < 100_000
+        p.vote("lea", "approve", NASTY)
+        p.vote(lab.owner, "approve", NASTY)
+        p.wait(10)
+        drawn = [side["svg"] for side in versions.side_by_side(run.feed.state, 1, 2)["sides"]]
+        for markup in (*drawn, svg.run_svg(state), pictures.listing([NASTY], [NASTY])):
+            assert "<script" not in markup
+            assert "<img" not in markup
         run.wait(10)
 
 

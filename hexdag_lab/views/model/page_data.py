@@ -1,0 +1,161 @@
+"""The content of the lab's pages, as the messages in messages.py carry it. Every text is plain text."""
+
+# No `from __future__ import annotations`: TypedDict does not see `NotRequired` in a string.
+from typing import Any, Literal, NotRequired
+
+from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
+
+Tone = Literal["", "ok", "warn", "bad", "dim"]
+
+
+class TonedText(TypedDict):
+    """A text, and how much attention it needs."""
+
+    text: str
+    tone: Tone
+
+
+class TableCell(TonedText):
+    """A cell with a `note` below its text, or with `details` that are folded away."""
+
+    note: NotRequired[TonedText]
+    details: NotRequired[list[TonedText]]
+
+
+class TableData(TypedDict):
+    """A table. The first cell of a row names it, and `numbers` are the heads of the columns that hold numbers."""
+
+    heads: list[str]
+    rows: list[list[str | TableCell]]
+    numbers: list[str]
+
+
+class RunObjective(TypedDict):
+    """The name of a run's score, and its present value, which is empty if there is none."""
+
+    name: str
+    value: str
+
+
+class RunWaits(TonedText):
+    """Something of a run that waits or goes on."""
+
+    kind: Literal["proposal", "question", "study", "outdated"]
+
+
+class RunFacts(TypedDict):
+    """What only a run's journal says. `seconds` is the time that it has run, without the time at rest."""
+
+    objective: RunObjective | None
+    seconds: float
+    waits: list[RunWaits]
+
+
+class ListedRun(TypedDict):
+    """A run on the page Runs. `facts` is null until its journal has been read."""
+
+    id: str
+    status: Literal["RUNNING", "PAUSED", "SUCCEEDED", "FAILED", "CANCELLED"]
+    word: str
+    orphaned: bool
+    version: int
+    done: int
+    nodes: int
+    by: str
+    started: float
+    facts: RunFacts | None
+
+
+class RunsPage(TypedDict):
+    """All runs, the latest first."""
+
+    rows: list[ListedRun]
+
+
+class AgentsPage(TypedDict):
+    """The members of the open run."""
+
+    run: str
+    agents: TableData
+
+
+class WorkersPage(TypedDict):
+    """The lab's workers and regions, the work of the open run by worker, and the workers that the viewer may drain."""
+
+    workers: TableData
+    run: str
+    work: TableData
+    regions: TableData
+    drain: list[str]
+
+
+class VersionPicture(TypedDict):
+    """A version with its origin. `svg` is empty if the graph is too large to draw."""
+
+    number: int
+    about: str
+    svg: str
+
+
+class VersionPair(TypedDict):
+    """Two versions side by side, and the nodes and edges that differ."""
+
+    sides: list[VersionPicture]
+    changes: list[str]
+
+
+class ConflictSide(TypedDict):
+    """What one author wants. `shown`: the draft has this side for now."""
+
+    by: str
+    text: str
+    shown: bool
+    ago: str
+
+
+class ConflictChoice(TypedDict):
+    """A way to settle a conflict, with the diff of the node that it puts into the draft, if that differs."""
+
+    label: str
+    diff: dict[str, Any] | None
+
+
+class DraftConflict(TypedDict):
+    """An open conflict of a draft."""
+
+    id: str
+    title: str
+    kind: str
+    text: str
+    sides: list[ConflictSide]
+    choices: list[ConflictChoice]
+
+
+class DraftContent(TypedDict):
+    """A draft that can be read. `svg` is empty if its graph is too large to draw."""
+
+    name: str
+    summary: str
+    conflicts: list[DraftConflict]
+    copies: TableData
+    svg: str
+    changes: TableData
+
+
+class DraftFailure(TypedDict):
+    """A draft that cannot be read."""
+
+    name: str
+    error: str
+
+
+class DraftsPage(TypedDict):
+    """All drafts of a lab."""
+
+    drafts: list[DraftContent | DraftFailure]
+
+
+class NoRunYet(TypedDict):
+    """In place of a page that needs a run."""
+
+    none: Literal[True]

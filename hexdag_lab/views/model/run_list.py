@@ -1,0 +1,69 @@
+"""A run in the list of runs: its objective, how long it has run, and what waits."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ...core.machine.explain.outdated import outdated
+from ...core.machine.state import RunState
+from ...core.machine.studies.opening import openings
+from ...core.runs.metrics import objective_of
+from ...core.runs.run import NodeState
+from ...core.votes.study import StudyTerms
+from ...lab.study.study import Study
+from ...runtime.publish.run_view import RunView
+from . import tally, wording
+from .page_data import RunFacts, RunObjective, RunWaits
+
+
+def run_facts(view: RunView, studies: Sequence[Study], viewer: str, now: float) -> RunFacts:
+    """Return what the list says of a run, beyond the summary in the store."""
+    waits = [*_decisions(view.state, viewer), *_studies(studies)]
+    if count := len(outdated(view.state)):
+        waits.append({"kind": "outdated", "text": _counted(count, "stale node"), "tone": "warn"})
+    return {"objective": objective(view), "seconds": view.state.used(now).seconds or 0.0, "waits": waits}
+
+
+def objective(view: RunView) -> RunObjective | None:
+    """Return the objective that a run's code names, or else that of its latest study."""
+    if (ranking := objective_of(view.dag)) is not None:
+        name, value = ranking.metric, ranking.top({node: view.result_preview(node).metrics for node in ranking.nodes})
+    else:
+        named = [p.opens for p in openings(view.state).values() if p.opens and p.opens.objective in view.dag]
+        if not named:
+            return None
+        name, value = named[-1].label, _score(view, named[-1])
+    return {"name": wording.clean(name, 60), "value": "" if value is None else wording.number(value)}
+
+
+def _score(view: RunView, terms: StudyTerms) -> float | None:
+    """The present value of a study's objective. The mean of a sequence is known only where the study measured it."""
+    state = view.state
+    if state.nodes[terms.objective].state is not NodeState.SUCCEEDED:
+        return None
+    if terms.baseline.count is None:
+        return view.result_preview(terms.objective).metrics.get(terms.metric or "value")
+    if state.version == terms.version:
+        return terms.baseline.mean
+    last = state.proposals.get(state.versions[-1].proposal or "")
+    return last.evidence.after if last and last.evidence and last.evidence.study == terms.id else None
+
+
+def _decisions(state: RunState, viewer: str) -> Iterator[RunWaits]:
+    if proposals := list(state.open_proposals()):
+        yours = any("you" in tally.needed(state, proposal, viewer) for proposal in proposals)
+        text = _counted(len(proposals), "proposal") + (" · needs you" if yours else "")
+        yield {"kind": "proposal", "text": text, "tone": "warn" if yours else ""}
+    if count := sum(1 for _ in state.open_questions()):
+        yield {"kind": "question", "text": _counted(count, "question"), "tone": "warn"}
+
+
+def _studies(studies: Sequence[Study]) -> Iterator[RunWaits]:
+    for study in studies:
+        if (state := study.state) is not None and not state.ended:
+            text = f"study: {state.tried:,} of {state.terms.experiments:,} experiments"
+            yield {"kind": "study", "text": text, "tone": ""}
+
+
+def _counted(count: int, thing: str) -> str:
+    return f"{count:,} {thing}{'s' * (count != 1)}"

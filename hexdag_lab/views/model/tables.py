@@ -1,0 +1,145 @@
+"""The tables of a lab as plain data: agents with their trust, workers, regions, and versions."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+
+from ...core.machine.state import RunState
+from ...core.runs.region import Region, clock
+from ...core.runs.worker import Worker
+from ...core.votes.agent import Seat
+from ...core.votes.calls import CallOutcome, Usage
+from ...core.votes.proposal import ProposalState
+from ...core.votes.trust import Standing
+from ...runtime.publish.receipts import Score
+from . import models, outcomes, wording
+from .page_data import TableCell, TableData, Tone, TonedText
+from .wording import clean
+
+MOST_EVIDENCE = 20  #: past votes that are listed for an agent, the latest ones
+
+_Row = Sequence[str | TableCell]
+
+
+def table(heads: Sequence[str], rows: Iterable[_Row], numbers: Sequence[str] = ()) -> TableData:
+    """Return a table without the columns that are empty in all rows."""
+    rows = list(rows)
+    shown = [k for k in range(len(heads)) if any(row[k] for row in rows)]
+    return {
+        "heads": [heads[k] for k in shown],
+        "rows": [[row[k] for k in shown] for row in rows],
+        "numbers": [*numbers],
+    }
+
+
+def toned(text: str, tone: Tone = "") -> TableCell:
+    """Return a cell that has a colour."""
+    return {"text": text, "tone": tone}
+
+
+def agents(state: RunState, standings: Mapping[str, Standing | None]) -> TableData:
+    """The members of a run: role, weight, activity, and earned trust with its evidence."""
+    heads = ("agent", "role", "weight", "proposals", "ballots", "model calls", "earned trust (all runs)")
+    return table(heads, (_agent(state, seat, standings.get(name)) for name, seat in sorted(state.seats.items())))
+
+
+def _agent(state: RunState, seat: Seat, standing: Standing | None) -> _Row:
+    name = toned(clean(seat.id, 40))
+    if why := state.suspended.get(seat.id):
+        name["note"] = {"text": f"suspended: {clean(why, 300)}", "tone": "bad"}
+    who = "person" if seat.human else "function" if seat.votes or seat.hooks else "agent"
+    role = ", ".join(filter(None, (who, str(seat.role), seat.family, *sorted(seat.capabilities))))
+    proposals = state.proposals.values()
+    made = [p.state for p in proposals if p.by == seat.id]
+    ballots = Counter(b.choice for p in proposals for b in p.seen_by("", state.policy) if b.voter == seat.id)
+    voted = ", ".join(f"{count} {choice.value.replace('_', ' ')}" for choice, count in sorted(ballots.items()))
+    return (
+        name,
+        clean(role, 80),
+        "decides" if seat.implicit else f"{float(seat.weight):g}",
+        f"{len(made)}, {made.count(ProposalState.APPLIED)} applied" if made else toned("none", "dim"),
+        voted or toned("none", "dim"),
+        _calls(state.calls[seat.id]) if seat.id in state.calls else "",
+        _earned(standing),
+    )
+
+
+def _calls(usage: Usage) -> TableCell:
+    """An agent's calls of language models: the totals, and the latest calls one by one."""
+    details = [
+        TonedText(text=str(call), tone="ok" if call.outcome is CallOutcome.ANSWERED else "bad")
+        for call in reversed(usage.recent)
+    ]
+    if earlier := usage.calls - len(usage.recent):
+        details.append({"text": f"… and {earlier} earlier calls, in the journal", "tone": "dim"})
+    return {"text": str(usage), "tone": "", "details": details}
+
+
+def _earned(standing: Standing | None) -> TableCell:
+    if standing is None or not standing.evidence:
+        return toned("no evidence yet", "dim")
+    known = len(standing.evidence)
+    cell = toned(f"{standing.chance:.2f} from {known} ballot{'s' * (known != 1)}")
+    cell["details"] = [
+        {"text": clean(str(point), 200), "tone": "ok" if point.sign > 0 else "bad"}
+        for point in reversed(standing.evidence[-MOST_EVIDENCE:])
+    ]
+    if known > MOST_EVIDENCE:
+        cell["details"].append({"text": f"… and {known - MOST_EVIDENCE} earlier ballots", "tone": "dim"})
+    alike = [f"makes the same mistakes as {name}: {share:.2f}" for name, share in standing.alike[:3] if share > 0.1]
+    if alike:
+        cell["note"] = {"text": "; ".join(alike), "tone": "dim"}
+    return cell
+
+
+def workers(rows: Sequence[Worker], now: float) -> TableData:
+    """The workers as the leader knows them at `now`, in unix seconds."""
+    heads = ("worker", "host", "state", "running", "slots", "capabilities", "memory", "last heartbeat", "reason")
+    return table(heads, (_worker(row, now) for row in sorted(rows, key=lambda row: row.id)))
+
+
+def _worker(row: Worker, now: float) -> _Row:
+    used = wording.size(row.memory) if row.memory else ""
+    limit = f" of {wording.size(row.limit)}" if row.memory and row.limit else ""
+    heartbeat = "this process" if row.heartbeat is None else wording.ago(now - row.heartbeat)
+    return (
+        clean(row.id, 80), clean(row.host, 80), row.state.value, _some(row.nodes), str(row.slots),
+        clean(", ".join(row.capabilities), 80), used + limit, heartbeat, clean(row.why, 300),
+    )  # fmt: skip
+
+
+def work(state: RunState | None) -> TableData:
+    """The nodes of a run on each worker. Every process can read these from the journal."""
+    rows = () if state is None else models.workers(state)
+    return table(
+        ("worker", "running", "finished"), ((clean(r.worker, 80), _some(r.running), str(r.done)) for r in rows)
+    )
+
+
+def _some(names: Sequence[str], most: int = 8) -> str:
+    more = f" and {len(names) - most} more" if len(names) > most else ""
+    return ", ".join(clean(name, 40) for name in names[:most]) + more or "nothing"
+
+
+def regions(rows: Sequence[Region]) -> TableData:
+    """All regions, home first: which are unreachable, and how far their labs are behind."""
+    heads = ("region", "state", "workers", "labs", "last contact")
+    return table(heads, map(_region, sorted(rows, key=lambda row: (not row.home, row.name))))
+
+
+def _region(row: Region) -> _Row:
+    behind = toned(f"{row.events} event{'s' * (row.events != 1)} behind", "warn")
+    return (
+        clean(row.name, 40) + (" (home, leads)" if row.home else ""),
+        toned("reachable", "ok") if row.reachable else toned(f"unreachable since {clock(row.since or 0)}", "bad"),
+        f"{row.workers} with {row.slots} slots",
+        "" if row.events is None else behind if row.events else toned("up to date", "ok"),
+        "" if row.seconds is None else wording.ago(row.seconds),
+    )
+
+
+def versions(state: RunState, scores: Mapping[int, Score]) -> TableData:
+    """All versions with their scores, then the proposals that were not applied."""
+    heads, rows = outcomes.history_table(state, scores)
+    return table(heads, rows, numbers=heads[5:])

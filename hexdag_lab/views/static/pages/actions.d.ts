@@ -1,0 +1,9 @@
+import type { GoMessage, ToServer } from "../messages";
+
+type Action<Message = ToServer> = Message extends { t: "do" } ? Omit<Message, "t" | "n"> : never;
+
+/** Shows another page, run or node. */
+export type Go = (change: Omit<GoMessage, "t">) => void;
+
+/** Sends an action. The answer is a text for the user, which is empty if there is nothing to say. */
+export type Acts = (action: Action) => Promise<string>;

@@ -1,0 +1,123 @@
+// The page Compare: what differs between two versions, runs or nodes.
+
+import { html } from "htm/preact";
+import { Changes } from "../workbench/card.js";
+import { Preview } from "../workbench/charts.js";
+import { short } from "../workbench/format.js";
+import { Empty } from "../workbench/parts.js";
+import { Source } from "../workbench/source.js";
+import { Table } from "./table.js";
+import { SideBySide } from "./versions.js";
+
+/** @import { VersionPair } from "./versions.js" */
+/** @import { Go } from "./actions" */
+/** @typedef {{ node: string, name: string, before: number | string | null, after: number | string | null }} Change */
+/** @typedef {{ kind: string, metrics: object, curves: object }} Result */
+/**
+ * @typedef {object} Differences
+ * @property {string[]} names
+ * @property {Change[]} metrics
+ * @property {Change[]} params
+ * @property {{ node: string, shown: Result[] }[]} previews
+ * @property {string[]} graph
+ * @property {VersionPair | null} picture
+ * @property {{ source: string[] | null, unseen: string[] } | null} diff
+ */
+/** @typedef {{ one: string, two: string, error: string } & Differences} ComparePage With an error, it has no differences. */
+
+/**
+ * Whether there is more to see of a result than its metrics, which have a table of their own.
+ * @param {Result} result
+ */
+function isVisible({ kind, metrics, curves }) {
+  const isText = kind === "text" && Object.keys(metrics).length === 0;
+  return isText || ["table", "image", "chart"].includes(kind) || Object.keys(curves).length > 0;
+}
+
+/** @param {Change} change */
+function difference({ before, after }) {
+  if (typeof before !== "number" || typeof after !== "number") return "";
+  return `${after > before ? "+" : ""}${short(after - before)}`;
+}
+
+/** @param {{ title: string, head: string, names: string[], changes: Change[] }} props */
+function Values({ title, head, names, changes }) {
+  if (changes.length === 0) return null;
+  const numbers = [...names, "difference"];
+  const rows = changes.map((one) => [
+    one.node,
+    one.name,
+    short(one.before ?? "–"),
+    short(one.after ?? "–"),
+    difference(one),
+  ]);
+  return html`<h3>${title}</h3>
+    <${Table} label=${title} heads=${["node", head, ...numbers]} rows=${rows} numbers=${numbers} />`;
+}
+
+/** @param {{ node: string, shown: Result[], names: string[] }} props */
+function Results({ node, shown, names }) {
+  /** @type {(result: Result, k: number) => unknown} */
+  const side = (result, k) =>
+    html`<div>
+      <p class="dim">${names[k]}</p>
+      ${isVisible(result) ? html`<${Preview} shown=${{ ...result, metrics: {} }} />` : html`<p class="dim">no result</p>`}
+    </div>`;
+  return html`<section class="sides">
+    <h4>${node}</h4>
+    ${shown.map(side)}
+  </section>`;
+}
+
+/** @param {{ data: ComparePage }} props */
+function Found({ data: { one, two, names, metrics, params, previews, graph, picture, diff } }) {
+  const hasDiff = Boolean(diff?.source?.length || diff?.unseen.length);
+  if (!hasDiff && [metrics, params, graph, previews].every((found) => found.length === 0)) {
+    return html`<${Empty}>${one === two ? "Choose two versions or runs." : "They do not differ."}<//>`;
+  }
+  const results = previews.filter((each) => each.shown.some(isVisible));
+  return [
+    html`<${Values} title="Metrics" head="metric" names=${names} changes=${metrics} />`,
+    html`<${Values} title="Parameters" head="parameter" names=${names} changes=${params} />`,
+    hasDiff &&
+      html`<h3>Diff</h3>
+        <${Source} of=${diff} />`,
+    results.length > 0 && html`<h3>Results</h3>`,
+    results.map((each) => html`<${Results} key=${each.node} ...${each} names=${names} />`),
+    graph.length > 0 && html`<h3>Graph</h3>`,
+    graph.length > 0 && (picture ? html`<${SideBySide} pair=${picture} />` : html`<${Changes} lines=${graph} />`),
+  ];
+}
+
+/** @param {{ label: string, value: string, versions: string[], runs: string[], pick: (value: string) => void }} props */
+function Side({ label, value, versions, runs, pick }) {
+  /** @param {string} name */
+  const option = (name) => html`<option key=${name} value=${name}>${name.replace(/^(run|node):/, "")}</option>`;
+  /** @param {Event & { currentTarget: HTMLSelectElement }} event */
+  const changed = (event) => pick(event.currentTarget.value);
+  return html`<select aria-label=${label} value=${value} onChange=${changed}>
+    <optgroup label="Versions">${versions.map(option)}</optgroup>
+    <optgroup label="Runs">${runs.map(option)}</optgroup>
+    ${![...versions, ...runs].includes(value) && option(value)}
+  </select>`;
+}
+
+/** @param {{ data: ComparePage, run?: { versions: { number: number }[] }, nav: { runs: string[] }, go: Go }} props */
+export function Compare({ data, run, nav, go }) {
+  const { one, two, error } = data;
+  const versions = run?.versions.map(({ number }) => `v${number}`) ?? [];
+  const options = { versions, runs: nav.runs.map((name) => `run:${name}`) };
+  /** @param {string} side */
+  const pickOne = (side) => go({ sides: [side, two] });
+  /** @param {string} side */
+  const pickTwo = (side) => go({ sides: [one, side] });
+  return html`<main class="page">
+    <header>
+      <h2>Compare</h2>
+      <${Side} label="Compare" value=${one} ...${options} pick=${pickOne} />
+      <span class="dim">with</span>
+      <${Side} label="with" value=${two} ...${options} pick=${pickTwo} />
+    </header>
+    ${error ? html`<p class="bad">${error}</p>` : html`<${Found} data=${data} />`}
+  </main>`;
+}

@@ -1,0 +1,59 @@
+// The page Decide: the proposals and questions of all runs that wait for a decision.
+
+import { html } from "htm/preact";
+import { useState } from "preact/hooks";
+import { Card, Question } from "../workbench/card.js";
+import { ago } from "../workbench/format.js";
+import { Empty } from "../workbench/parts.js";
+
+/** @import { Acts, Go } from "./actions" */
+/** @typedef {{ id: string, run: string, at: number, seen: string, may_vote: boolean }} Listed */
+/**
+ * @typedef {object} DecidePage
+ * @property {{ id: string, seen: number }[]} questions
+ * @property {Listed[]} cards
+ * @property {string[]} alike The proposals that can be approved together.
+ * @property {Listed[]} expired
+ * @property {Listed[]} decided
+ */
+
+/** @param {{ data: DecidePage, acts: Acts, go: Go }} props */
+export function Decide({ data: { questions, cards, alike, expired, decided }, acts, go }) {
+  const [said, say] = useState("");
+  const together = cards.filter((card) => alike.includes(card.id));
+  const approveAll = async () =>
+    say(await acts({ act: "vote_all", proposals: together.map((card) => [card.id, card.seen]) }));
+  const count = cards.length + questions.length;
+  const runs = [...new Set(cards.map((card) => card.run))].join(", ");
+  const oldest = Math.min(...cards.map((card) => card.at));
+  /** @type {(card: Listed, form?: { compact?: boolean, folded?: boolean }) => unknown} */
+  const drawn = (card, form) =>
+    html`<${Card}
+      key=${card.id}
+      card=${card}
+      acts=${acts}
+      ...${form}
+      open=${() => go({ page: "Run", run: card.run })}
+    />`;
+  // One list, so that a card which is decided keeps what it says.
+  const list = [
+    ...cards.map((card) => drawn(card, { compact: true })),
+    expired.length > 0 && html`<h3 key="expired">Expired, and still possible</h3>`,
+    ...expired.map((card) => drawn(card, { compact: true, folded: !card.may_vote })),
+    decided.length > 0 && html`<h3 key="decided">Decided today</h3>`,
+    ...decided.map((card) => drawn(card)),
+  ];
+  const all = `Approve all ${together.length} that only add nodes from the catalog`;
+  return html`<main class="page">
+    <header>
+      <h2>
+        ${count ? `${count} ${count === 1 ? "decision waits" : "decisions wait"}` : "Nothing waits for a decision"}
+      </h2>
+      ${cards.length > 0 && html`<span class="dim">in ${runs} · oldest ${ago(oldest)}</span>`}
+      ${together.length > 1 && html`<button type="button" onClick=${approveAll}>${all}</button>`}
+    </header>
+    ${said && html`<p role="status" class="bad">${said}</p>`}
+    ${questions.map((asked) => html`<${Question} key=${asked.id + asked.seen} asked=${asked} acts=${acts} />`)}
+    ${count === 0 && html`<${Empty}>Proposals that need a vote, and questions of nodes, appear here.<//>`} ${list}
+  </main>`;
+}

@@ -1,0 +1,182 @@
+// The script of a report: it draws the data that views/render/report.py has recorded with the dashboard's components.
+
+import { html, render as paint } from "htm/preact";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { render as graphWidget } from "../graph/graph.js";
+import { Status } from "../pages/runs.js";
+import { Table } from "../pages/table.js";
+import { SideBySide } from "../pages/versions.js";
+import { STYLES } from "../styles.js";
+import { Card } from "../workbench/card.js";
+import { Preview } from "../workbench/charts.js";
+import { Empty, Failure, Lines } from "../workbench/parts.js";
+import { Source } from "../workbench/source.js";
+import { Timeline } from "../workbench/timeline.js";
+import { graphAfter, resultsAfter, timelineAt } from "./moment.js";
+import FRAME from "./report.css";
+
+/** @import { ToPage } from "../messages" */
+/** @import { Frame, History, ReportData, Shared } from "./data" */
+/** @typedef {(node: string | null) => void} Select */
+
+const MOST = 300; // entries of a list
+const FRAME_LASTS = 120; // milliseconds, while it plays
+
+/** @type {ReportData} */
+const data = JSON.parse(document.getElementById("data")?.textContent ?? "");
+
+/** @param {Shared} shared */
+const withSource = (shared) => ({ ...shared, source: data.sources[shared.source] });
+
+/** @param {{ frames: Frame[], isLast: boolean, select: Select }} props */
+function Graph({ frames, isLast, select }) {
+  const place = useRef(null);
+  const link = useRef(
+    /** @type {{ sent: number, tell: (message: ToPage) => void }} */ ({ sent: 0, tell() {} }),
+  ).current;
+  useEffect(() => {
+    const model = {
+      get: () => undefined,
+      /** @type {(kind: string, listener: typeof link.tell) => unknown} */
+      on: (kind, listener) => kind === "msg:custom" && (link.tell = listener),
+      off: () => {},
+      /** @param {{ t: string, node: string | null }} message */
+      send: (message) => message.t === "select" && select(message.node),
+    };
+    return graphWidget({ model, el: place.current });
+  }, []);
+  useEffect(() => {
+    link.tell({ ...graphAfter(frames), seq: ++link.sent });
+    if (isLast) link.tell(data.labels);
+  }, [frames.length]);
+  return html`<div id="graph" ref=${place} />`;
+}
+
+/** @param {{ frame: Frame, number: number, last: number, show: (number: number) => void }} props */
+function Slider({ frame, number, last, show }) {
+  const [playing, setPlaying] = useState(false);
+  useEffect(() => {
+    if (number === last) setPlaying(false);
+    const timer = playing && number < last ? setTimeout(() => show(number + 1), FRAME_LASTS) : undefined;
+    return () => clearTimeout(timer);
+  }, [playing, number]);
+  const toggle = () => {
+    if (number === last) show(0);
+    setPlaying(!playing);
+  };
+  /** @param {Event & { currentTarget: HTMLInputElement }} event */
+  const slide = (event) => show(event.currentTarget.valueAsNumber);
+  return html`<div id="time" role="group" aria-label="Time">
+    <button type="button" onClick=${toggle}>${playing ? "Stop" : "Play"}</button>
+    <input type="range" id="slider" min="0" max=${last} value=${number} aria-label="as of event" onInput=${slide} />
+    <span id="when" class="dim" role="status">event ${frame.seq}, ${new Date(frame.at * 1000).toLocaleString()}</span>
+  </div>`;
+}
+
+/** @param {{ frames: Frame[], node: string | null }} props */
+function Results({ frames, node }) {
+  const found = resultsAfter(frames).filter(([name, index]) => {
+    const preview = data.previews[index];
+    return (node === null || name === node) && preview && (preview.text || Object.keys(preview.metrics).length > 0);
+  });
+  /** @param {[string, number]} result */
+  const drawn = ([name, index]) =>
+    html`<section key=${name}>
+      <h3>${name}</h3>
+      <${Preview} shown=${data.previews[index]} />
+    </section>`;
+  return html`<h2>${node === null ? "Results" : `Result of ${node}`}</h2>
+    <div id="results">
+      ${found.length === 0 && html`<${Empty}>No results yet.<//>`} ${found.slice(0, MOST).map(drawn)}
+      ${found.length > MOST && html`<p>and ${found.length - MOST} more: select a node to see its result</p>`}
+    </div>`;
+}
+
+/** @param {{ history: History }} props */
+function Run({ history }) {
+  const last = history.frames.length - 1;
+  const [number, show] = useState(last);
+  const [node, select] = useState(/** @type {string | null} */ (null));
+  const allCards = useMemo(() => history.cards.map((card) => ({ ...card, ...withSource(card) })), []);
+  const frames = history.frames.slice(0, number + 1);
+  const frame = frames.at(-1);
+  if (!frame) return html`<${Empty}>This run has not started.<//>`;
+  const { head, seq, at } = frame;
+  const cards = frames.findLast((each) => each.cards)?.cards?.flatMap((index) => allCards[index] ?? []) ?? [];
+  const events = data.events.filter((event) => event[0] <= seq && (node === null || event[2] === node));
+  const told = events.slice(-MOST).map(([n, text]) => `${String(n).padStart(5)} ${text}`);
+  const lines = data.lines.filter((line) => line[0] <= at && (node === null || line[1] === node));
+  const printed = lines.slice(-MOST).map((line) => line.slice(1));
+  const failures = number === last ? data.failures : [];
+  return html`<header id="head">
+      <h1>${data.run}</h1>
+      <span class="dim">v${head.version}</span>
+      <${Status} ...${head} />
+      <span>${head.done} of ${head.nodes} done${head.running > 0 && ` · ${head.running} running`}</span>
+    </header>
+    <${Slider} frame=${frame} number=${number} last=${last} show=${show} />
+    <div class="columns">
+      <section>
+        <${Graph} frames=${frames} isLast=${number === last} select=${select} />
+        <h2>Timeline</h2>
+        <${Timeline} pane=${timelineAt(data.spans, at)} chosen=${node} pick=${select} />
+        <h2>Output</h2>
+        ${failures.map((each) => html`<${Failure} error=${`${each.node}: ${each.error}`} trace=${each.trace} />`)}
+        <div id="lines">
+          ${printed.length > 0 ? html`<${Lines} lines=${printed} />` : html`<${Empty}>Nothing printed.<//>`}
+        </div>
+      </section>
+      <section>
+        <h2>Proposals</h2>
+        <div id="cards">
+          ${cards.length === 0 && html`<${Empty}>No proposals yet.<//>`}
+          ${cards.map((card) => html`<${Card} key=${card.id} card=${card} />`)}
+        </div>
+        <h2>${node === null ? "Events" : `Events of ${node}`}</h2>
+        <pre id="events" class="value" tabindex="0">${told.reverse().join("\n")}</pre>
+      </section>
+    </div>
+    <${Results} frames=${frames} node=${node} />`;
+}
+
+/**
+ * The step to a version. It is drawn when it is opened, because a run may have hundreds.
+ * @param {{ step: ReportData["steps"][number] }} props
+ */
+function Step({ step: { number, pair, diff } }) {
+  const [opened, setOpened] = useState(false);
+  return html`<details onToggle=${() => setOpened(true)}>
+    <summary>v${number - 1} → v${number}</summary>
+    ${opened && [pair && html`<${SideBySide} pair=${pair} />`, html`<${Source} of=${withSource(diff)} />`]}
+  </details>`;
+}
+
+/** @param {{ history: History }} props */
+function Report({ history }) {
+  const code = html`<details>
+    <summary>v${data.steps.length + 1} as a module</summary>
+    <pre class="value" tabindex="0">${data.code}</pre>
+  </details>`;
+  return html`<${Run} history=${history} />
+    <h2>Versions</h2>
+    <${Table} label="Versions" ...${data.versions} />
+    ${data.steps.map((step) => html`<${Step} step=${step} />`)} ${data.code && code}
+    <h2>Agents</h2>
+    <${Table} label="Agents" ...${data.agents} />
+    ${data.work.rows.length > 0 && html`<h2>Workers</h2>`}
+    <${Table} label="Workers" ...${data.work} />`;
+}
+
+async function main() {
+  document.head.append(Object.assign(document.createElement("style"), { textContent: STYLES + FRAME }));
+  const box = document.body.appendChild(Object.assign(document.createElement("main"), { className: "wb report" }));
+  const dark = matchMedia("(prefers-color-scheme: dark)");
+  const follow = () => box.classList.toggle("dark", dark.matches);
+  dark.addEventListener("change", follow);
+  follow();
+  const packed = new Blob([Uint8Array.from(atob(data.history), (letter) => letter.charCodeAt(0))]);
+  const history = await new Response(packed.stream().pipeThrough(new DecompressionStream("gzip"))).json();
+  paint(html`<${Report} history=${history} />`, box);
+}
+
+void main();

@@ -1,0 +1,81 @@
+"""The page Runs: each run's objective, its duration, and what waits."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.views.session import run_list
+from hexdag_lab.views.session.expired import MOST_RUNS
+from hexdag_lab.views.session.run_list import RunList
+
+
+def model(depth: int = 2) -> int:
+    return depth
+
+
+def evaluate(model: int) -> dict[str, float]:
+    return {"rmse": 10.0 * model, "rows": 7}
+
+
+@pytest.fixture
+def lab() -> Iterator[hx.Lab]:
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as made:
+        yield made
+
+
+def finished(lab: hx.Lab, *nodes: Any) -> hx.Run:
+    run = lab.start(hx.Dag.of(*nodes))
+    run.wait(30)
+    return run
+
+
+def facts(lab: hx.Lab, viewer: str = "dana") -> Any:
+    return RunList(lab, viewer).page(lab.runs())["rows"][0]["facts"]
+
+
+def waits(lab: hx.Lab, viewer: str = "dana") -> list[tuple[str, str]]:
+    return [(each["text"], each["tone"]) for each in facts(lab, viewer)["waits"]]
+
+
+def test_a_run_has_the_objective_that_its_code_names_and_time_at_rest_does_not_count(lab: hx.Lab) -> None:
+    run = finished(lab, model, hx.NodeSpec("evaluate", evaluate, metric="rmse"))
+    first = facts(lab)
+    assert first["objective"] == {"name": "rmse", "value": "20"}
+    assert 0 < first["seconds"] <= run.state.at - run.versions[0].at + 1e-6
+    assert facts(lab) == first
+
+
+def test_a_study_names_the_objective_and_is_listed_until_it_ends(lab: hx.Lab) -> None:
+    run = finished(lab, model, evaluate)
+    assert facts(lab)["objective"] is None
+    study = run.improve("evaluate.rmse", may_change=["model"], experiments=5, sandbox=False)
+    study.opening.wait(30)
+    assert facts(lab)["objective"] == {"name": "evaluate.rmse", "value": "20"}
+    assert waits(lab) == [("study: 0 of 5 experiments", "")]
+    study.stop()
+    assert waits(lab) == []
+
+
+def test_a_proposal_is_marked_only_for_those_who_are_needed(lab: hx.Lab) -> None:
+    lab.add_agent(hx.Agent("critic"))
+    finished(lab, model, evaluate).set_params("model", {"depth": 3}, by="critic")
+    assert waits(lab) == [("1 proposal · needs you", "warn")]
+    assert waits(lab, "") == [("1 proposal", "")]
+
+
+def test_stale_nodes_are_counted(lab: hx.Lab) -> None:
+    finished(lab, model, evaluate).reload(hx.node(lambda model: -model, name="evaluate")).wait(30)
+    assert waits(lab) == [("1 stale node", "warn")]
+
+
+def test_older_runs_are_read_as_time_allows(lab: hx.Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    for _ in range(MOST_RUNS + 1):
+        finished(lab, model)
+    runs = RunList(lab, "dana")
+    for seconds, unread in ((0.0, ["run-1"]), (60.0, []), (0.0, [])):
+        monkeypatch.setattr(run_list, "READ_FOR", seconds)
+        assert [row["id"] for row in runs.page(lab.runs())["rows"] if row["facts"] is None] == unread
