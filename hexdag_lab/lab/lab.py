@@ -65,6 +65,7 @@ from .question import QuestionHandle
 from .run import Run
 from .run_index import GOING_ON, RunRow, checked_id, run_rows
 from .study.experimenters import keep_experimenting
+from .study.study import Study
 from .waiting import told_left, undecided
 
 if TYPE_CHECKING:
@@ -773,6 +774,14 @@ def open_labs() -> list[Lab]:
 def connection_of(lab: Lab) -> Connection:
     """Return a lab's connection, for the package's own screens and tools."""
     return lab._connection
+
+
+def lab_for_tools(study: Study) -> Lab:
+    """Return the lab of a study. A service has only a connection; it gets a lab that finds runs and proposals."""
+    if (lab := _labs.get(study._connection)) is None:
+        lab = object.__new__(Lab)
+        lab._connection = study._connection
+    return lab
 
 
 def lab_of(run: Run) -> Lab:

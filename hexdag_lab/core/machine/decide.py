@@ -225,6 +225,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.SubmitExperiment: _no_study,
     ms.EndStudy: _no_study,
     ms.ExperimenterAbsent: _no_study,
+    ms.ExperimenterDone: _no_study,
     ms.Withdraw: proposals.withdraw,
     ms.Judge: voter_outcomes.judge,
     ms.VoterAbsent: proposals.voter_absent,

@@ -72,6 +72,7 @@ from .studies.events import EvaluationsDropped as EvaluationsDropped
 from .studies.events import ExperimentChosen as ExperimentChosen
 from .studies.events import ExperimentEnded as ExperimentEnded
 from .studies.events import ExperimenterFailed as ExperimenterFailed
+from .studies.events import ExperimenterFinished as ExperimenterFinished
 from .studies.events import ExperimentProposed as ExperimentProposed
 from .studies.events import ExperimentSubmitted as ExperimentSubmitted
 from .studies.events import StudyAttached as StudyAttached
@@ -294,7 +295,7 @@ AnyEvent = (
     | ProposalJudged | ProposalMade | ProposalOpened | ProposalRejected | ProposalRevised | ProposalSuperseded
     | ProposalWithdrawn | VersionCommitted | AnswerMissing | QuestionAnswered | QuestionAsked | NodeTried | TrialStarted
     | FilesMarked | NodePreviewed | StudyOpened | StudyAttached | ExperimentSubmitted | EvaluationChanged
-    | ExperimentEnded | ExperimenterFailed | StudyEnded | ExperimentChosen | ExperimentProposed
+    | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
     | EvaluationsDropped
 )  # fmt: skip
 

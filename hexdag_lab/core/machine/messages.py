@@ -258,6 +258,15 @@ class ExperimenterAbsent:
     why: str
 
 
+@record
+class ExperimenterDone:
+    """An agent will make no more experiments, and leaves the study to the others. `why`: the limit that stopped it."""
+
+    at: float
+    agent: str
+    why: str = ""
+
+
 # -- between a run and its study; no other process can send these
 
 
@@ -524,6 +533,7 @@ class Dispatch:
 Message = (
     StartRun | Join | Propose | CastBallot | AnswerQuestion | TryOut | Judge | Withdraw | Pause | Resume | Finish | Want
     | Attach | Leave | MarkFiles | SubmitExperiment | EndStudy | ExperimenterAbsent | StartStudy | ProposeFinding
+    | ExperimenterDone
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | Called | Tick | Dispatch
@@ -537,5 +547,5 @@ ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Called)
 DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
-    Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent,
+    Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone,
 )  # fmt: skip

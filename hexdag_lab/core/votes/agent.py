@@ -83,6 +83,7 @@ class Seat:
     remind        how many seconds before the deadline a person gets a reminder
     serial        the nodes that are assigned to it run one at a time
     experiments   the stored code of its `experiment` function, like `votes`
+    only_if_named  that function costs money, so a study does not include the agent by default
     """
 
     id: str
@@ -105,6 +106,7 @@ class Seat:
     answers: str | None = None
     serial: bool = False
     experiments: str | None = None
+    only_if_named: bool = False
 
     @property
     def limits(self) -> Caps:

@@ -35,7 +35,8 @@ class CallOutcome(StrEnum):
 class Call:
     """One call. `prompt`: the SHA-256 of the prompt (hex); `about`: the proposal, event or node that it was for.
 
-    purpose   "vote", "propose" or "run";  model  its name at the endpoint;  endpoint  the host, without secrets
+    purpose   "vote", "propose", "run" or "experiment"
+    model     its name at the endpoint;  endpoint  the host, without secrets
     tokens    (in, out), as counted by the endpoint;  requests  how many were sent, including retries
     seconds   its duration;  cost  in money; 0 if the price is unknown
     """

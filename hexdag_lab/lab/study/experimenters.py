@@ -124,11 +124,12 @@ class Experimenters:
                     study.report_error(why)
                     if failures == MOST_FAILURES:
                         _log.warning("%s is not asked for experiments any more: %s", name, why)
-                        self._given_up[id_, name], idle[id_, name] = function, study.terms.experiments
+                        self._given_up[id_, name] = function
+                        _rest(study, idle, study.terms.experiments)
                         return
                 else:
                     if not submitted:
-                        idle[id_, name] = ended
+                        _rest(study, idle, ended)
 
     def _turn(self, study: Study, name: str) -> RunState | None:
         """Wait until an agent is to be asked. None if it never will be."""
@@ -152,6 +153,13 @@ class Experimenters:
                 self._over.add(study.id)
                 break
         return None
+
+
+def _rest(study: Study, idle: dict[tuple[str, str], int], until: int) -> None:
+    """Mark an agent as idle. If another one has finished and left the end to it, the study may end now."""
+    idle[study.id, study.agent] = until
+    if study_of(study.feed.state).finished:
+        study.end_if_done()
 
 
 def _ended(state: RunState) -> int:

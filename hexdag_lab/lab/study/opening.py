@@ -25,11 +25,12 @@ def agents_for(
 ) -> tuple[str, ...]:
     """Return the names of a study's agents, and seat those that are new to the lab.
 
-    By default they are the agents with an `experiment` function, and the invited assistants."""
+    By default they are the agents with an `experiment` function, and the invited assistants. A language model works
+    only where it is named."""
     seat_guests(connection, [run_id])
     if given is None:
         seats = connection.feed(run_id).state.seats.values()
-        able = (seat for seat in seats if seat.experiments or seat.id in connection.guests)
+        able = (seat for seat in seats if (seat.experiments and not seat.only_if_named) or seat.id in connection.guests)
         return tuple(sorted(seat.id for seat in able if seat.role is not Role.OBSERVER))
     agents = [given] if isinstance(given, Agent | str) else list(given)
     for agent in agents:

@@ -148,7 +148,7 @@ class Study:
 
     @property
     def errors(self) -> dict[str, str]:
-        """The last error of each agent whose `experiment` function has failed since its last experiment."""
+        """The last error of each agent whose `experiment` function has failed or reached a limit since its last one."""
         state = self.state
         return {} if state is None else dict(state.errors)
 
@@ -338,17 +338,28 @@ class Study:
         return await asyncio.to_thread(lambda: self.proposal)
 
     def _settled(self) -> bool:
+        self.end_if_done()
+        return self.feed.state.resting
+
+    def at_work(self) -> list[str]:
+        """Return the agents that may make more experiments, as far as this process knows.
+
+        :meta private:"""
+        state, idle = self._started(), self._connection.idle_agents
+        study = study_of(state)
+        able = (name for name in study.terms.agents if name not in study.finished and barred(state, name) is None)
+        return [name for name in able if idle.get((self.id, name), -1) < study.tried]
+
+    def end_if_done(self) -> None:
+        """End the study as at its limits, if all its agents are done and nothing runs.
+
+        :meta private:"""
         state = self._started()
-        study, idle = study_of(state), self._connection.idle_agents
-        agents = study.terms.agents
-        if (
-            agents
-            and not (study.ended or study.queue)
-            and all(idle.get((self.id, a), -1) >= study.tried for a in agents)
-        ):
+        study = study_of(state)
+        able = any(barred(state, name) is None for name in study.terms.agents)
+        if able and not (study.ended or study.queue or self.at_work()):
             why = "its agents have no more ideas"
             self._command(ms.EndStudy(time.time(), state.owner, propose="best", if_better=True, why=why))
-        return self.feed.state.resting
 
     def stop(self, by: Agent | str | None = None) -> None:
         """End the study without a proposal. Running experiments are stopped. `propose` still works afterwards.
@@ -417,6 +428,19 @@ class Study:
 
         :meta private:"""
         self._command(ms.ExperimenterAbsent(time.time(), self._by, why))
+
+    def report_done(self, why: str = "") -> None:
+        """Record that this handle's agent makes no more experiments. `why`: the limit that has stopped it.
+
+        :meta private:"""
+        self._command(ms.ExperimenterDone(time.time(), self._by, why))
+
+    @property
+    def agent(self) -> str:
+        """The member in whose name this handle acts.
+
+        :meta private:"""
+        return self._by
 
     def __dir__(self) -> list[str]:
         return public_names(self)

@@ -164,6 +164,7 @@ SENTENCES = [
     (ev.ExperimentEnded(1, 0.0, "e2", None, "fit", Failure("KeyError", "'x'")), "e2 failed: KeyError: 'x'"),
     (ev.ExperimentEnded(1, 0.0, "look1"), "look1 has ended"),
     (ev.ExperimenterFailed(1, 0.0, "hal", "KeyError: 'x'"), "hal made no experiment: KeyError: 'x'"),
+    (ev.ExperimenterFinished(1, 0.0, "hal"), "hal makes no more experiments"),
     (ev.StudyEnded(1, 0.0, "ada stopped it", "ada"), "the study ends: ada stopped it"),
     (ev.ExperimentChosen(1, 0.0, "e2"), "e2 is chosen"),
     (ev.ExperimentProposed(1, 0.0, "e2", "r/s1"), "e2 is proposed as r/s1"),

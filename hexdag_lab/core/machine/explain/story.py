@@ -109,6 +109,8 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:
             return f"{event.experiment} {outcome if event.failure is None else f'failed: {event.failure}'}"
         case ev.ExperimenterFailed():
             return f"{event.agent} made no experiment: {event.why}"
+        case ev.ExperimenterFinished():
+            return f"{event.agent} makes no more experiments" + (f": {event.why}" if event.why else "")
         case ev.StudyEnded():
             return f"the study ends: {event.why}"
         case ev.ExperimentChosen():

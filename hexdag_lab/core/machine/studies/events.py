@@ -64,6 +64,14 @@ class ExperimenterFailed(Event):
 
 
 @record
+class ExperimenterFinished(Event):
+    """An agent has done its part of a study, or was stopped by the limit that `why` names."""
+
+    agent: str
+    why: str = ""
+
+
+@record
 class StudyEnded(Event):
     """A study takes no more experiments."""
 

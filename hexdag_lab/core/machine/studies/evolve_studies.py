@@ -32,8 +32,11 @@ def _submitted(state: RunState, e: ev.ExperimentSubmitted) -> RunState:
         study = study._replace(tried=study.tried + 1, queue=(*study.queue, new.id))
     if e.proof is not None:  # a signature is used once
         state = state._replace(counters=FrozenDict({**state.counters, new.by: e.proof.counter}))
-    errors = FrozenDict({agent: why for agent, why in study.errors.items() if agent != new.by})
-    return state._replace(study=study._replace(errors=errors))
+    return state._replace(study=study._replace(errors=_other_errors(study, new.by), finished=study.finished - {new.by}))
+
+
+def _other_errors(study: StudyState, agent: str) -> FrozenDict[str]:
+    return FrozenDict({name: why for name, why in study.errors.items() if name != agent})
 
 
 def _evaluation_changed(study: StudyState, e: ev.EvaluationChanged) -> StudyState:
@@ -78,6 +81,11 @@ def _experimenter_failed(study: StudyState, e: ev.ExperimenterFailed) -> StudySt
     return study._replace(errors=FrozenDict({**study.errors, e.agent: e.why}))
 
 
+def _experimenter_finished(study: StudyState, e: ev.ExperimenterFinished) -> StudyState:
+    errors = FrozenDict({**study.errors, e.agent: e.why}) if e.why else _other_errors(study, e.agent)
+    return study._replace(errors=errors, finished=study.finished | {e.agent})
+
+
 def _ended(study: StudyState, e: ev.StudyEnded) -> StudyState:
     return study._replace(ended=e.why)
 
@@ -117,6 +125,7 @@ STUDIES: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.EvaluationChanged: _of_study(_evaluation_changed),
     ev.ExperimentEnded: _of_study(_experiment_ended),
     ev.ExperimenterFailed: _of_study(_experimenter_failed),
+    ev.ExperimenterFinished: _of_study(_experimenter_finished),
     ev.StudyEnded: _of_study(_ended),
     ev.ExperimentChosen: _of_study(_chosen),
     ev.ExperimentProposed: _of_study(_proposed),

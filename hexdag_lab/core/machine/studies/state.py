@@ -22,6 +22,7 @@ class StudyState(NamedTuple):
     proposing    the experiment whose holdout is being computed;  proposed  (experiment, proposal), the latest last
     holdouts     how often it has computed the holdout
     errors       agent -> the last error of its `experiment` function;  gone  agents that have lost their seats
+    finished     agents that have said that they make no more experiments
     """
 
     terms: StudyTerms
@@ -42,6 +43,7 @@ class StudyState(NamedTuple):
     holdouts: int = 0
     errors: FrozenDict[str] = FrozenDict()
     gone: frozenset[str] = frozenset()
+    finished: frozenset[str] = frozenset()
 
     @property
     def deadline(self) -> float:

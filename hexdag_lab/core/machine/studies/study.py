@@ -64,6 +64,10 @@ def decide(step: Step, m: ms.Message) -> None:
         case ms.ExperimenterAbsent():
             step.emit(ev.ExperimenterFailed, agent=m.agent, why=m.why[:LONGEST_ERROR])
             step.reply(True)
+        case ms.ExperimenterDone():
+            if (refused := experiments.barred(step.state, m.agent)) is None and not study_of(step.state).ended:
+                step.emit(ev.ExperimenterFinished, agent=m.agent, why=m.why[:LONGEST_ERROR])
+            step.reply(refused or True)
         case _ if isinstance(m, ms.COMMANDS):
             _command(step, m)
 
