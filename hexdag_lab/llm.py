@@ -1,8 +1,10 @@
-"""`LLMAgent`: an agent with a language model. It votes, proposes changes from the lab's catalog, and runs nodes.
+"""`LLMAgent`: an agent with a language model. It votes, proposes changes from the lab's catalog, runs nodes, and
+experiments in the studies that name it.
 
 The lab writes the prompt: a summary of the run, the code and columns near the change, its diff, checks and estimate.
 Text from others is marked as untrusted. The answer has to fit a schema. So a prompt injection can cause a wrong vote,
-or a proposal of registered operations, but it cannot bypass a check, add code, or act as another agent.
+or a proposal of registered operations, but it cannot bypass a check or act as another agent. In a study it can also
+cause any experiment that the terms allow; that code reaches the run only with a person's approval.
 """
 
 from __future__ import annotations
@@ -15,6 +17,8 @@ from fnmatch import fnmatchcase
 from functools import partial
 from typing import Any, ClassVar, Literal, NamedTuple, get_type_hints
 
+from .agent_tools.model_experimenter import Experiments
+from .agent_tools.reviews import thread_text
 from .agents.agent import Agent
 from .agents.answers import MAX_STEPS, BallotAnswer, change_form, change_of, objections
 from .agents.model_config import ANSWER, SECONDS, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer, check_extra
@@ -35,8 +39,10 @@ from .core.dag.node import NodeSpec
 from .core.machine.events import AnyEvent
 from .core.machine.explain.story import sentence
 from .core.machine.state import RunState
+from .core.machine.studies.opening import terms_of
 from .core.runs.spending import Spending
 from .core.votes.ballot import Ballot
+from .core.votes.proposal import Proposal
 from .lab import Run
 from .runtime.agents.agent_runner import Context
 from .runtime.publish.run_view import ProposalView, RunView
@@ -46,6 +52,7 @@ from .worker.results.preview import Preview, parts_of
 GRACE = 5.0  #: seconds that the lab waits longer than the agent's own timeout
 INPUT = 2000  #: characters of a node's input, or of a person's request, that the prompt includes
 DIFF_TOKENS = 30_000  #: of the diff that a reviewer gets; the prompt says how many lines are beyond it
+THREAD_TOKENS = 8000  #: of the earlier revisions of a proposal, with their requests and the changes since
 REQUESTS = 8000  #: characters of all requests for changes in one prompt
 _WORD = re.compile(r"[\w-]+")
 
@@ -70,6 +77,8 @@ You do the work of one step. Answer with its result and nothing else."""
 class LLMAgent(Agent):
     """An agent with a language model. It also takes the arguments of `Agent`, and needs the extra `llm`.
 
+    In a study that names it, it writes and tries code with the tools of an invited assistant.
+
     Args:
         model: A model name of pydantic-ai, or the name of a model at `url`.
         url: The address of an OpenAI-compatible server.
@@ -84,8 +93,8 @@ class LLMAgent(Agent):
         seconds: The timeout for one question with all retries, after which the agent counts as absent.
         retries: How often it may correct an invalid answer.
         looks: How often it may ask for more of the graph. Defaults to 2, or to 0 with `url`.
-        tokens: The most tokens of all its calls in one run.
-        cost: The most that all its calls in one run may cost. They also count towards the run's budget.
+        tokens: The most tokens of all its calls in one run and that run's studies.
+        cost: The most that these calls may cost. They also count towards the run's budget.
         price: The price of a million tokens as (in, out), if it is not publicly known.
         output: How the schema of the answer is sent; see `Endpoint`.
         answer_tokens: The longest answer, including the model's reasoning.
@@ -148,6 +157,8 @@ class LLMAgent(Agent):
             self.on_event = Proposes(mind, frozenset(kinds), self.may == "edit")
         if self.runs and self.run is None:
             self.run = Runs(mind)
+        if self.experiment is None and self.public_key is None:
+            self.experiment = Experiments(mind)
         if not self.family:
             self.family = f"{first.host}/{first.name}"
         self.capabilities = frozenset({*self.capabilities, "llm"})
@@ -226,11 +237,14 @@ class Votes:
         state, proposal = context.run.state, context.run.state.proposals[context.proposal.id]
         half, change = self.mind.context_tokens // 2, proposal.changeset
         touched = [*sorted(change.touches), *(name for edge in sorted(change.edges) for name in edge)]
+        touched += _studied(state, proposal)
         prompt = [
             f"Goal: {self.mind.goal or 'none was given'}",
             brief(state, change.touches, half, _previews(context.run)),
             *_surroundings(context.run, touched, 1, self.mind, added_operations(state, change)),
-            proposal_text(proposal, state, half, diff_tokens=DIFF_TOKENS, evidence=_evidence(context.proposal)),
+            proposal_text(proposal, state, half, diff_tokens=DIFF_TOKENS, evidence=_evidence(context.proposal))
+            + thread_text(state, proposal, context.agent, THREAD_TOKENS, values=True),
+            *_terms(proposal),
         ]
         question = ModelQuestion(
             "vote", proposal.id, VOTE, "\n\n".join(prompt), BallotAnswer, partial(state.spending, context.agent),
@@ -239,6 +253,17 @@ class Votes:
         )  # fmt: skip
         answer: BallotAnswer = await _ask(self.mind, question)
         return answer.ballot()
+
+
+def _studied(state: RunState, proposal: Proposal) -> list[str]:
+    """The nodes that a study may change and is judged by, if a proposal opens it or is its result."""
+    terms = proposal.opens if proposal.evidence is None else terms_of(state, proposal.evidence.study)
+    return [] if terms is None else [*terms.may_change, terms.objective, *filter(None, [terms.holdout])]
+
+
+def _terms(proposal: Proposal) -> Iterator[str]:
+    if (terms := proposal.opens) is not None:
+        yield "It opens a study on these terms:\n" + framed_lines("\n".join(terms.lines()), proposal.by)
 
 
 def _evidence(proposal: ProposalView) -> tuple[str, ...]:
@@ -286,13 +311,29 @@ class Proposes:
         line = f"What has just happened: {framed(happened, 'the lab')}"
         occasion = _Occasion(PROPOSE, str(event.node or event.kind), context.agent, happened, line, focus)
         change = await _drafted(self.mind, context, occasion, self.edits)
-        return None if change.empty else change
+        return None if change.empty else change.because(change.reason, _revised(context, event, change))
 
     def _matches(self, event: AnyEvent) -> bool:
         return any(fnmatchcase(f"{event.kind}:{event.node or ''}", each) for each in self._patterns())
 
     def _patterns(self) -> list[str]:
         return [each if ":" in each else f"{each}:*" for each in sorted(self.at)]
+
+
+def _revised(context: Context, event: AnyEvent, change: Changeset) -> str:
+    """The agent's proposal whose requests for changes a new change answers; empty if it is about something else."""
+    proposals = context.run.state.proposals
+    answered = {proposal.in_reply_to for proposal in proposals.values()}
+    waiting = [proposals[id_] for id_ in context.feedback if id_ not in answered]
+    waiting = [old for old in waiting if old.version is None and old.evidence is None]
+    named = [old for old in waiting if old.id == getattr(event, "proposal", None)]
+    alike = [old for old in waiting if _subjects(old.changeset) & _subjects(change)]
+    return next((old.id for old in reversed(named or alike)), "")
+
+
+def _subjects(change: Changeset) -> set[str | bytes]:
+    """The nodes that a change is about, and the operations that it adds."""
+    return {*change.touches, *(node.new.code.digest for node in change.nodes.values() if node.new is not None)}
 
 
 class _Occasion(NamedTuple):

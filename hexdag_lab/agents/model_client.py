@@ -32,7 +32,7 @@ from pydantic_ai.models import Model, ModelRequestParameters
 
 from ..core.base.errors import HexdagError
 from ..core.votes.calls import CallOutcome
-from .model_config import ConversationEnd, Endpoint, Mind, ModelQuestion, ModelTool, NoAnswer, ToolImage
+from .model_config import ContextFull, ConversationEnd, Endpoint, Mind, ModelQuestion, ModelTool, NoAnswer, ToolImage
 from .model_limits import Account, account_of
 from .model_requests import Attempt, LimitedModel, connected
 from .prompt_context import framed
@@ -73,7 +73,7 @@ async def converse(
         turns: The most turns.
 
     Raises:
-        NoAnswer: If a limit is reached, or no endpoint answers.
+        NoAnswer: If a limit is reached, or no endpoint answers; `ContextFull` if the conversation is too long for one.
         NotRecorded: If a rehearsal has no answer.
     """
     account, by_name = account_of(question.spending()), {tool.name: tool for tool in tools}
@@ -134,7 +134,8 @@ async def _first_answer(
     if failures[-1].outcome is CallOutcome.NOT_RECORDED:
         _log.error("%s", failures[-1])
         raise NotRecorded(str(failures[-1]))
-    raise NoAnswer(failures[-1].outcome, "; then ".join(map(str, failures)))
+    kind = ContextFull if any(isinstance(failure, ContextFull) for failure in failures) else NoAnswer
+    raise kind(failures[-1].outcome, "; then ".join(map(str, failures)))
 
 
 # -- one question

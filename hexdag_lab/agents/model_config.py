@@ -36,6 +36,10 @@ class NoAnswer(HexdagError):
         super().__init__(text)
 
 
+class ContextFull(NoAnswer):
+    """The prompt or the conversation is too long for the model."""
+
+
 class MissingExtra(HexdagError, ImportError):
     """A package of an optional extra is not installed. The message says how to install it."""
 

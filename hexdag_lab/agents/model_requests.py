@@ -35,7 +35,7 @@ from pydantic_ai.usage import RequestUsage
 
 from ..core.base.errors import SchemaError
 from ..core.votes.calls import Call, CallOutcome
-from .model_config import EXAMPLE, SHORT, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer
+from .model_config import EXAMPLE, SHORT, ContextFull, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer
 from .model_limits import Account, Amount
 from .prompt_context import tokens_of
 from .recordings import Tape
@@ -60,6 +60,7 @@ POLL_INTERVAL = 0.02  #: seconds between two checks whether other requests have 
 PART_TOKENS = 10  #: what a server adds around each part of a message, at most
 IMAGE_TOKENS = 5000  #: reserved for an image
 _ABOUT_LENGTH = re.compile(r"token|length|context", re.IGNORECASE)
+_ABOUT_CONTEXT = re.compile(r"context[ _](length|size|window)|prompt is too long", re.IGNORECASE)
 _VARIABLE = re.compile(r"\b[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+\b")
 _EXTRA = re.compile(r"pydantic-ai-slim\[[\w,-]+\]")
 _SHORT_CONTEXT = set[tuple[Endpoint, int]]()  # servers that refuse this length of an answer and accept a short one
@@ -184,8 +185,9 @@ class Attempt:
         wrong = f": {'; '.join(self.objections)}" if self.objections else ""
         if isinstance(error, errors.ModelQuotaExceededError):
             return NoAnswer(outcome, f"the quota at {host} is used up{code}; check the account's credit")
-        if isinstance(error, errors.ModelContextWindowExceededError):
-            return NoAnswer(outcome, f"the prompt is too long for {name} at {host}{code}; lower context_tokens")
+        about_context = status in (400, 413) and _ABOUT_CONTEXT.search(str(getattr(error, "body", "")))
+        if about_context or isinstance(error, errors.ModelContextWindowExceededError):
+            return ContextFull(outcome, f"the prompt is too long for {name} at {host}{code}; lower context_tokens")
         sentences = {
             CallOutcome.SLOW: f"{name} at {host} gave no answer within {self.seconds:.3g} s; raise seconds",
             CallOutcome.DOWN: f"{host} is unreachable; check that it is running, and the address",
@@ -240,7 +242,7 @@ class LimitedModel(WrapperModel):
                     raise
                 longest = SHORT
             else:
-                if longest < self._mind.answer_tokens:
+                if longest < self._mind.answer_tokens and len(messages) == 1:  # a long conversation proves nothing
                     _SHORT_CONTEXT.add(wanted)
                 return response
 
