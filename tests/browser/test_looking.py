@@ -253,3 +253,20 @@ def test_all_of_a_page_is_dark_or_none_of_it(
         assert (red + green + blue > 3 * 128) == dark, f"{each} is written in {red}, {green}, {blue}"
     under = page.evaluate("getComputedStyle(document.body).backgroundColor")
     assert (sum(map(int, re.findall(r"\d+", under)[:3])) < 3 * 128) == dark, under
+
+
+def test_version_marks_that_would_touch_are_one_mark_that_steps_through_them(desk: Desk, pages: Pages) -> None:
+    run = desk.start()
+    for number in range(12):
+        run.propose(hx.Changeset.on(run.dag).add_node(fit.as_node(f"fit_{number}").after("load")), by="dana")
+    until(lambda: run.dag.version == 13)
+    page = desk.open(pages, run)
+    marks = page.locator(".scale .version")
+    expect(marks.last).to_contain_text("13")
+    edges = marks.evaluate_all("all => all.map(m => m.getBoundingClientRect()).flatMap(box => [box.left, box.right])")
+    assert edges == sorted(edges)
+    joined = marks.filter(has_text="–").first
+    first = int(joined.inner_text()[1:].partition("–")[0])
+    for number in (first, first + 1):
+        joined.click()
+        expect(page.locator("header.top > .dim")).to_have_text(f"v{number}")

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.views.model import run_panel
 from hexdag_lab.views.session import run_list
 from hexdag_lab.views.session.expired import MOST_RUNS
 from hexdag_lab.views.session.run_list import RunList
@@ -67,8 +68,10 @@ def test_a_proposal_is_marked_only_for_those_who_are_needed(lab: hx.Lab) -> None
     assert waits(lab, "") == [("1 proposal", "")]
 
 
-def test_stale_nodes_are_counted(lab: hx.Lab) -> None:
-    finished(lab, model, evaluate).reload(hx.node(lambda model: -model, name="evaluate")).wait(30)
+def test_stale_nodes_are_counted_and_marked_among_the_results(lab: hx.Lab) -> None:
+    run = finished(lab, model, evaluate)
+    run.reload(hx.node(lambda model: -model, name="evaluate")).wait(30)
+    assert run_panel.results(run.view, run.metrics, "")["stale"] == ["evaluate"]
     assert waits(lab) == [("1 stale node", "warn")]
 
 

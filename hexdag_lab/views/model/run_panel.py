@@ -118,7 +118,8 @@ def results(view: RunView, found: NodeMetrics, search: str) -> dict[str, Any]:
         texts = [short(settings[key]) if key in settings else "" for key in params]
         rows.append([name, rec.state.value, round(rec.seconds, 3), *texts, *(cell(numbers.get(m)) for m in metrics)])
     heads = ["node", "state", "seconds", *params, *metrics]
-    return {"heads": heads, "metrics": len(metrics), "rows": rows, "more": len(names) - len(given)}
+    stale = [name for name in outdated(state) if name in given]
+    return {"heads": heads, "metrics": len(metrics), "rows": rows, "more": len(names) - len(given), "stale": stale}
 
 
 def cell(value: float | None) -> float | str | None:

@@ -186,7 +186,7 @@ var n,l,u,t,i,r,o,e,f,c,a,s,h,p,v,y,d={},w=[],_=/acit|ex(?:s|g|n|p|$)|rph|grid|o
 nav { background: var(--paper); border-right: 1px solid var(--line); display: flex; flex-direction: column; gap: 6px; padding: 8px 4px; min-width: 0 }
 .wb nav button { border: 0; padding: 6px 0; display: grid; justify-items: center; font-size: 11px; position: relative; background: none; color: var(--dim) } nav .icon { margin-bottom: 3px }
 .wb nav button[aria-current] { background: color-mix(in srgb, var(--accent) 12%, var(--paper)); color: var(--ink); font-weight: 600 }
-.badge { position: absolute; top: 2px; right: 8px; background: #b42318; color: #fff; border-radius: 9px; min-width: 18px; padding: 0 5px; font-size: 11px; text-align: center } .wb nav small { margin-top: auto; text-align: center; font-size: 11px }
+.badge { position: absolute; top: 2px; right: 8px; background: #f0c36d; color: #1f2328; border-radius: 9px; min-width: 18px; padding: 0 5px; font-size: 11px; text-align: center } .wb nav small { margin-top: auto; text-align: center; font-size: 11px }
 .shown { min-width: 0; min-height: 0; overflow: auto; display: flex; flex-direction: column; background: var(--ground) } .shown > main { flex: 1 }
 /* pages */
 .page { padding: 16px 28px; max-width: 1200px; width: 100% } .page > header { display: flex; flex-wrap: wrap; gap: 4px 14px; align-items: baseline; margin-bottom: 12px } .page > h3 { margin: 20px 0 6px; font-size: 13px } .page > h2 { margin-bottom: 12px }
@@ -236,7 +236,7 @@ aside { display: flex; flex-direction: column; min-height: 0; min-width: 0 } .si
 /* a phone */
 @container (max-width: 899px) { .run > aside { order: 3; border-top: 1px solid var(--line) } .run > aside.first { order: 1 } .run > .picture { order: 2; height: 360px } .run > .pane { order: 4 } .pages .run { display: flex; flex-direction: column } .run > * { flex: none } .pages .side { overflow: visible; max-height: none } .side > .card .under footer { bottom: 0 } .pages .node footer { position: static } }
 @media (max-width: 700px) {
-  .wb.pages { grid-template-columns: minmax(0, 1fr); grid-template-rows: minmax(0, 1fr) auto } nav { order: 2; flex-direction: row; border: 0; border-top: 1px solid var(--line); padding: 2px } .wb nav button { flex: 1 } nav small { display: none } .badge { right: 20% }
+  .wb.pages { grid-template-columns: minmax(0, 1fr); grid-template-rows: minmax(0, 1fr) auto } nav { order: 2; flex-direction: row; border: 0; border-top: 1px solid var(--line); padding: 2px; gap: 0; overflow-x: auto } .wb nav button { flex: 1 1 auto; min-width: 44px; white-space: nowrap } nav small { display: none } .badge { right: 20% }
   .compact { grid-template: "what" auto "change" auto "facts" auto "deciding" auto / minmax(0, 1fr) } .routine .compact { grid-template: "what" auto "facts" auto "deciding" auto "change" auto / minmax(0, 1fr) } .deciding { text-align: left }
   .extra { display: none } .page { padding: 12px } label.keys, p.keys { display: none }
   .wb .rows, .wb .rows tbody, .wb .rows tr, .wb .rows td, .wb .rows th[scope=row] { display: block } .wb .rows thead { position: absolute; width: 1px; height: 1px; overflow: hidden; clip-path: inset(50%) }

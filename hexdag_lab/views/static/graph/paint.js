@@ -113,7 +113,7 @@ function paintNode(c, scene, item, colours, small, chosen) {
     c.fillText(label, item.x + item.w - 7 - c.measureText(label).width, item.y + 18);
   }
   text(c, (mark ? mark.sign + " " : "") + g.names[n], { ...item, w: item.w - wide }, colours);
-  const below = (g.codes[n] === FAILED && told) || g.notes?.[n] || (scene.stale.has(n) && "↻ stale") || (g.seconds[n] ? `${g.seconds[n] < 10 ? g.seconds[n].toFixed(1) : Math.round(g.seconds[n])} s` : state.word);
+  const below = (g.codes[n] === FAILED && told) || (scene.stale.has(n) && STALE) || g.notes?.[n] || (g.seconds[n] ? `${g.seconds[n] < 10 ? g.seconds[n].toFixed(1) : Math.round(g.seconds[n])} s` : state.word);
   secondLine(c, below, item, colours);
 }
 
@@ -124,10 +124,12 @@ function cut(c, words, room) {
   return wide <= room ? words : words.slice(0, Math.max(1, Math.floor(words.length * room / wide) - 1)) + "…";
 }
 
+const STALE = "↻ stale";
+
 // The second line of an item.
 function secondLine(c, words, item, colours) {
-  c.font = `11px ${FONT}`;
-  c.fillStyle = colours.dim;
+  c.font = `${words === STALE ? "600 " : ""}11px ${FONT}`;
+  c.fillStyle = words === STALE ? colours.warn : colours.dim;
   c.fillText(cut(c, words, item.w - 32), item.x + 26, item.y + 32);
 }
 

@@ -39,8 +39,8 @@ export const GLYPHS = {
 
 export function colours(dark) {
   return dark
-    ? { dark, ink: "#e6e6e6", dim: "#bdbdbd", box: "#1f1f1f", edge: "#8a8a8a", bands: ["#ffffff05", "#ffffff0d"] }
-    : { dark, ink: "#202124", dim: "#5f6368", box: "#ffffff", edge: "#a9adb2", bands: ["#00000004", "#0000000a"] };
+    ? { dark, ink: "#e6e6e6", dim: "#bdbdbd", warn: "#f0c36d", box: "#1f1f1f", edge: "#8a8a8a", bands: ["#ffffff05", "#ffffff0d"] }
+    : { dark, ink: "#202124", dim: "#5f6368", warn: "#7d4e00", box: "#ffffff", edge: "#a9adb2", bands: ["#00000004", "#0000000a"] };
 }
 
 // Finds the first background that is not transparent, from an element upwards through shadow roots.

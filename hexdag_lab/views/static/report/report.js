@@ -120,6 +120,7 @@ function Run({ history }) {
         <${Graph} frames=${frames} isLast=${number === last} select=${select} />
         <h2>Timeline</h2>
         <${Timeline} pane=${timelineAt(data.spans, at)} chosen=${node} pick=${select} />
+        <${Results} frames=${frames} node=${node} />
         <h2>Output</h2>
         ${failures.map((each) => html`<${Failure} error=${`${each.node}: ${each.error}`} trace=${each.trace} />`)}
         <div id="lines">
@@ -135,8 +136,7 @@ function Run({ history }) {
         <h2>${node === null ? "Events" : `Events of ${node}`}</h2>
         <pre id="events" class="value" tabindex="0">${told.reverse().join("\n")}</pre>
       </section>
-    </div>
-    <${Results} frames=${frames} node=${node} />`;
+    </div>`;
 }
 
 /**
@@ -170,13 +170,15 @@ function Report({ history }) {
 async function main() {
   document.head.append(Object.assign(document.createElement("style"), { textContent: STYLES + FRAME }));
   const box = document.body.appendChild(Object.assign(document.createElement("main"), { className: "wb report" }));
-  const dark = matchMedia("(prefers-color-scheme: dark)");
-  const follow = () => box.classList.toggle("dark", dark.matches);
-  dark.addEventListener("change", follow);
-  follow();
   const packed = new Blob([Uint8Array.from(atob(data.history), (letter) => letter.charCodeAt(0))]);
   const history = await new Response(packed.stream().pipeThrough(new DecompressionStream("gzip"))).json();
-  paint(html`<${Report} history=${history} />`, box);
+  const dark = matchMedia("(prefers-color-scheme: dark)");
+  const draw = () => {
+    box.classList.toggle("dark", dark.matches);
+    paint(html`<${Report} history=${history} />`, box); // the timeline reads its colours when it is drawn
+  };
+  dark.addEventListener("change", draw);
+  draw();
 }
 
 void main();

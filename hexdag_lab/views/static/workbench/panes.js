@@ -30,7 +30,7 @@ function Results({ pane, chosen, go }) {
   return html`<div class="wide" tabIndex="0"><table class="results"><thead><tr>${pane.heads.map((head, k) => html`<th scope="col" key=${head} class=${numeric[k] ? "number" : ""}
       aria-sort=${by.column === k ? (by.down ? "descending" : "ascending") : "none"}><button type="button" onClick=${() => press(k)}>${head}</button></th>`)}</tr></thead>
     <tbody>${rows.map((row) => html`<tr key=${row[0]} class=${row[0] === chosen ? "on" : ""}><th scope="row"><button type="button" class="link" onClick=${() => go({ node: row[0] })}>${row[0]}</button></th>
-      <td class=${row[1].toLowerCase()}>${STATE_SIGNS[row[1]]} ${STATE_WORDS[row[1]]}</td>${row.slice(2).map((cell, k) => html`<td class=${numeric[k + 2] ? "number" : ""}>${k === 0 && !cell ? "" : short(cell)}</td>`)}</tr>`)}</tbody></table>
+      <td class=${row[1].toLowerCase()}>${STATE_SIGNS[row[1]]} ${STATE_WORDS[row[1]]}${pane.stale.includes(row[0]) && html` <span class="chip stale">stale</span>`}</td>${row.slice(2).map((cell, k) => html`<td class=${numeric[k + 2] ? "number" : ""}>${k === 0 && !cell ? "" : short(cell)}</td>`)}</tr>`)}</tbody></table>
     ${pane.more > 0 && html`<p class="dim">and ${pane.more.toLocaleString("en")} more; the search finds them</p>`}</div>`;
 }
 
