@@ -34,7 +34,7 @@ from ..core.base.errors import HexdagError
 from ..core.votes.calls import CallOutcome
 from .model_config import ContextFull, ConversationEnd, Endpoint, Mind, ModelQuestion, ModelTool, NoAnswer, ToolImage
 from .model_limits import Account, account_of
-from .model_requests import Attempt, LimitedModel, connected
+from .model_requests import LimitedModel, ModelAttempt, connected
 from .prompt_context import framed
 from .recordings import NotRecorded
 
@@ -86,7 +86,7 @@ async def converse(
     messages: list[ModelMessage] = [ModelRequest([UserPromptPart(question.prompt)], instructions=question.instructions)]
     models: dict[Endpoint, Model] = {}
 
-    async def next_answer(attempt: Attempt) -> ModelResponse:
+    async def next_answer(attempt: ModelAttempt) -> ModelResponse:
         if attempt.endpoint not in models:
             models[attempt.endpoint] = await connections.enter_async_context(connected(attempt.endpoint, mind))
         model = LimitedModel(models[attempt.endpoint], attempt, partial(_turn_key, question))
@@ -112,13 +112,13 @@ async def converse(
 
 
 async def _first_answer(
-    mind: Mind, question: ModelQuestion, account: Account, request: Callable[[Attempt], Awaitable[T]]
+    mind: Mind, question: ModelQuestion, account: Account, request: Callable[[ModelAttempt], Awaitable[T]]
 ) -> T:
     """The answer of the first endpoint that has one."""
     deadline, failures = time.monotonic() + mind.seconds, list[NoAnswer]()
     for number, endpoint in enumerate(mind.endpoints):
         share = max(0.05, (deadline - time.monotonic()) / (len(mind.endpoints) - number))
-        attempt = Attempt(mind, question, account, endpoint, share)
+        attempt = ModelAttempt(mind, question, account, endpoint, share)
         outcome = CallOutcome.SLOW  # if it is cancelled
         try:
             answer = await asyncio.wait_for(request(attempt), share)
@@ -141,7 +141,7 @@ async def _first_answer(
 # -- one question
 
 
-async def _answer(attempt: Attempt) -> Any:
+async def _answer(attempt: ModelAttempt) -> Any:
     mind, question, endpoint = attempt.mind, attempt.question, attempt.endpoint
 
     def get_dag(focus: str, depth: int = 1) -> str:

@@ -14,7 +14,7 @@ from ..core.runs.spending import Spending
 from .model_config import Mind
 
 
-class Amount(NamedTuple):
+class TokenAmount(NamedTuple):
     """Tokens, in and out together, and their cost. The cost is None if the price is unknown."""
 
     tokens: int = 0
@@ -31,15 +31,15 @@ class Account:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._tokens, self._cost = 0, Fraction(0)
-        self._reserved: list[Amount] = []
+        self._reserved: list[TokenAmount] = []
         self.last_answer = 0
 
-    def exceeded(self, mind: Mind, journaled: Spending, request: Amount) -> str:
+    def exceeded(self, mind: Mind, journaled: Spending, request: TokenAmount) -> str:
         """Return why a request does not fit into what is left; empty if it fits."""
         with self._lock:
             return self._exceeded(mind, journaled, [request])
 
-    def reserve(self, mind: Mind, journaled: Spending, request: Amount) -> bool:
+    def reserve(self, mind: Mind, journaled: Spending, request: TokenAmount) -> bool:
         """Reserve the amount of a request, if it fits beside the requests that are under way."""
         with self._lock:
             if self._exceeded(mind, journaled, [*self._reserved, request]):
@@ -47,7 +47,7 @@ class Account:
             self._reserved.append(request)
             return True
 
-    def book(self, reserved: Amount, tokens: tuple[int, int], cost: Fraction) -> None:
+    def book(self, reserved: TokenAmount, tokens: tuple[int, int], cost: Fraction) -> None:
         """Replace a reservation by what the request has taken."""
         with self._lock:
             self._reserved.remove(reserved)
@@ -55,7 +55,7 @@ class Account:
             self._cost += cost
             self.last_answer = tokens[1] or self.last_answer
 
-    def _exceeded(self, mind: Mind, journaled: Spending, requests: list[Amount]) -> str:
+    def _exceeded(self, mind: Mind, journaled: Spending, requests: list[TokenAmount]) -> str:
         if journaled.tokens > self._tokens:  # another process has asked, or this one has restarted
             self._tokens, self.last_answer = journaled.tokens, journaled.last_answer
         self._cost = max(self._cost, journaled.cost)

@@ -36,7 +36,7 @@ from pydantic_ai.usage import RequestUsage
 from ..core.base.errors import SchemaError
 from ..core.votes.calls import Call, CallOutcome
 from .model_config import EXAMPLE, SHORT, ContextFull, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer
-from .model_limits import Account, Amount
+from .model_limits import Account, TokenAmount
 from .prompt_context import tokens_of
 from .recordings import Tape
 
@@ -130,7 +130,7 @@ def _model(endpoint: Endpoint, mind: Mind) -> tuple[Model, AsyncOpenAI | None]:
     return model, None
 
 
-class Attempt:
+class ModelAttempt:
     """The requests to one endpoint that are journaled as one `Call`, with their totals and their deadline."""
 
     def __init__(
@@ -148,7 +148,7 @@ class Attempt:
         patience = self.seconds if last else min(self.seconds, BEFORE_FALLBACK)
         return time.monotonic() + seconds < self.began + 0.9 * patience
 
-    def book(self, reserved: Amount, tokens: tuple[int, int], cost: Fraction) -> None:
+    def book(self, reserved: TokenAmount, tokens: tuple[int, int], cost: Fraction) -> None:
         """Add a request to the totals."""
         self.account.book(reserved, tokens, cost)
         self.tokens = (self.tokens[0] + tokens[0], self.tokens[1] + tokens[1])
@@ -216,7 +216,7 @@ class Attempt:
 class LimitedModel(WrapperModel):
     """A model whose requests keep to the limits, and count for an attempt."""
 
-    def __init__(self, wrapped: Model, attempt: Attempt, recording_key: RecordingKey) -> None:
+    def __init__(self, wrapped: Model, attempt: ModelAttempt, recording_key: RecordingKey) -> None:
         super().__init__(wrapped)
         self._attempt, self._recording_key = attempt, recording_key
         self._mind, self._endpoint = attempt.mind, attempt.endpoint
@@ -268,12 +268,12 @@ class LimitedModel(WrapperModel):
         finally:
             self._attempt.book(reserved, tokens, cost or self._price(tokens) or Fraction(0))
 
-    async def _reserve(self, prompt: int, prompt_bytes: int, longest: int) -> Amount:
+    async def _reserve(self, prompt: int, prompt_bytes: int, longest: int) -> TokenAmount:
         """Reserve a request, with a short answer if a long one does not fit. A token has at least one byte."""
         mind, account = self._mind, self._attempt.account
 
-        def amount(answer: int) -> Amount:
-            return Amount(prompt + answer, self._price((prompt_bytes, answer)))
+        def amount(answer: int) -> TokenAmount:
+            return TokenAmount(prompt + answer, self._price((prompt_bytes, answer)))
 
         while True:
             journaled, answer = self._attempt.question.spending(), longest

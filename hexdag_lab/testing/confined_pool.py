@@ -21,7 +21,7 @@ from .simpool import Broken
 ROWS = 10  #: of the sequence that an objective or a holdout gives
 
 
-class Clock(Protocol):
+class ConfinedHome(Protocol):
     """The part of the simulated world that the pool uses."""
 
     now: float
@@ -38,7 +38,7 @@ class ConfinedPool:
         discarded: The digests of the results that were deleted, and not made again.
     """
 
-    def __init__(self, world: Clock, rng: Random, report: Callable[[ms.Message], None]) -> None:
+    def __init__(self, world: ConfinedHome, rng: Random, report: Callable[[ms.Message], None]) -> None:
         self._world, self._rng, self._report = world, rng, report
         self._slots = rng.randrange(1, 4)
         self._waiting: list[int] = []
