@@ -51,6 +51,7 @@ function Picture({ shown }) {
   if (kind === "image") return html`<img alt=${text} src=${`data:${data.type};base64,${data.base64}`} />`;
   if (kind === "chart") return html`<${Chart} text=${text} chart=${data} />`;
   if (kind === "text") return html`<pre class="value" tabIndex="0">${text}</pre>`;
+  if (kind === "number" && text === short(data)) return null; // the figure above says it all
   return text ? html`<${Empty}>${text}<//>` : null;
 }
 
