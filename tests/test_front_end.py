@@ -134,7 +134,7 @@ def test_each_bad_new_file_fails_and_a_good_one_that_imports_an_exempt_one_passe
 @pytest.mark.process
 def test_a_page_that_departs_from_the_declared_messages_fails(copy: Copy) -> None:
     workbench = f"{STATIC}/workbench"
-    copy.replace(f"{workbench}/card.js", 'act: "try"', 'act: "attempt"')
+    copy.replace(f"{workbench}/panes.js", 'act: "revert"', 'act: "attempt"')
     copy.replace(f"{workbench}/pages.js", "worker: name", "name")
     copy.replace(f"{workbench}/node.js", "go({ tab: name })", "go({ tabs: name })")
     copy.replace(f"{workbench}/workbench.js", 'message.t === "there"', 'message.t === "here"')
@@ -156,7 +156,7 @@ def test_a_page_that_departs_from_the_declared_messages_fails(copy: Copy) -> Non
 @pytest.mark.process
 def test_bundles_and_message_types_are_out_of_date_until_they_are_built_again(copy: Copy) -> None:
     assert copy.problems("bundles", "--check") == []
-    copy.replace(f"{STATIC}/workbench/card.js", "Ask for changes", "Request changes")
+    copy.replace(f"{STATIC}/review/deciding.tsx", "Ask for changes", "Request changes")
     copy.replace("hexdag_lab/views/model/messages.py", "    to: int\n", "    to: str\n")
     copy.write(f"{STATIC}/bundles/old.js", "")
     outdated = {line.split()[0].removeprefix(f"{STATIC}/") for line in copy.problems("bundles", "--check")}
@@ -171,7 +171,7 @@ def test_the_extension_is_the_same_in_another_folder_and_out_of_date_when_the_ca
     modules.unlink()  # the builder would follow the link, and number the modules by paths outside of the copy
     shutil.copytree(ROOT / "extensions" / "node_modules", modules, symlinks=True, copy_function=link_or_copy)
     assert copy.problems("extension", "--check") == []
-    copy.replace(f"{STATIC}/workbench/card.js", "Ask for changes", "Request changes")
+    copy.replace(f"{STATIC}/review/deciding.tsx", "Ask for changes", "Request changes")
     assert f"{BUILT_EXTENSION}/package.json is out of date" in "\n".join(copy.problems("extension", "--check"))
 
 

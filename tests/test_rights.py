@@ -112,7 +112,7 @@ def score(fit: int) -> int:
     return fit
 
 
-IN_A_STUDY = ("experiments", "submit", "stop-study", "finish-study")
+IN_A_STUDY = ("experiments", "submit", "stop-study", "finish-study", "stop_study", "propose_experiment")
 
 
 def progress_of_studies(run: hx.Run) -> list[tuple[int, str]]:
@@ -134,7 +134,7 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
             if verb in IN_A_STUDY:
                 study = run.improve("score", may_change="fit", agents=list(CALLERS)[:-1], sandbox=False)
                 study.opening.wait(30)
-                if verb == "finish-study":
+                if verb in ("finish-study", "propose_experiment"):
                     study.submit(params={"fit": {"depth": 2}}).wait(30)
         elif verb == "finish":
             run = lab.start(hx.Dag.of(load), run_id="r")
@@ -181,6 +181,8 @@ ON_A_PAGE: dict[str, list[dict[str, Any]]] = {
     "try": [{"proposal": "r/p4"}],
     "answer": [ANSWER],
     "steer": [{"verb": verb} for verb in ("pause", "resume", "cancel", "finish")],
+    "stop_study": [{"study": "r~s1"}],
+    "propose_experiment": [{"study": "r~s1", "experiment": "e1"}],
     "drain": [{"worker": "inline"}],
     "choose": [{"draft": "next", "choice": 0}],
 }

@@ -11,7 +11,17 @@ module.exports = {
     rules: [
       // `import address from "!./x.css?url"`; "!" keeps the builder from adding the styles to the page.
       { resourceQuery: /url/, type: "asset/resource" },
-      { test: /\.ts$/, loader: "builtin:swc-loader", options: { jsc: { parser: { syntax: "typescript" } } } },
+      {
+        test: /\.tsx?$/,
+        loader: "builtin:swc-loader",
+        options: {
+          jsc: {
+            target: "es2022",
+            parser: { syntax: "typescript", tsx: true },
+            transform: { react: { runtime: "automatic", importSource: "preact" } },
+          },
+        },
+      },
     ],
   },
 };

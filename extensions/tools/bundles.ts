@@ -23,6 +23,8 @@ async function bundle(source: string, format: Format): Promise<{ code: string; p
     entryPoints: [`${STATIC}/${source}`],
     nodePaths: [path.join(ROOT, "extensions/node_modules")],
     tsconfigRaw: { compilerOptions: { strict: true } }, // not a tsconfig.json that happens to be above the clone
+    jsx: "automatic",
+    jsxImportSource: "preact",
     loader: { ".css": "text" },
     bundle: true,
     format,

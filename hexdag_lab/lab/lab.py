@@ -31,7 +31,7 @@ from ..core.votes.ballot import ChoiceLike
 from ..core.votes.budget import Budget
 from ..core.votes.policies.presets import Preset, policy_of
 from ..core.votes.policy import Policy
-from ..core.votes.study import is_study
+from ..core.votes.study import is_study, parent_of
 from ..core.votes.trust import Standing
 from ..ports import Blobs, Durability, Pool, Store
 from ..runtime.agents.notifier import Notifier
@@ -63,7 +63,7 @@ from .plumbing import public_names
 from .proposal import BallotOptions, ProposalHandle, Voted
 from .question import QuestionHandle
 from .run import Run
-from .run_index import GOING_ON, RunRow, checked_id, run_rows
+from .run_index import GOING_ON, RunRow, checked_id, run_ids, run_rows
 from .study.experimenters import keep_experimenting
 from .study.study import Study
 from .waiting import told_left, undecided
@@ -784,8 +784,15 @@ def lab_for_tools(study: Study) -> Lab:
     return lab
 
 
-def lab_of(run: Run) -> Lab:
-    """Return the lab of a run. Raises `HexdagError` if it was closed and nobody holds it."""
+def study_ids(lab: Lab) -> list[str]:
+    """Return the ids of the studies that were opened in a lab's store, the latest last."""
+    connection = lab._connection
+    connection.check_open()
+    return [id_ for id_ in connection.run(run_ids(connection.store, studies=True)) if is_study(id_)]
+
+
+def lab_of(run: Run | Study) -> Lab:
+    """Return the lab of a run or a study. Raises `HexdagError` if it was closed and nobody holds it."""
     if (lab := _labs.get(run._connection)) is None:
-        raise HexdagError(f"the lab of run {run.id} is closed; hx.Lab(…).attach({run.id!r}) opens it again")
+        raise HexdagError(f"the lab of run {run.id} is closed; hx.Lab(…).attach({parent_of(run.id)!r}) opens it again")
     return lab

@@ -5,15 +5,17 @@ Widgets are imported when they are needed, because that takes long and a small i
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 from ..core.base.screens import Screen
-from ..lab import Lab, Run, SharedDraft
+from ..lab import Lab, Run, SharedDraft, Study
 from ..lab.kernel import in_kernel
 from ..lab.lab import lab_of
 from ..lab.notebook.live_graph import LiveGraph
 from .model.drafts import draft_text
 from .render.pictures import pictures_of
+from .render.study import study_svg
 from .render.svg import dag_svg, run_svg
 
 PLAIN, SVG = "text/plain", "image/svg+xml"
@@ -24,6 +26,8 @@ def render(value: object, screen: Screen) -> Any:
     match screen, value:
         case "output", Run() as run:
             return {**_run_widget(run), SVG: run_svg(run.feed.state)}
+        case "output", Study() as study:
+            return {**_board_widget(study), SVG: study_svg(repr(study).strip("<>"), study.state)}
         case "output", SharedDraft() as draft:
             return {**_draft_widget(draft), PLAIN: draft_text(draft), SVG: dag_svg(draft.dag)}
         case "output", _:
@@ -58,6 +62,18 @@ def _run_widget(run: Run) -> dict[str, Any]:
 
     lab = lab_of(run)
     return _bundle_of(RunWidget(run, UserSession(lab, Identity(lab.owner.id, "notebook"))))
+
+
+def _board_widget(study: Study) -> dict[str, Any]:
+    if not in_kernel():
+        return {}
+    from .notebook.widget import BenchWidget
+    from .session.board import BoardSession
+    from .session.user_session import Identity, UserSession
+
+    lab = lab_of(study)
+    user = UserSession(lab, Identity(lab.owner.id, "notebook"))
+    return _bundle_of(BenchWidget(partial(BoardSession, user, study), kind="StudyBoard"))
 
 
 def _draft_widget(draft: SharedDraft) -> dict[str, Any]:

@@ -13,7 +13,7 @@ from .conftest import PHONE, Pages, Process, Start, approve_button, lab_script, 
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(240)]
 THUMB = 44  #: pixels that a button is high, at least
-DECIDING = {"Run": ("Approve", "Reject", "Ask for changes"), "Decide": ("Approve", "Reject", "Details")}
+DECIDING = {"Run": ("Approve", "Reject", "Ask for changes"), "Decide": ("Approve", "Reject", "Review")}
 
 
 @pytest.fixture

@@ -33,7 +33,7 @@ def test_all_pages_and_panes_are_sent_as_declared_and_every_declared_part_is_sen
                 until(lambda pane=pane: screen.parts.get("pane", {}).get("name") == pane)
             assert screen.act("steer", verb="cancel") == ""
             until(lambda: any(message["t"] == "delta" for message in screen.graph))
-            for page in PAGES:
+            for page in (*PAGES, "Review"):
                 screen.go(page=page)
                 until(lambda page=page: screen.parts["place"]["page"] == page)
                 until(lambda page=page: page == "Run" or page.lower() in screen.parts)

@@ -225,7 +225,7 @@ def test_one_press_opens_another_run_on_its_page(lab: hx.Lab, run: hx.Run) -> No
     screen = Screen(lab, run=run.id, page="Runs")
     until(lambda: "runs" in screen.parts)
     screen.go(run=other.id, page="Run")
-    until(lambda: screen.parts["place"] == {"run": "other", "page": "Run", "node": ""})
+    until(lambda: screen.parts["place"] == PageAddress(run="other", page="Run")._asdict())
     screen.bench.stop()
 
 

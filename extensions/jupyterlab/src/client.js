@@ -1,6 +1,6 @@
 /* Sends requests to the Jupyter server, which forwards them to the labs. */
 
-import { restoreSources } from '../../../hexdag_lab/views/static/workbench/source.js';
+import { restoreSources } from '../../../hexdag_lab/views/static/review/sources.ts';
 
 const RETRY_DELAY = 3000; // milliseconds
 const MOST_KNOWN = 100; // keys of diffs in an address

@@ -1,8 +1,10 @@
 /* The side bar: the runs and the open proposals of each lab on this machine. The cards are those of the dashboard. */
 
 import { html, render } from 'htm/preact';
-import { Card } from '../../../hexdag_lab/views/static/workbench/card.js';
-import sourceStyle from '!../../../hexdag_lab/views/static/source.css?url';
+import { Card } from '../../../hexdag_lab/views/static/review/card.tsx';
+import baseStyle from '!../../../hexdag_lab/views/static/review/base.css?url';
+import cardStyle from '!../../../hexdag_lab/views/static/review/card.css?url';
+import diffStyle from '!../../../hexdag_lab/views/static/review/diff.css?url';
 import { el, Kept, place } from './dom.js';
 
 const SHAPES = { RUNNING: '▶', PAUSED: '⏸', SUCCEEDED: '✓', FAILED: '✕', CANCELLED: '∅' };
@@ -56,7 +58,7 @@ function labView(first, acts, style) {
 /** The cards stand in a shadow root, so that JupyterLab's styles do not get in. */
 function cards(lab, acts, style) {
   const node = el('div'), root = node.attachShadow({ mode: 'open' }), box = el('div.wb');
-  root.append(el('link', { rel: 'stylesheet', href: style }), el('link', { rel: 'stylesheet', href: sourceStyle }), box);
+  root.append(...[style, baseStyle, diffStyle, cardStyle].map(href => el('link', { rel: 'stylesheet', href })), box);
   const vote = card => async message => {
     if (message.act !== 'vote') return 'Open the dashboard for this.';
     try {

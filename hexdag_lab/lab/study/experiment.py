@@ -11,6 +11,7 @@ from ...core.base.safe_text import safe, safe_line
 from ...core.dag.changeset import Changeset
 from ...core.dag.code_text import own_params
 from ...core.dag.dag import Dag
+from ...core.dag.source.text_diff import TextDiff
 from ...core.machine.execution.attempts import NOTHING
 from ...core.machine.explain.diffs import experiment_diff
 from ...core.machine.state import RunState
@@ -129,7 +130,13 @@ class Experiment:
     @property
     def diff(self) -> str:
         """The unified diff of code and parameters against its parent."""
-        return experiment_diff(self._state, self.id, earlier=stored_functions(self._connection.shipping)).text
+        return self.diff_against(self.record.parent).text
+
+    def diff_against(self, other: str) -> TextDiff:
+        """Return the diff against another experiment.
+
+        :meta private:"""
+        return experiment_diff(self._state, self.id, against=other, earlier=stored_functions(self._connection.shipping))
 
     @property
     def output(self) -> str:

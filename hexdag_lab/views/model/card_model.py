@@ -20,9 +20,11 @@ from ...core.runs.run import is_set_by_hand
 from ...core.votes.ballot import Ballot
 from ...core.votes.policies.people import deadline_of, opinion_of
 from ...core.votes.policies.weights import ORCHESTRATORS, voting_weight
-from ...core.votes.policy import Policy, Verdict
+from ...core.votes.policy import Opinion, Policy, Verdict
 from ...core.votes.proposal import ENVELOPE, MEANING, Effect, Proposal, ProposalState, covered
 from . import wording
+from .needed import needed_for, progress
+from .review_data import BallotData
 from .shown_diff import review
 
 
@@ -101,7 +103,7 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
             for check in proposal.checks
         ),
         tuple(_vote(ballot, proposal, state.policy) for ballot in tally.ballots),
-        tally.text or MEANING[proposal.state],
+        _tally(state, proposal, tally.opinion, viewer),
         proposal.state.value,
         left,
         settles,
@@ -115,6 +117,14 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
         reviewed.since.lines,
         tuple(_rivals(state, proposal)),
     )
+
+
+def _tally(state: RunState, proposal: Proposal, opinion: Opinion, viewer: str) -> str:
+    """The state of a vote, with only those voters whose yes it waits for."""
+    who = needed_for(state, proposal, viewer).words()
+    if not who or proposal.sealed_to(viewer, state.policy):
+        return opinion.text or MEANING[proposal.state]
+    return ", ".join(filter(None, (progress(opinion), f"needs {who}")))
 
 
 def title(proposal: Proposal) -> str:
@@ -335,19 +345,33 @@ def _differs(found: tuple[float, float], more: str, less: str, text: Callable[[f
     return f"{text(abs(likely))} {words[0]}, at worst {text(abs(worst))}{again}"
 
 
-def _vote(ballot: Ballot, proposal: Proposal, policy: Policy) -> str:
-    """A ballot with its weight, or "(advice)" if it does not count."""
+def ballot_data(ballot: Ballot, proposal: Proposal, policy: Policy) -> BallotData:
+    """A ballot with its voter's trust."""
     assert proposal.electorate is not None
+    seat = next(seat for seat in proposal.electorate.seats if seat.id == ballot.voter)
     if policy.learns():
         weight = policy.weights(proposal.electorate).get(ballot.voter, Fraction(0))
     else:
-        seats = {seat.id: seat for seat in proposal.electorate.seats}
-        weight = voting_weight(seats[ballot.voter], proposal.electorate, ORCHESTRATORS)
+        weight = voting_weight(seat, proposal.electorate, ORCHESTRATORS)
+    limits = [] if ballot.most_lost is None else [f"at most {wording.duration(ballot.most_lost)} of work lost"]
+    limits += [] if ballot.most_cost is None else [f"at most {ballot.most_cost:g} spent"]
+    return {
+        "voter": wording.clean(ballot.voter, 40),
+        "person": seat.human,
+        "choice": ballot.choice.value,
+        "trust": float(weight) if weight else None,
+        "reason": wording.clean(ballot.reason, LONGEST_REASON),
+        "limits": ", ".join(limits),
+    }
+
+
+def _vote(ballot: Ballot, proposal: Proposal, policy: Policy) -> str:
+    """A ballot with its weight, or "(advice)" if it does not count."""
+    shown = ballot_data(ballot, proposal, policy)
     return (
-        f"{wording.clean(ballot.voter, 40)} {ballot.choice.value.replace('_', ' ')} "
-        + (f"({float(weight):.2f})" if weight else "(advice)")
-        + (f", at most {wording.duration(ballot.most_lost)} of work lost" if ballot.most_lost is not None else "")
-        + (f", at most {ballot.most_cost:g} spent" if ballot.most_cost is not None else "")
+        f"{shown['voter']} {shown['choice'].replace('_', ' ')} "
+        + ("(advice)" if shown["trust"] is None else f"({shown['trust']:.2f})")
+        + (f", {shown['limits']}" if shown["limits"] else "")
         + (f' "{wording.clean(ballot.reason, LONGEST_VOTE)}"' if ballot.reason else "")
     )
 

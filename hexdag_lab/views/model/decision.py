@@ -12,10 +12,14 @@ from typing import Any
 from ...core.dag.code_text import own_params
 from ...core.machine.explain.conversation import rivals
 from ...core.machine.state import RunState
+from ...core.machine.studies.opening import evidence_now, handover
 from ...core.runs.run import NodeState
 from ...core.votes.policies.people import deadline_of
 from ...core.votes.proposal import Effect, Proposal, ProposalState
 from . import card_model, tally, wording
+from .evidence import evidence_data, terms_data
+from .needed import as_seen_by, needed_for, progress
+from .review_data import CardData, FactData, LostWork, ParameterRow, ParameterTable
 from .shown_diff import review
 
 MOST_ROWS = 50  #: nodes in the table of parameters
@@ -24,37 +28,65 @@ LONGEST_ROUTINE = 120  #: characters of a line of the diff, if the buttons are t
 
 
 def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> dict[str, Any]:
-    """Everything that a voter needs, as `viewer` may see it."""
+    """Everything that a voter needs, as `viewer` may see it: a `CardData`, to which screens add their fields."""
     shown = card_model.card(state, proposal, now, viewer)
     risk, share, electorate = tally.risk(state, proposal), tally.share(state, proposal, viewer), proposal.electorate
-    voters = [seat.id for seat in electorate.seats] if electorate else []
-    deadline = deadline_of(state.policy, electorate) if electorate and shown.seconds_left is not None else None
-    open_ = not proposal.terminal
-    return {
-        "id": shown.id, "run": state.run, "title": shown.title, "heading": heading(proposal), "kind": shown.kind,
-        "by": wording.clean(proposal.by, 40), "at": proposal.at, "state": shown.state, "reason": shown.reason,
+    votes, needed = proposal.tally(state.policy, now, viewer), needed_for(state, proposal, viewer)
+    evidence, open_ = evidence_now(state, proposal), not proposal.terminal
+    data: CardData = {
+        **review(state, proposal).diff.as_data(),
+        "id": shown.id,
+        "run": state.run,
+        "title": shown.title,
+        "heading": heading(proposal),
+        "kind": shown.kind,
+        "by": wording.clean(proposal.by, 40),
+        "at": proposal.at,
+        "state": shown.state,
+        "reason": shown.reason,
         "why": wording.clean(proposal.why, 300) if proposal.terminal else "",
-        "deadline": deadline, "settles": shown.settles,
-        "risk": risk.tier, "risk_why": risk.why, "facts": facts(state, proposal) if open_ else [],
-        "lost": lost(state, proposal) if open_ else None, "changes": shown.changes,
-        **review(state, proposal).diff.as_data(), "objective": shown.objective and shown.objective._asdict(),
+        "deadline": deadline_of(state.policy, electorate) if electorate and shown.seconds_left is not None else None,
+        "settles": shown.settles,
+        "risk": risk.tier,
+        "risk_why": risk.why,
+        "evidence": None if evidence is None else evidence_data(evidence),
+        "handover": handover(state, proposal),
+        "terms": None if proposal.opens is None else terms_data(proposal.opens),
+        "facts": facts(state, proposal) if open_ else [],
+        "lost": lost(state, proposal) if open_ else None,
+        "changes": shown.changes,
+        "objective": {"text": shown.objective.text, "warns": shown.objective.warns} if shown.objective else None,
         "routine": tally.is_routine(state, proposal) and all(len(line) <= LONGEST_ROUTINE for line in shown.source),
         "renewable": False,
-        "added": added(proposal) if open_ else None, "effect": shown.effect, "estimate": shown.estimate,
-        "outlook": shown.outlook, "checks": [{"ok": ok, "text": text} for ok, text in shown.checks],
-        "votes": shown.votes, "tally": shown.tally, "share": None if share is None else share._asdict(),
-        "standing": shown.standing + shown.rivals, "whole": card_model.whole(state, proposal, viewer),
+        "added": added(proposal) if open_ and evidence is None else None,
+        "effect": shown.effect,
+        "estimate": shown.estimate,
+        "outlook": shown.outlook,
+        "checks": [{"ok": ok, "text": text} for ok, text in shown.checks],
+        "votes": shown.votes,
+        "ballots": [card_model.ballot_data(ballot, proposal, state.policy) for ballot in votes.ballots],
+        "tally": shown.tally,
+        "progress": progress(votes.opinion) if needed.names else shown.tally,
+        "waits": f"Waits for {needed.words(viewer)}" if needed.names else "",
+        "share": None if share is None else {"yes": share.yes, "no": share.no, "needed": share.needed},
+        "standing": shown.standing + shown.rivals,
+        "whole": card_model.whole(state, proposal, viewer),
         "seen": proposal.seen or "",
-        "in_reply_to": wording.clean(proposal.in_reply_to, 80), "thread": shown.thread,
+        "in_reply_to": wording.clean(proposal.in_reply_to, 80),
+        "thread": shown.thread,
         "since": shown.since,
         "rivals": [wording.clean(rival.proposal, 80) for rival in rivals(state, proposal, card_model.MOST_RIVALS)],
-        "may_vote": viewer in voters, "needs_you": "you" in tally.needed(state, proposal, viewer),
-        "needs": tally.needed(state, proposal, viewer), "decided_at": proposal.decided_at,
-        "decided_by": wording.clean(proposal.decided_by, 40), "version": proposal.version,
+        "may_vote": electorate is not None and any(seat.id == viewer for seat in electorate.seats),
+        "needs_you": viewer in needed.names,
+        "needs": tuple(as_seen_by(needed.names, viewer)),
+        "decided_at": proposal.decided_at,
+        "decided_by": wording.clean(proposal.decided_by, 40),
+        "version": proposal.version,
         "runs": sorted(proposal.effect.verbs()) if open_ and proposal.effect else [],
         "tried": proposal.id in state.trials,
-        "editable": open_ and proposal.changes_graph and proposal.raises is None,
-    }  # fmt: skip
+        "editable": open_ and proposal.changes_graph and evidence is None,  # an edit would lose the evidence
+    }
+    return dict(data)
 
 
 def expired(state: RunState, renewal: Proposal, viewer: str = "") -> dict[str, Any]:
@@ -69,6 +101,7 @@ def expired(state: RunState, renewal: Proposal, viewer: str = "") -> dict[str, A
         "decided_at": old.decided_at,
         "deadline": None,
         "needs_you": False,
+        "waits": "",
         "editable": False,
         "renewable": True,
     }
@@ -80,11 +113,11 @@ def heading(proposal: Proposal) -> str:
     return text[:1].upper() + text[1:]
 
 
-def facts(state: RunState, proposal: Proposal) -> list[dict[str, str]]:
+def facts(state: RunState, proposal: Proposal) -> list[FactData]:
     """Its cost, the delay of the run's end, and whether it can be undone. `tone`: "" or "warn"."""
     effect = proposal.effect
     found = [_cost(state, effect)] if effect is not None else []
-    if effect is not None and effect.estimate is not None:
+    if effect is not None and effect.estimate is not None and proposal.evidence is None:  # a study's nodes have run
         known = "" if effect.estimate.known else " (a rough estimate)"
         found.append(("The run ends", card_model.later(effect.estimate.later) + known, ""))
     elif proposal.raises is not None:
@@ -114,7 +147,7 @@ def _undone(state: RunState, proposal: Proposal) -> str:
     return text if not outside else f"{text}, but not what {', '.join(outside[:3])} changes outside"
 
 
-def lost(state: RunState, proposal: Proposal) -> dict[str, Any] | None:
+def lost(state: RunState, proposal: Proposal) -> LostWork | None:
     """The work that it throws away: seconds of finished attempts, and since when others run, as theirs grow."""
     if proposal.effect is None or not proposal.effect.losses:
         return None
@@ -130,11 +163,11 @@ def lost(state: RunState, proposal: Proposal) -> dict[str, Any] | None:
     return {"seconds": seconds, "since": since, "nodes": [name for name, _ in proposal.effect.losses][:5]}
 
 
-def added(proposal: Proposal) -> dict[str, Any] | None:
+def added(proposal: Proposal) -> ParameterTable | None:
     """The changed nodes with their parameters, as Python literals, to be read and edited before a vote."""
     change = proposal.changeset
     signs = {"+": change.added, "~": change.changed, "−": change.removed}
-    rows, given = [], list[dict[str, str]]()
+    rows, given = list[ParameterRow](), list[dict[str, str]]()
     for sign, names in signs.items():
         for name in names:
             spec = change.nodes[name].new

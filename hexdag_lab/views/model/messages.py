@@ -10,6 +10,8 @@ from typing import Any, Literal, NotRequired
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
 from .page_data import AgentsPage, DraftsPage, NoRunYet, RunsPage, WorkersPage
+from .review_data import ReviewData
+from .study_data import ExperimentData, ExperimentRow, StudiesData, StudyHead
 
 # -- from the page
 
@@ -41,6 +43,23 @@ class GoMessage(TypedDict):
     past: NotRequired[float | None]
     compared: NotRequired[tuple[int, int]]
     sides: NotRequired[tuple[str, str]]
+    proposal: NotRequired[str]
+    study: NotRequired[str]
+
+
+class BoardRequest(TypedDict):
+    """A board is new or has missed a message, and needs its whole study. In a workbench it names the study."""
+
+    t: Literal["board"]
+    study: NotRequired[str]
+
+
+class ExperimentRequest(TypedDict):
+    """A board shows this experiment, with its diff against its parent or the baseline."""
+
+    t: Literal["experiment"]
+    id: str
+    against_baseline: NotRequired[bool]
 
 
 class ByeMessage(TypedDict):
@@ -177,6 +196,21 @@ class DoChoose(_Do):
     choice: int
 
 
+class DoStopStudy(_Do):
+    """End a study without a proposal."""
+
+    act: Literal["stop_study"]
+    study: str
+
+
+class DoProposeExperiment(_Do):
+    """End a study, and propose one of its experiments."""
+
+    act: Literal["propose_experiment"]
+    study: str
+    experiment: str
+
+
 DoMessage = (
     DoVote
     | DoVoteAll
@@ -193,8 +227,10 @@ DoMessage = (
     | DoChange
     | DoDrain
     | DoChoose
+    | DoStopStudy
+    | DoProposeExperiment
 )
-ToServer = HelloMessage | GraphRequest | GoMessage | ByeMessage | DoMessage
+ToServer = HelloMessage | GraphRequest | GoMessage | BoardRequest | ExperimentRequest | ByeMessage | DoMessage
 
 # -- to the page
 
@@ -268,6 +304,8 @@ class ShownParts(TypedDict, total=False):
     agents: AgentsPage | NoRunYet
     workers: WorkersPage
     drafts: DraftsPage
+    review: ReviewData
+    studies: StudiesData
 
 
 class ShowMessage(TypedDict):
@@ -275,6 +313,18 @@ class ShowMessage(TypedDict):
 
     t: Literal["show"]
     parts: ShownParts
+
+
+class BoardMessage(TypedDict):
+    """What has changed in a study. The message with `seq` 0 has all of it. `error` says why no more changes arrive."""
+
+    t: Literal["ledger"]
+    study: str
+    seq: int
+    rows: list[ExperimentRow]
+    error: str
+    head: NotRequired[StudyHead]
+    selected: NotRequired[ExperimentData]
 
 
 class DoneMessage(TypedDict):
@@ -291,4 +341,4 @@ class ThereMessage(TypedDict):
     t: Literal["there"]
 
 
-ToPage = GraphMessage | DeltaMessage | LabelsMessage | ShowMessage | DoneMessage | ThereMessage
+ToPage = GraphMessage | DeltaMessage | LabelsMessage | ShowMessage | BoardMessage | DoneMessage | ThereMessage

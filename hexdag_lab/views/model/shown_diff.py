@@ -12,6 +12,7 @@ from ...core.machine.explain.review import ObjectiveNote, new_code, objective_no
 from ...core.machine.proposals.signatures import origin
 from ...core.machine.state import RunState
 from ...core.votes.proposal import Proposal
+from .review_data import DiffData
 
 LONG = 2000  #: characters; a page gets a longer diff only once
 MOST_KEPT = 256
@@ -26,8 +27,8 @@ class ShownDiff(NamedTuple):
     unseen: tuple[str, ...]
     key: str
 
-    def as_data(self) -> dict[str, Any]:
-        """The fields that a page's component `Source` reads."""
+    def as_data(self) -> DiffData:
+        """The data of the component `Diff`."""
         return {"source": self.lines, "unseen": self.unseen, "source_key": self.key}
 
 

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from typing import NamedTuple
 
 from ...core.machine.explain.review import from_catalog, set_by_hand
 from ...core.machine.state import RunState
 from ...core.votes.policies.weights import Supermajority, count
-from ...core.votes.policy import Policy
 from ...core.votes.proposal import Proposal
 from ...core.votes.steer import End, Move
+from .needed import as_seen_by, leaves, needed_for
 from .shown_diff import review
 
 LOW, MIDDLE, HIGH = "low", "middle", "high"
@@ -38,21 +37,9 @@ def share(state: RunState, proposal: Proposal, viewer: str = "") -> Share | None
     return None
 
 
-def leaves(policy: Policy) -> Iterator[Policy]:
-    """The simple policies that a combined policy consists of."""
-    parts = getattr(policy, "parts", None)
-    if parts is None:
-        yield policy
-    for part in parts or ():
-        yield from leaves(part)
-
-
 def needed(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str, ...]:
-    """The voters whose ballots could still decide; the viewer comes first, as "you"."""
-    if proposal.terminal:
-        return ()
-    names = proposal.tally(state.policy, state.at, viewer).needs
-    return tuple(["you"] * (viewer in names) + [name for name in names if name != viewer])
+    """The voters whose yes it waits for; the viewer comes first, as "you"."""
+    return tuple(as_seen_by(needed_for(state, proposal, viewer).names, viewer))
 
 
 class Risk(NamedTuple):
@@ -68,6 +55,7 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
     reviewed = review(state, proposal)
     high = {
         "cancels the run": isinstance(proposal.steers, End),
+        "lets agents run code without a sandbox": proposal.opens is not None and proposal.opens.sandbox is None,
         "raises a limit": proposal.raises is not None,
         "has code or values that cannot be shown": reviewed.diff.unseen,
         "changes how the run is scored": reviewed.objective and reviewed.objective.warns,
@@ -77,12 +65,14 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
         "discards work": (effect and effect.losses) or (isinstance(proposal.steers, Move) and proposal.steers.restart),
     }
     middle = {
+        "lets agents run code in a sandbox": proposal.opens is not None,
         "moves a node": proposal.steers is not None,
         "runs new code": reviewed.new_code,
         "changes inputs": change.inputs,
         "removes existing nodes": change.removed,
         "changes existing nodes": change.changed or any(down not in change.added for _, down in change.edges),
         "runs nodes again, or restores their results": change.results,
+        "comes from a study": proposal.evidence is not None,
         "costs money": effect and effect.cost,
     }
     found = (

@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
-from ...core.base.errors import DagError, HexdagError
+from ...core.base.errors import DagError, HexdagError, Refused
 from ...core.dag.changeset import Changeset
 from ...core.replica.conflicts import Resolution
 from ...core.votes.agent import Role
 from ...core.votes.ballot import choice_of
-from ...lab import Lab, Run, SharedDraft
+from ...core.votes.study import parent_of
+from ...lab import Lab, Run, SharedDraft, Study
 from ...lab.proposal import Voted
 from ..model import messages, tally
 from ..model.drafts import SETTLED, offered
 from .editing import edited, literal
 
+_log = logging.getLogger(__name__)
 VERBS = ("pause", "resume", "cancel", "finish")
 DRAIN_TIMEOUT = 0.5  #: seconds to wait for a refusal; after that the drain continues in the background
 ACTIVE = ("RUNNING", "PAUSED")
@@ -166,6 +169,16 @@ def perform(user: UserSession, run: Run | None, message: messages.DoMessage) -> 
     return _ON_RUN[act](user, run, message)
 
 
+def outcome_of(user: UserSession, run: Run | None, message: messages.DoMessage) -> str:
+    """Perform an action, and return what to tell the user. It never raises, because a button waits for the answer."""
+    try:
+        return perform(user, run, message)
+    except Exception as error:
+        if not isinstance(error, (HexdagError, ValueError, TypeError, KeyError)):
+            _log.exception("an action failed: %s", message.get("act"))
+        return str(error) or type(error).__name__
+
+
 def _vote(user: UserSession, m: messages.DoVote) -> str:
     reason, seen = str(m.get("reason", "")), str(m.get("seen", ""))
     limit = None if m.get("most_lost") in (None, "") else float(m["most_lost"])
@@ -274,9 +287,26 @@ def _choose(user: UserSession, m: messages.DoChoose) -> str:
     return SETTLED
 
 
+def study_named(lab: Lab, id_: str) -> Study:
+    """Return a study by its id. Raises `Refused` if there is none."""
+    for study in lab.open_run(parent_of(id_)).studies:
+        if study.id == id_:
+            return study
+    raise Refused(f"there is no study {id_!r}", rule="unknown-study", fix="choose one on the page Studies")
+
+
+def _stop_study(user: UserSession, m: messages.DoStopStudy) -> str:
+    return user.act("stop a study", lambda by: study_named(user.lab, str(m["study"])).stop(by))
+
+
+def _propose_experiment(user: UserSession, m: messages.DoProposeExperiment) -> str:
+    study, experiment = str(m["study"]), str(m["experiment"])
+    return user.act("propose an experiment", lambda by: study_named(user.lab, study).propose(experiment, by=by))
+
+
 _ON_LAB: Mapping[str, Callable[[UserSession, Any], str]] = {
     "vote": _vote, "vote_all": _vote_all, "try": _try, "answer": _answer, "edit": _edit, "again": _again,
-    "drain": _drain, "choose": _choose,
+    "drain": _drain, "choose": _choose, "stop_study": _stop_study, "propose_experiment": _propose_experiment,
 }  # fmt: skip
 _ON_RUN: Mapping[str, Callable[[UserSession, Run, Any], str]] = {
     "steer": _steer, "retry": _retry, "rerun": _rerun, "stale": _stale, "revert": _revert, "set": _set_result,

@@ -5,7 +5,6 @@ The messages that it gets and sends are declared in model/messages.py.
 
 from __future__ import annotations
 
-import logging
 import secrets
 import threading
 import time
@@ -22,14 +21,15 @@ from ...lab.run_index import RunRow
 from ..model.messages import DoMessage, GoMessage, ShownParts, ToPage, ToServer
 from ..model.shown_diff import without_known
 from .lab_pages import LabPages
+from .review_pages import ReviewPages
 from .run_screen import PANES, RunScreen
 from .updates import Gone, Updates
-from .user_session import ACTIVE, Identity, UserSession, perform
+from .user_session import ACTIVE, Identity, UserSession, outcome_of
 
 AGAIN = 0.5  #: seconds between two attempts to open the run of a cell
 FIRST_WITHIN = 2.0  #: seconds that a page waits for its first messages
-_log = logging.getLogger(__name__)
-PAGES = ("Decide", "Run", "Runs", "Compare", "Agents", "Workers", "Drafts")
+PAGES = ("Decide", "Run", "Studies", "Runs", "Compare", "Agents", "Workers", "Drafts")
+REVIEW = "Review"  #: the page of one proposal, which the navigation does not list
 #: the pages of earlier releases, whose addresses people have kept
 FORMER = {"Inbox": "Decide", "Proposals": "Run", "Versions": "Run", "Events": "Run"}
 ORPHANED = (
@@ -50,6 +50,8 @@ class PageAddress(NamedTuple):
     run: str = ""
     page: str = ""
     node: str = ""
+    proposal: str = ""
+    study: str = ""
 
 
 START = PageAddress()
@@ -86,6 +88,7 @@ class Workbench:
         # not the run itself, which would stay in memory
         self._only: Callable[[], Run] | None = None if only is None else reopener(only)
         self._pages = LabPages(self.user)
+        self._reviews = ReviewPages(self.user, self._send)
         self._place = place._replace(page=FORMER.get(place.page, place.page))
         self._run: RunScreen | None = None
         self._rows: Sequence[RunRow] = ()
@@ -109,6 +112,8 @@ class Workbench:
                 self.updates.do(self._greet)
             case "go":
                 self.updates.do(partial(self._go, message.copy()))
+            case "board" | "experiment" if self._scope is None:
+                self.updates.do(partial(self._reviews.receive, message))
             case "bye":
                 self.updates.do(self._rest)
             case "do":  # in a thread of its own, because it may wait for a store or a leader
@@ -145,6 +150,7 @@ class Workbench:
         self.updates.stop()
 
     def _forget(self) -> None:
+        self._reviews.close_board()
         self._run = None  # now, and not when the garbage collector finds this screen
 
     def _send(self, message: ToPage) -> None:
@@ -154,6 +160,7 @@ class Workbench:
         """`known`: the key of what `first` has returned to the page, which may be that of an expired session."""
         self._greeted = True
         if known != self._key:
+            self._reviews.restart()
             self._shown, self._diffs, self._drawn = {}, set(), False
             if known is not None:  # it shows a graph of then
                 self.updates.do(self._greet)
@@ -189,6 +196,7 @@ class Workbench:
     def _rest(self) -> None:
         """Follow nothing until a screen says hello. Notebooks keep the widgets of all outputs that they ever had."""
         self._greeted, self._run, self._shown = False, None, {}
+        self._reviews.close_board()
         self.updates.follow(None)
         self._send({"t": "there"})
 
@@ -215,8 +223,11 @@ class Workbench:
         if self._only is None and run != self._place.run:
             self._open(run)
         if page != self._place.page:
-            self._place = self._place._replace(page=page if page in PAGES else "Run")
+            self._place = self._place._replace(page=page if page in (*PAGES, REVIEW) else "Run", proposal="", study="")
+            self._reviews.close_board()
             self._drawn = False  # it asks for the graph when it shows it again
+        proposal, study = message.get("proposal", self._place.proposal), message.get("study", self._place.study)
+        self._place = self._place._replace(proposal=str(proposal), study=str(study))
         if self._run is not None:
             for key in ("node", "group", "tab", "pane", "search", "past", "compared"):
                 if key in message:
@@ -235,13 +246,8 @@ class Workbench:
     def _act(self, message: DoMessage) -> None:
         """Execute an action of the user, and report its outcome."""
         run = None if self._run is None else self._run.run
-        try:
-            allowed = self._scope is None or message.get("act") in self._scope.actions
-            text = perform(self.user, run, message) if allowed else OUT_OF_SCOPE
-        except Exception as error:  # the button waits for an answer, whatever happens
-            text = str(error) or type(error).__name__
-            if not isinstance(error, (HexdagError, ValueError, TypeError, KeyError)):
-                _log.exception("an action failed: %s", message.get("act"))
+        allowed = self._scope is None or message.get("act") in self._scope.actions
+        text = outcome_of(self.user, run, message) if allowed else OUT_OF_SCOPE
         with suppress(Gone):
             self._send({"t": "done", "n": message.get("n", 0), "text": text})
             self.updates.do(self._refresh)
@@ -319,6 +325,10 @@ class Workbench:
         page, state = self._place.page, None if self._run is None else self._run.run.feed.state
         if page == "Decide":
             self._show(decide=self._pages.decide(self._rows))
+        elif page == REVIEW:
+            self._show(review=self._reviews.review(self._place.proposal))
+        elif page == "Studies":
+            self._show(studies=self._reviews.studies(self._place.study, self._place.run))
         elif page == "Runs":
             self._show(runs=self._pages.runs(self._rows))
         elif page == "Compare" and self._run is None:

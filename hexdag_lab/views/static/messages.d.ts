@@ -5,6 +5,8 @@ export type ToServer =
   | HelloMessage
   | GraphRequest
   | GoMessage
+  | BoardRequest
+  | ExperimentRequest
   | ByeMessage
   | DoVote
   | DoVoteAll
@@ -20,8 +22,11 @@ export type ToServer =
   | DoSet
   | DoChange
   | DoDrain
-  | DoChoose;
-export type ToPage = GraphMessage | DeltaMessage | LabelsMessage | ShowMessage | DoneMessage | ThereMessage;
+  | DoChoose
+  | DoStopStudy
+  | DoProposeExperiment;
+export type ToPage =
+  GraphMessage | DeltaMessage | LabelsMessage | ShowMessage | BoardMessage | DoneMessage | ThereMessage;
 
 /**
  * A screen is new, and needs everything. `known` is the key of the first messages, if its page had them.
@@ -59,6 +64,23 @@ export interface GoMessage {
    * @maxItems 2
    */
   sides?: [string, string];
+  proposal?: string;
+  study?: string;
+}
+/**
+ * A board is new or has missed a message, and needs its whole study. In a workbench it names the study.
+ */
+export interface BoardRequest {
+  t: "board";
+  study?: string;
+}
+/**
+ * A board shows this experiment, with its diff against its parent or the baseline.
+ */
+export interface ExperimentRequest {
+  t: "experiment";
+  id: string;
+  against_baseline?: boolean;
 }
 /**
  * A screen is gone, for example because its cell ran again.
@@ -222,6 +244,25 @@ export interface DoChoose {
   choice: number;
 }
 /**
+ * End a study without a proposal.
+ */
+export interface DoStopStudy {
+  t: "do";
+  n: number;
+  act: "stop_study";
+  study: string;
+}
+/**
+ * End a study, and propose one of its experiments.
+ */
+export interface DoProposeExperiment {
+  t: "do";
+  n: number;
+  act: "propose_experiment";
+  study: string;
+  experiment: string;
+}
+/**
  * The whole graph, as flat arrays with one entry for each node; `edges` has two node numbers for each edge.
  */
 export interface GraphMessage {
@@ -324,6 +365,8 @@ export interface ShownParts {
   agents?: AgentsPage | NoRunYet;
   workers?: WorkersPage;
   drafts?: DraftsPage;
+  review?: ReviewData;
+  studies?: StudiesData;
 }
 /**
  * All runs, the latest first.
@@ -468,6 +511,293 @@ export interface ConflictChoice {
 export interface DraftFailure {
   name: string;
   error: string;
+}
+/**
+ * The page *Review*. Without a card, `error` says why. `next` is a proposal that has taken its place.
+ */
+export interface ReviewData {
+  card: CardData | null;
+  error: string;
+  base: number;
+  steps: StepData[];
+  thread: RemarkData[];
+  next: string;
+}
+/**
+ * A proposal as one viewer may see it. Times are in unix seconds, and no text is markup.
+ *
+ * `waits` says who is needed ("Waits for you"), and `progress` is the rest of `tally`. `handover` says which of a
+ * study's results an approval takes over. Only a `live` card has buttons.
+ */
+export interface CardData {
+  source: string[] | null;
+  source_key: string;
+  unseen: string[];
+  id: string;
+  run: string;
+  title: string;
+  heading: string;
+  kind: string;
+  by: string;
+  at: number;
+  state: string;
+  reason: string;
+  why: string;
+  deadline: number | null;
+  settles: string;
+  risk: string;
+  risk_why: string;
+  evidence: EvidenceData | null;
+  handover: string;
+  terms: TermsData | null;
+  facts: FactData[];
+  lost: LostWork | null;
+  changes: string[];
+  objective: ObjectiveData | null;
+  routine: boolean;
+  renewable: boolean;
+  added: ParameterTable | null;
+  effect: string;
+  estimate: string;
+  outlook: string;
+  checks: CheckData[];
+  votes: string[];
+  ballots: BallotData[];
+  tally: string;
+  progress: string;
+  waits: string;
+  share: ShareData | null;
+  standing: string[];
+  whole: string;
+  seen: string;
+  in_reply_to: string;
+  thread: string[];
+  since: string[];
+  rivals: string[];
+  may_vote: boolean;
+  needs_you: boolean;
+  needs: string[];
+  decided_at: number | null;
+  decided_by: string;
+  version: number | null;
+  runs: string[];
+  tried: boolean;
+  editable: boolean;
+  live?: boolean;
+  receipt?: string;
+}
+/**
+ * What a study has measured. `why` explains the verdict "unchecked"; `doubts` weaken all of it.
+ */
+export interface EvidenceData {
+  study: string;
+  experiment: string;
+  best: "min" | "max";
+  objective: ScoreChange;
+  tried: number;
+  is_best: boolean;
+  holdout: ScoreChange | null;
+  holdout_uses: number;
+  interval: [number, number] | null;
+  verdict: "better" | "worse" | "unclear" | "unchecked";
+  why: string;
+  isolated: boolean;
+  doubts: string[];
+}
+/**
+ * A score of the baseline and of the proposed experiment.
+ */
+export interface ScoreChange {
+  name: string;
+  before: number;
+  after: number;
+}
+/**
+ * What approving a study's opening allows, and what the approver should know.
+ */
+export interface TermsData {
+  study: string;
+  allows: string[];
+  doubts: string[];
+}
+/**
+ * One consequence of an approval. `tone` is "" or "warn".
+ */
+export interface FactData {
+  label: string;
+  text: string;
+  tone: string;
+}
+/**
+ * The work that an approval discards: seconds of finished attempts, and since when the others have run.
+ */
+export interface LostWork {
+  seconds: number;
+  since: number[];
+  nodes: string[];
+}
+/**
+ * How a proposal touches the run's objective.
+ */
+export interface ObjectiveData {
+  text: string;
+  warns: boolean;
+}
+/**
+ * The changed nodes, of which `more` have no row.
+ */
+export interface ParameterTable {
+  columns: string[];
+  rows: ParameterRow[];
+  more: number;
+}
+/**
+ * A changed node with its parameters as Python literals.
+ */
+export interface ParameterRow {
+  node: string;
+  sign: string;
+  params: {
+    [k: string]: string;
+  };
+}
+/**
+ * A check before the vote.
+ */
+export interface CheckData {
+  ok: boolean;
+  text: string;
+}
+/**
+ * A ballot. `trust` is its weight, or null if it has none; `limits` are those of a yes.
+ */
+export interface BallotData {
+  voter: string;
+  person: boolean;
+  choice: string;
+  trust: number | null;
+  reason: string;
+  limits: string;
+}
+/**
+ * Shares of the weight, 0 to 1: for, against, and needed.
+ */
+export interface ShareData {
+  yes: number;
+  no: number;
+  needed: number;
+}
+/**
+ * An experiment on the way to the proposed one. `gain` is negative if it made the score worse.
+ */
+export interface StepData {
+  experiment: string;
+  by: string;
+  reason: string;
+  gain: number | null;
+}
+/**
+ * An earlier revision, or a request for changes to one.
+ */
+export interface RemarkData {
+  kind: "proposal" | "request";
+  proposal: string;
+  by: string;
+  text: string;
+  at: number;
+}
+/**
+ * The page *Studies*: all studies, the latest first, and the one shown. A new `key` means a new session.
+ */
+export interface StudiesData {
+  studies: string[];
+  study: string;
+  key: string;
+}
+/**
+ * What has changed in a study. The message with `seq` 0 has all of it. `error` says why no more changes arrive.
+ */
+export interface BoardMessage {
+  t: "ledger";
+  study: string;
+  seq: number;
+  rows: ExperimentRow[];
+  error: string;
+  head?: StudyHead;
+  selected?: ExperimentData;
+}
+/**
+ * An experiment in the ledger, with shortened texts. The baseline has the number 0.
+ */
+export interface ExperimentRow {
+  id: string;
+  number: number;
+  parent: string;
+  by: string;
+  reason: string;
+  state: "running" | "succeeded" | "failed";
+  score: number | null;
+  seconds: number;
+  error: string;
+}
+/**
+ * A study without its experiments. `why` says why it has ended or was not opened. Times are in unix seconds.
+ */
+export interface StudyHead {
+  id: string;
+  run: string;
+  version: number;
+  title: string;
+  status: "waiting" | "refused" | "open" | "proposing" | "ended";
+  why: string;
+  opening: string;
+  opener: string;
+  opened_at: number | null;
+  ended_at: number | null;
+  objective: string;
+  direction: "min" | "max";
+  baseline: number;
+  best: string;
+  most_experiments: number;
+  most_seconds: number;
+  may_change: string[];
+  terms: TermsData;
+  errors: string[];
+  proposal: string;
+  proposal_state: string;
+  may_stop: boolean;
+  may_propose: boolean;
+}
+/**
+ * The selected experiment, with its diff against the experiment `against`.
+ */
+export interface ExperimentData {
+  id: string;
+  against: string;
+  reason: string;
+  error: string;
+  traceback: string;
+  diff: DiffData;
+  outputs: OutputData[];
+}
+/**
+ * The lines of a unified diff, and a sentence for each part that it cannot show.
+ *
+ * `source` is null if the page has already received the lines under `source_key`.
+ */
+export interface DiffData {
+  source: string[] | null;
+  source_key: string;
+  unseen: string[];
+}
+/**
+ * A text or an image of a node. `image` is a data URL, and `text` then describes it.
+ */
+export interface OutputData {
+  node: string;
+  stream: string;
+  text: string;
+  image: string;
 }
 /**
  * The outcome of action `n`: a text for the user, which may be empty.

@@ -1,7 +1,8 @@
 // The style of all components, for whichever host draws them: the dashboard, a cell or a report.
 
 import PAGES from "./pages/pages.css";
-import SOURCE from "./source.css";
+import { REVIEW_STYLE } from "./review/styles.ts";
+import BOARD from "./study/board.css";
 import WORKBENCH from "./workbench/workbench.css";
 
-export const STYLES = [WORKBENCH, PAGES, SOURCE].join("\n");
+export const STYLES = [WORKBENCH, PAGES, REVIEW_STYLE, BOARD].join("\n");

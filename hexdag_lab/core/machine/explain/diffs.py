@@ -90,11 +90,11 @@ def versions_diff(
     return differ.result()
 
 
-def experiment_diff(state: RunState, id_: str, *, earlier: FunctionText | None = None) -> TextDiff:
-    """Return the diff of an experiment against its parent. `state` is that of its study."""
+def experiment_diff(state: RunState, id_: str, *, against: str = "", earlier: FunctionText | None = None) -> TextDiff:
+    """Return the diff of an experiment against another, by default its parent. `state` is that of its study."""
     experiments = study_of(state).experiments
     new = experiments[id_]
-    old = experiments[new.parent or id_]
+    old = experiments[against or new.parent or id_]
     one, two = state.dag.apply(old.change), state.dag.apply(new.change)
     differ = Differ((old.id, new.id), partial(_is_baselines, state), earlier, by_owner=False)
     differ.graph(one, Changeset.between(one, two))

@@ -31,7 +31,7 @@ THE_STUDY = "study"  #: the proposer, if people wrote all the experiments; they 
 
 def end_study(step: Step, m: ms.EndStudy) -> None:
     """Stop a study, and propose one of its experiments if that is asked for."""
-    if refused := _may_end(step.state, m.by):
+    if refused := may_end(step.state, m.by):
         return step.reply(refused)
     end_finished(step)
     study = study_of(step.state)
@@ -49,7 +49,8 @@ def end_study(step: Step, m: ms.EndStudy) -> None:
     return step.reply(True)
 
 
-def _may_end(state: RunState, by: str) -> NotAllowed | None:
+def may_end(state: RunState, by: str) -> NotAllowed | None:
+    """Return why somebody may not stop a study or propose from it; None if they may."""
     seat = state.seats.get(by)
     return None if seat is not None and seat.human and seat.role is Role.ORCHESTRATOR else barred(state, by)
 

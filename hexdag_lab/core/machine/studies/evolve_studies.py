@@ -87,7 +87,7 @@ def _experimenter_finished(study: StudyState, e: ev.ExperimenterFinished) -> Stu
 
 
 def _ended(study: StudyState, e: ev.StudyEnded) -> StudyState:
-    return study._replace(ended=e.why)
+    return study._replace(ended=e.why, ended_at=e.at)
 
 
 def _chosen(study: StudyState, e: ev.ExperimentChosen) -> StudyState:

@@ -18,7 +18,7 @@ class StudyState(NamedTuple):
     queue        those that have not ended, in the order in which they get workers
     evaluations  by key;  running  the key of each attempt in the pool, by its fence as text
     payers       the experiment for which each running evaluation was started
-    ended        why it takes no more experiments; empty while it is open
+    ended        why it takes no more experiments; empty while it is open;  ended_at  when, in unix seconds
     proposing    the experiment whose holdout is being computed;  proposed  (experiment, proposal), the latest last
     holdouts     how often it has computed the holdout
     errors       agent -> the last error of its `experiment` function;  gone  agents that have lost their seats
@@ -44,6 +44,7 @@ class StudyState(NamedTuple):
     errors: FrozenDict[str] = FrozenDict()
     gone: frozenset[str] = frozenset()
     finished: frozenset[str] = frozenset()
+    ended_at: float | None = None
 
     @property
     def deadline(self) -> float:

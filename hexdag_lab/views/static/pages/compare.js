@@ -1,11 +1,11 @@
 // The page Compare: what differs between two versions, runs or nodes.
 
 import { html } from "htm/preact";
-import { Changes } from "../workbench/card.js";
+import { Changes } from "../review/facts.tsx";
 import { Preview } from "../workbench/charts.js";
 import { short } from "../workbench/format.js";
 import { Empty } from "../workbench/parts.js";
-import { Source } from "../workbench/source.js";
+import { Diff } from "../review/diff.tsx";
 import { Table } from "./table.js";
 import { SideBySide } from "./versions.js";
 
@@ -81,7 +81,7 @@ function Found({ data: { one, two, names, metrics, params, previews, graph, pict
     html`<${Values} title="Parameters" head="parameter" names=${names} changes=${params} />`,
     hasDiff &&
       html`<h3>Diff</h3>
-        <${Source} of=${diff} />`,
+        <${Diff} of=${diff} />`,
     results.length > 0 && html`<h3>Results</h3>`,
     results.map((each) => html`<${Results} key=${each.node} ...${each} names=${names} />`),
     graph.length > 0 && html`<h3>Graph</h3>`,

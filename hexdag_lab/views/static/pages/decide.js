@@ -2,7 +2,8 @@
 
 import { html } from "htm/preact";
 import { useState } from "preact/hooks";
-import { Card, Question } from "../workbench/card.js";
+import { Card } from "../review/card.tsx";
+import { Question } from "../review/question.tsx";
 import { ago } from "../workbench/format.js";
 import { Empty } from "../workbench/parts.js";
 
@@ -33,7 +34,7 @@ export function Decide({ data: { questions, cards, alike, expired, decided }, ac
       card=${card}
       acts=${acts}
       ...${form}
-      open=${() => go({ page: "Run", run: card.run })}
+      open=${() => go({ page: "Review", proposal: card.id })}
     />`;
   // One list, so that a card which is decided keeps what it says.
   const list = [

@@ -3,7 +3,7 @@
 import { html } from "htm/preact";
 import { useState } from "preact/hooks";
 import { Chip, Empty } from "../workbench/parts.js";
-import { Source } from "../workbench/source.js";
+import { Diff } from "../review/diff.tsx";
 import { Table } from "./table.js";
 import { GraphPicture } from "./versions.js";
 
@@ -26,7 +26,7 @@ function Conflict({ conflict: { title, kind, text, sides, choices }, choose }) {
       ({ label, diff }) =>
         diff &&
         html`<h4>${label}</h4>
-          <${Source} of=${diff} />`,
+          <${Diff} of=${diff} />`,
     )}
     <p class="acts">
       ${choices.map(({ label }, k) => html`<button type="button" onClick=${() => choose(k)}>${label}</button>`)}

@@ -1,7 +1,7 @@
 // Pictures of graphs. The server draws them, as it does for saved notebooks, and escapes their text.
 
 import { html } from "htm/preact";
-import { Changes } from "../workbench/card.js";
+import { Changes } from "../review/facts.tsx";
 
 /** @typedef {{ number: number, about: string, svg: string }} VersionPicture */
 /** @typedef {{ sides: VersionPicture[], changes: string[] }} VersionPair */

@@ -7,10 +7,10 @@ import { Status } from "../pages/runs.js";
 import { Table } from "../pages/table.js";
 import { SideBySide } from "../pages/versions.js";
 import { STYLES } from "../styles.js";
-import { Card } from "../workbench/card.js";
+import { Card } from "../review/card.tsx";
 import { Preview } from "../workbench/charts.js";
 import { Empty, Failure, Lines } from "../workbench/parts.js";
-import { Source } from "../workbench/source.js";
+import { Diff } from "../review/diff.tsx";
 import { Timeline } from "../workbench/timeline.js";
 import { graphAfter, resultsAfter, timelineAt } from "./moment.js";
 import FRAME from "./report.css";
@@ -147,7 +147,7 @@ function Step({ step: { number, pair, diff } }) {
   const [opened, setOpened] = useState(false);
   return html`<details onToggle=${() => setOpened(true)}>
     <summary>v${number - 1} → v${number}</summary>
-    ${opened && [pair && html`<${SideBySide} pair=${pair} />`, html`<${Source} of=${withSource(diff)} />`]}
+    ${opened && [pair && html`<${SideBySide} pair=${pair} />`, html`<${Diff} of=${withSource(diff)} />`]}
   </details>`;
 }
 

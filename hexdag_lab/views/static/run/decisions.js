@@ -2,7 +2,7 @@
 
 import { html } from "htm/preact";
 import { useRef, useState } from "preact/hooks";
-import { Card } from "../workbench/card.js";
+import { Card } from "../review/card.tsx";
 
 /** @typedef {{ id: string, by: string, state: string }} Proposal */
 
@@ -37,14 +37,15 @@ function Listed({ cards, viewer, show }) {
   }`;
 }
 
-/** @param {{ cards: Proposal[], viewer: string, acts: (message: object) => Promise<string> }} props */
-export function Decisions({ cards, viewer, acts }) {
+/** @param {{ cards: Proposal[], viewer: string, acts: (message: object) => Promise<string>, review?: (id: string) => void }} props */
+export function Decisions({ cards, viewer, acts, review }) {
   const [pointed, setPointed] = useState(false);
   const order = useRef(/** @type {string[]} */ ([]));
   const shown = ordered(cards, order.current, pointed);
   order.current = shown.map((card) => card.id);
   /** @param {Proposal} card */
-  const show = (card) => html`<${Card} key=${card.id} card=${card} acts=${acts} folded />`;
+  const show = (card) =>
+    html`<${Card} key=${card.id} card=${card} acts=${acts} open=${review && (() => review(card.id))} folded />`;
   return html`<div onPointerEnter=${() => setPointed(true)} onPointerLeave=${() => setPointed(false)}>
     <${Listed} cards=${shown} viewer=${viewer} show=${show} />
   </div>`;

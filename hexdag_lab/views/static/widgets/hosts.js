@@ -73,3 +73,7 @@ export function render(host) {
 }
 
 export default { render };
+
+// For a page that carries the data itself.
+export { cards, diff } from "../review/mount.tsx";
+export { board } from "../study/mount.tsx";

@@ -4,6 +4,7 @@ import { html } from "htm/preact";
 import { useState } from "preact/hooks";
 import { Compare } from "../pages/compare.js";
 import { WaveList } from "../run/waves.js";
+import { Board } from "../study/board.tsx";
 import { NodePanel } from "../workbench/node.js";
 import { Empty } from "../workbench/parts.js";
 import { Graph, Header } from "../workbench/workbench.js";
@@ -44,5 +45,8 @@ function VersionDiff({ bench, parts }) {
   return html`<${Compare} data=${parts.compare} run=${parts.run} nav=${{ runs: [] }} go=${bench.go.bind(bench)} />`;
 }
 
+/** @param {Props} props */
+const StudyBoard = ({ bench }) => html`<${Board} channel=${bench} />`;
+
 /** @type {Record<string, (props: Props) => unknown>} */
-export const VIEWS = { Waves, NodeResult, VersionDiff };
+export const VIEWS = { Waves, NodeResult, VersionDiff, StudyBoard };

@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 import { SideBySide } from "../pages/versions.js";
 import { clock, short } from "./format.js";
 import { Empty, Failure, Lines, STATE_SIGNS, STATE_WORDS, Twice } from "./parts.js";
-import { Source } from "./source.js";
+import { Diff } from "../review/diff.tsx";
 import { Timeline } from "./timeline.js";
 
 export function Pane({ pane, run, node, go, acts, may }) {
@@ -43,7 +43,7 @@ function History({ pane, run, go, acts, may }) {
       ${may && v.number < run.version && html`<${Twice} label="Go back to it" again=${`Propose to go back to v${v.number}?`} act=${async () => say(await acts({ act: "revert", to: v.number }) || `Proposed: back to v${v.number}`)} />`}</div></td></tr>`)}
     ${pane.refused.map((p) => html`<tr key=${p.id} class="dim"><th scope="row">–</th><td data-head="time">${clock(p.at)}</td><td data-head="by">${p.by}</td><td data-head="change">${p.change}</td><td data-head="reason">${p.reason}</td><td data-head="outcome" colspan=${pane.objective ? 3 : 2}>${p.state}${p.why && `: ${p.why}`}</td></tr>`)}</tbody></table></div>
     ${said && html`<p role="status">${said}</p>`}
-    ${pane.diff && html`<h4>v${old} → v${young}</h4><${SideBySide} pair=${pane.diff} /><${Source} of=${pane.code} />`}
+    ${pane.diff && html`<h4>v${old} → v${young}</h4><${SideBySide} pair=${pane.diff} /><${Diff} of=${pane.code} />`}
     <h4>Events ${pane.events.length > 12 && html`<button type="button" class="link" onClick=${() => setAll(!all)}>${all ? "show fewer" : "show all"}</button>`}</h4>
     <ol class="events">${(all ? pane.events : pane.events.slice(0, 12)).map((event) => html`<li key=${event.seq}><button type="button" class="link" title="Look at this moment" onClick=${() => go({ past: event.at })}>${clock(event.at)}</button> ${event.text}</li>`)}</ol></div>`;
 }

@@ -12,16 +12,18 @@ import { Icon } from "../pages/icons.js";
 import { Agents, Workers } from "../pages/members.js";
 import { Moments } from "../pages/moments.js";
 import { Runs } from "../pages/runs.js";
+import { Question } from "../review/question.tsx";
+import { Review } from "../review/review.tsx";
+import { restoreSources, scrolledThrough } from "../review/sources.ts";
 import { Decisions, isOpen } from "../run/decisions.js";
+import { Studies } from "../study/studies.tsx";
 import { STYLES } from "../styles.js";
-import { Question } from "./card.js";
 import { duration } from "./format.js";
 import { GroupPanel, NodePanel } from "./node.js";
 import { Pane } from "./panes.js";
 import { Chip, Empty, NoRuns, Tabs, Twice } from "./parts.js";
-import { restoreSources, scrolledThrough } from "./source.js";
 
-const PAGES = ["Decide", "Run", "Runs", "Compare", "Agents", "Workers", "Drafts"]; // each has an icon in pages/icons.js
+const PAGES = ["Decide", "Run", "Studies", "Runs", "Compare", "Agents", "Workers", "Drafts"]; // each has an icon in pages/icons.js
 const SEARCH_AFTER = 250; // milliseconds after the last key until the server searches as well
 
 const sent = { model: null, count: 0, latest: [] };
@@ -39,12 +41,14 @@ export function say(model, ...messages) {
 // What the server has sent, and what it is told.
 class Bench {
   constructor(model, box) {
-    Object.assign(this, { model, box, parts: {}, changed: () => {}, graph: [], told: new Map(), count: 0, groupName: "", keys: true, sources: new Map() });
+    Object.assign(this, { model, box, parts: {}, changed: () => {}, graph: [], told: new Map(), count: 0, groupName: "", keys: true, sources: new Map(), boards: new Set() });
   }
 
   say(message) { say(this.model, message); }
 
   go(change) { this.say({ t: "go", ...change }); }
+
+  listen(hear) { this.boards.add(hear); return () => this.boards.delete(hear); }
 
   acts(message) {
     const n = ++this.count;
@@ -60,6 +64,8 @@ class Bench {
       this.changed();
     } else if (message.t === "there") {
       say(this.model, { t: "hello" }, { t: "graph" });
+    } else if (message.t === "ledger") {
+      for (const hear of this.boards) hear(message);
     } else if (message.t === "done") {
       this.told.get(message.n)?.(message.text);
       this.told.delete(message.n);
@@ -127,7 +133,7 @@ function Run({ bench, parts }) {
     <aside class=${open === "decisions" && waiting > 0 ? "first" : ""}><${Tabs} names=${names} open=${open} pick=${turn} label="Beside the graph" />
       <div class="side">${open === "node" ? (node ? html`<${NodePanel} node=${node} more=${more} tab=${bench.tab ?? "Result"} acts=${acts} may=${may}
           go=${(change) => { if (change.tab) bench.tab = change.tab; go(change); }} />` : html`<${GroupPanel} group=${group} name=${bench.groupName} go=${go} />`)
-        : html`${questions.map((asked) => html`<${Question} key=${asked.id + asked.seen} asked=${asked} acts=${acts} />`)}<${Decisions} cards=${decisions} viewer=${me.name} acts=${acts} />
+        : html`${questions.map((asked) => html`<${Question} key=${asked.id + asked.seen} asked=${asked} acts=${acts} />`)}<${Decisions} cards=${decisions} viewer=${me.name} acts=${acts} review=${me.cell ? undefined : (proposal) => go({ page: "Review", proposal })} />
           ${waiting === 0 && html`<${Empty}>Nothing waits for a decision. Select a node to see its result.<//>`}
           ${run.failures.length > 0 && html`<${Failed} failures=${run.failures} go=${go} />`}
           ${waiting > 0 && me.keys && html`<${Keys} bench=${bench} />`}`}</div></aside>
@@ -141,7 +147,7 @@ const Failed = ({ failures, go }) => html`<section class="failures"><h4>Failed</
   <button type="button" class="link bad" onClick=${() => go({ node: each.node, group: [] })}>✕ ${each.node}</button><br />${each.error}</p>`)}</section>`;
 
 const Keys = ({ bench }) => html`<label class="dim keys"><input type="checkbox" checked=${bench.keys} onChange=${(event) => { bench.keys = event.target.checked; }} />
-  keys: a approve, r reject, c ask for changes, j and k next and previous, Enter details</label>`;
+  keys: a approve, r reject, c ask for changes, j and k next and previous, Enter review</label>`;
 
 function App({ bench, View }) {
   const [, again] = useState(0);
@@ -160,11 +166,13 @@ function App({ bench, View }) {
   const pages = PAGES.filter((page) => page !== "Drafts" || nav?.drafts || place.page === "Drafts");
   const data = parts[place.page.toLowerCase()], loading = html`<main class="page"><${Empty}>Loading …<//></main>`;
   const shown = {
+    Review: () => (data.card && data.card.id !== place.proposal ? loading : html`<${Review} data=${data} acts=${acts} go=${go} pages=${me.pages} />`),
+    Studies: () => html`<${Studies} data=${data} channel=${bench} go=${go} />`,
     Decide: () => html`<${Decide} data=${data} acts=${acts} go=${go} />${data.cards.length > 0 && me.keys && html`<${Keys} bench=${bench} />`}`, Runs: () => html`<${Runs} data=${data} go=${go} />`,
     Compare: () => html`<${Compare} data=${data} run=${parts.run} nav=${nav} go=${go} />`, Agents: () => html`<${Agents} data=${data} />`,
     Workers: () => html`<${Workers} data=${data} acts=${acts} />`, Drafts: () => html`<${Drafts} data=${data} acts=${acts} />`,
   };
-  return html`<nav aria-label="Pages" hidden=${Boolean(me.pages)}>${pages.map((page) => html`<button type="button" key=${page} aria-current=${place.page === page ? "page" : undefined}
+  return html`<nav aria-label="Pages" hidden=${Boolean(me.pages)}>${pages.map((page) => html`<button type="button" key=${page} aria-current=${(place.page === "Review" ? "Decide" : place.page) === page ? "page" : undefined}
       aria-label=${page === "Decide" && nav?.waiting > 0 ? `${page}, ${nav.waiting} waiting` : page} onClick=${() => go({ page })}>
       <${Icon} name=${page} size=${20} />${page}${page === "Decide" && nav?.waiting > 0 && html`<b class="badge">${nav.waiting}</b>`}</button>`)}
       <small class="dim" title=${`Saved data survives ${me.survives}.`}>${me.who}</small></nav>
@@ -179,7 +187,7 @@ function pressed(event, root, bench) {
   const at = root.activeElement;
   if (!bench.keys || !bench.parts.me?.keys || event.ctrlKey || event.metaKey || event.altKey || event.defaultPrevented) return;
   if (at?.matches("input:not([type=checkbox]), select, textarea, canvas")) return;
-  const cards = [...root.querySelectorAll(".card[data-proposal]")], card = at?.closest(".card") ?? cards[0];
+  const cards = [...root.querySelectorAll(".card[data-proposal], .review[data-proposal]")], card = at?.closest(".card") ?? cards[0];
   const step = { j: 1, n: 1, k: -1, p: -1 }[event.key], choice = CHOICES[event.key];
   if (!card || (!step && !choice) || (event.key === "Enter" && at !== card)) return;
   event.preventDefault();

@@ -1,0 +1,132 @@
+"""A study as plain data for its board. Everything that an experiment has written or printed is untrusted."""
+
+from __future__ import annotations
+
+import re
+from base64 import b64encode
+from collections.abc import Iterable, Mapping
+from typing import Any, Literal
+
+from ...core.base.safe_text import ANSI, safe
+from ...core.machine.state import RunState
+from ...core.machine.studies.ending import may_end
+from ...core.machine.studies.opening import openings
+from ...core.machine.studies.state import StudyState
+from ...core.runs.experiment import BASELINE, ExperimentRecord
+from ...core.runs.run import NodeState
+from ...core.votes.proposal import ProposalState
+from . import wording
+from .evidence import terms_data
+from .study_data import ExperimentRow, OutputData, StudyHead
+
+LONGEST_CELL = 160  #: characters of a reason or an error in the ledger
+LONGEST_TEXT = 30_000  #: characters of one output, reason or traceback
+MOST_OUTPUT = 4_000_000  #: characters of all outputs of an experiment, with its images
+_BASE64 = re.compile(r"[A-Za-z0-9+/=\n]+")
+
+
+def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
+    """Return a study without its experiments. `run` is the state of its run, and `own` that of the study."""
+    opening, study = openings(run)[id_], own.study
+    terms = opening.opens
+    assert terms is not None
+    proposed = run.proposals.get(study.proposed[-1][1]) if study and study.proposed else None
+    stands = proposed is not None and (not proposed.terminal or proposed.state is ProposalState.APPLIED)
+    may = study is not None and bool(viewer) and may_end(own, viewer) is None and not study.proposing
+    is_person = viewer in own.seats and own.seats[viewer].human
+    is_open = study is not None and not study.ended
+    refused = opening.terminal and opening.state is not ProposalState.APPLIED
+    return {
+        "id": id_,
+        "run": run.run,
+        "version": terms.version,
+        "title": wording.clean(terms.goal, 200) or f"{'Lower' if terms.best == 'min' else 'Raise'} {terms.label}",
+        "status": "refused" if refused else _status(study),
+        "why": wording.clean(opening.why if refused else study.ended if study else "", 300),
+        "opening": opening.id,
+        "opener": wording.clean(opening.by, 40),
+        "opened_at": study.opened_at if study else None,
+        "ended_at": study.ended_at if study else None,
+        "objective": terms.label,
+        "direction": terms.best,
+        "baseline": terms.baseline.mean,
+        "best": study.best if study else BASELINE,
+        "most_experiments": terms.experiments,
+        "most_seconds": terms.seconds,
+        "may_change": terms.may_change,
+        "terms": terms_data(terms),
+        "errors": [wording.clean(f"{name}: {why}", 300) for name, why in study.errors.items()] if study else [],
+        "proposal": proposed.id if proposed else "",
+        "proposal_state": proposed.state.value if proposed else "",
+        "may_stop": may and is_open,
+        "may_propose": may and (is_open or is_person) and not stands and not run.finished,
+    }
+
+
+def _status(study: StudyState | None) -> Literal["waiting", "open", "proposing", "ended"]:
+    if study is None:
+        return "waiting"
+    return "proposing" if study.proposing else "ended" if study.ended else "open"
+
+
+def changed_rows(study: StudyState, before: StudyState | None) -> list[ExperimentRow]:
+    """Return the rows that differ from those of an earlier state, or all rows, in the order of submission."""
+    records: Iterable[ExperimentRecord | None] = (
+        study.experiments.values()
+        if before is None
+        else (record for _, record, _ in study.experiments.diff(before.experiments))
+    )
+    return sorted((_row(one) for one in records if one and not one.look), key=lambda row: row["number"])
+
+
+def _row(record: ExperimentRecord) -> ExperimentRow:
+    running = record.state is NodeState.RUNNING
+    return {
+        "id": record.id,
+        "number": 0 if record.id == BASELINE else int(record.id.removeprefix("e")),
+        "parent": record.parent,
+        "by": wording.clean(record.by, 40),
+        "reason": wording.clean(record.reason, LONGEST_CELL),
+        "state": "running" if running else "failed" if record.score is None else "succeeded",
+        "score": record.score,
+        "seconds": round(record.seconds, 3),
+        "error": "" if record.failure is None else wording.clean(str(record.failure), LONGEST_CELL),
+    }
+
+
+def long_text(text: str) -> str:
+    """Return an experiment's text with its lines, without control characters, and shortened in the middle."""
+    if len(text) > LONGEST_TEXT:
+        half = LONGEST_TEXT // 2
+        text = f"{text[:half]}\n… {len(text) - 2 * half:,} characters omitted\n{text[-half:]}"
+    return safe(ANSI.sub("", text))
+
+
+def outputs(displays: Iterable[tuple[str, Mapping[str, Any]]]) -> list[OutputData]:
+    """Return what nodes have printed and displayed. HTML and scripts are left out in favour of their plain text."""
+    found: list[OutputData] = []
+    room = MOST_OUTPUT
+    for node, item in displays:
+        data = item["data"] if isinstance(item.get("data"), dict) else {}
+        text = long_text(str(item.get("text", data.get("text/plain", "(an output without text)"))))
+        image = _image(data)
+        if len(image) > room:
+            image, text = "", f"{text}\n(the image is too large to show)"
+        room -= len(text) + len(image)
+        found.append(
+            {"node": node, "stream": "stderr" * (item.get("stream") == "stderr"), "text": text, "image": image}
+        )
+        if room < 0:
+            found.append({"node": node, "stream": "", "text": "… further output is omitted", "image": ""})
+            break
+    return found
+
+
+def _image(data: Mapping[str, Any]) -> str:
+    """A data URL for an `img` element, in which even SVG runs no script and loads nothing."""
+    for kind in ("image/png", "image/jpeg"):
+        if isinstance(content := data.get(kind), str) and _BASE64.fullmatch(content):
+            return f"data:{kind};base64,{''.join(content.split())}"
+    if isinstance(content := data.get("image/svg+xml"), str):
+        return f"data:image/svg+xml;base64,{b64encode(content.encode(errors='replace')).decode()}"
+    return ""

@@ -1,0 +1,50 @@
+"""A proposal at full length, for the page *Review*."""
+
+from __future__ import annotations
+
+from typing import cast
+
+from ...core.machine.explain.conversation import previous, thread
+from ...core.machine.state import RunState
+from ...core.votes.proposal import Proposal
+from . import wording
+from .decision import decision, expired
+from .evidence import steps_data
+from .review_data import CardData, RemarkData, ReviewData
+
+LONGEST_REMARK = 2000  #: characters; the card's full text has the rest
+
+
+def review_data(
+    state: RunState, proposal: Proposal, now: float, viewer: str = "", *, renewal: Proposal | None = None
+) -> ReviewData:
+    """Return the review of a proposal as `viewer` may see it. `renewal`: its copy, if it has expired and still fits."""
+    card = decision(state, proposal, now, viewer) if renewal is None else expired(state, renewal, viewer)
+    later = (other.id for other in state.proposals.values() if proposal.id in (other.in_reply_to, other.renews))
+    return {
+        "card": cast(CardData, card | {"live": True}),
+        "error": "",
+        "base": proposal.base,
+        "steps": [] if proposal.evidence is None else steps_data(proposal.evidence),
+        "thread": _thread(state, proposal, viewer),
+        "next": next(later, "") if proposal.terminal else "",
+    }
+
+
+def no_review(why: str) -> ReviewData:
+    """Return the page for a proposal that cannot be shown."""
+    return {"card": None, "error": why, "base": 0, "steps": [], "thread": [], "next": ""}
+
+
+def _thread(state: RunState, proposal: Proposal, viewer: str) -> list[RemarkData]:
+    earlier = previous(state, proposal)
+    return [
+        {
+            "kind": remark.kind,
+            "proposal": remark.proposal,
+            "by": wording.clean(remark.by, 40),
+            "text": wording.clean(remark.text, LONGEST_REMARK),
+            "at": remark.at,
+        }
+        for remark in (() if earlier is None else thread(state, earlier, viewer))
+    ]

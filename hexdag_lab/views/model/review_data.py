@@ -1,0 +1,206 @@
+"""The data that the card, the diff and the page *Review* draw. `make bundles` generates their TypeScript types."""
+
+# No `from __future__ import annotations`: TypedDict does not see `NotRequired` in a string.
+from collections.abc import Sequence
+from typing import Literal, NotRequired
+
+from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
+
+
+class DiffData(TypedDict):
+    """The lines of a unified diff, and a sentence for each part that it cannot show.
+
+    `source` is null if the page has already received the lines under `source_key`."""
+
+    source: Sequence[str] | None
+    source_key: str
+    unseen: Sequence[str]
+
+
+class ScoreChange(TypedDict):
+    """A score of the baseline and of the proposed experiment."""
+
+    name: str
+    before: float
+    after: float
+
+
+class EvidenceData(TypedDict):
+    """What a study has measured. `why` explains the verdict "unchecked"; `doubts` weaken all of it."""
+
+    study: str
+    experiment: str
+    best: Literal["min", "max"]
+    objective: ScoreChange
+    tried: int
+    is_best: bool
+    holdout: ScoreChange | None
+    holdout_uses: int
+    interval: tuple[float, float] | None
+    verdict: Literal["better", "worse", "unclear", "unchecked"]
+    why: str
+    isolated: bool
+    doubts: Sequence[str]
+
+
+class TermsData(TypedDict):
+    """What approving a study's opening allows, and what the approver should know."""
+
+    study: str
+    allows: Sequence[str]
+    doubts: Sequence[str]
+
+
+class BallotData(TypedDict):
+    """A ballot. `trust` is its weight, or null if it has none; `limits` are those of a yes."""
+
+    voter: str
+    person: bool
+    choice: str
+    trust: float | None
+    reason: str
+    limits: str
+
+
+class FactData(TypedDict):
+    """One consequence of an approval. `tone` is "" or "warn"."""
+
+    label: str
+    text: str
+    tone: str
+
+
+class LostWork(TypedDict):
+    """The work that an approval discards: seconds of finished attempts, and since when the others have run."""
+
+    seconds: float
+    since: Sequence[float]
+    nodes: Sequence[str]
+
+
+class ParameterRow(TypedDict):
+    """A changed node with its parameters as Python literals."""
+
+    node: str
+    sign: str
+    params: dict[str, str]
+
+
+class ParameterTable(TypedDict):
+    """The changed nodes, of which `more` have no row."""
+
+    columns: Sequence[str]
+    rows: Sequence[ParameterRow]
+    more: int
+
+
+class CheckData(TypedDict):
+    """A check before the vote."""
+
+    ok: bool
+    text: str
+
+
+class ObjectiveData(TypedDict):
+    """How a proposal touches the run's objective."""
+
+    text: str
+    warns: bool
+
+
+class ShareData(TypedDict):
+    """Shares of the weight, 0 to 1: for, against, and needed."""
+
+    yes: float
+    no: float
+    needed: float
+
+
+class CardData(DiffData):
+    """A proposal as one viewer may see it. Times are in unix seconds, and no text is markup.
+
+    `waits` says who is needed ("Waits for you"), and `progress` is the rest of `tally`. `handover` says which of a
+    study's results an approval takes over. Only a `live` card has buttons."""
+
+    id: str
+    run: str
+    title: str
+    heading: str
+    kind: str
+    by: str
+    at: float
+    state: str
+    reason: str
+    why: str
+    deadline: float | None
+    settles: str
+    risk: str
+    risk_why: str
+    evidence: EvidenceData | None
+    handover: str
+    terms: TermsData | None
+    facts: Sequence[FactData]
+    lost: LostWork | None
+    changes: Sequence[str]
+    objective: ObjectiveData | None
+    routine: bool
+    renewable: bool
+    added: ParameterTable | None
+    effect: str
+    estimate: str
+    outlook: str
+    checks: Sequence[CheckData]
+    votes: Sequence[str]
+    ballots: Sequence[BallotData]
+    tally: str
+    progress: str
+    waits: str
+    share: ShareData | None
+    standing: Sequence[str]
+    whole: str
+    seen: str
+    in_reply_to: str
+    thread: Sequence[str]
+    since: Sequence[str]
+    rivals: Sequence[str]
+    may_vote: bool
+    needs_you: bool
+    needs: Sequence[str]
+    decided_at: float | None
+    decided_by: str
+    version: int | None
+    runs: Sequence[str]
+    tried: bool
+    editable: bool
+    live: NotRequired[bool]
+    receipt: NotRequired[str]
+
+
+class StepData(TypedDict):
+    """An experiment on the way to the proposed one. `gain` is negative if it made the score worse."""
+
+    experiment: str
+    by: str
+    reason: str
+    gain: float | None
+
+
+class RemarkData(TypedDict):
+    """An earlier revision, or a request for changes to one."""
+
+    kind: Literal["proposal", "request"]
+    proposal: str
+    by: str
+    text: str
+    at: float
+
+
+class ReviewData(TypedDict):
+    """The page *Review*. Without a card, `error` says why. `next` is a proposal that has taken its place."""
+
+    card: CardData | None
+    error: str
+    base: int
+    steps: Sequence[StepData]
+    thread: Sequence[RemarkData]
+    next: str

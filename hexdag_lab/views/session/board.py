@@ -1,0 +1,137 @@
+"""`BoardSession`: the server's side of a study's board. It knows neither Panel nor widgets, and needs no workbench."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+
+from ...core.base.errors import HexdagError
+from ...core.machine.state import RunState
+from ...core.machine.studies.state import StudyState
+from ...core.runs.experiment import BASELINE, ExperimentRecord
+from ...core.votes.study import parent_of
+from ...lab import Study
+from ..model import board
+from ..model.messages import BoardMessage, DoMessage, ToPage, ToServer
+from ..model.shown_diff import shown
+from ..model.study_data import ExperimentData, StudyHead
+from .updates import Gone, Updates, Work
+from .user_session import UserSession, outcome_of
+
+
+class BoardSession:
+    """Sends a study to one board, first whole and then its changes. Its thread runs only while a board is shown.
+
+    Args:
+        user: Who looks at it.
+        study: The study.
+        send: Gets the messages for the board in static/study. It raises `Gone` if the page is closed.
+    """
+
+    def __init__(self, user: UserSession, study: Study, send: Callable[[ToPage], None]) -> None:
+        self._user, self._study, self._send = user, study, send
+        self._run = user.lab.open_run(parent_of(study.id))
+        self._updates: Updates | None = None
+        self._lock = threading.RLock()  # a stopped thread may still be sending when the next one starts
+        self._asked = False
+        self._seq = 0
+        self._head: StudyHead | None = None
+        self._sent: StudyState | None = None
+        self._error = ""
+        self._selected = ("", False)  # the experiment, and whether its diff is against the baseline
+        self._detailed: tuple[ExperimentRecord, bool] | None = None
+
+    def receive(self, message: ToServer) -> None:
+        """Take a message of the board, on any thread."""
+        match message["t"]:
+            case "hello":
+                self._do(self._hello)
+            case "board":
+                self._do(self._greet)
+            case "experiment":
+                self._do(partial(self._select, str(message["id"]), bool(message.get("against_baseline"))))
+            case "bye":
+                self.stop()
+                with suppress(Gone):
+                    self._send({"t": "there"})
+            case "do":  # in a thread of its own, because a proposal waits for the holdout
+                threading.Thread(target=self._act, args=(message.copy(),), name="hexdag-action", daemon=True).start()
+
+    def stop(self) -> None:
+        """End its thread. The next request of a board starts another one."""
+        updates, self._updates = self._updates, None
+        if updates is not None:
+            updates.stop()
+
+    def _do(self, work: Work) -> None:
+        self._updates = self._updates or Updates(lambda _: None, lambda _: self._look(), self._look)
+        self._updates.do(work)
+
+    def _hello(self) -> None:
+        """Answer the frame of a widget, which then draws the board."""
+        self._send({"t": "show", "parts": {"me": {"name": self._user.viewer, "cell": True}}})
+        if self._asked:  # another view of the same widget has left
+            self._greet()
+
+    def _act(self, message: DoMessage) -> None:
+        text = outcome_of(self._user, None, message)
+        with suppress(Gone):
+            self._send({"t": "done", "n": message.get("n", 0), "text": text})
+
+    def _greet(self) -> None:
+        with self._lock:
+            self._asked = True
+            self._seq, self._head, self._sent, self._detailed = 0, None, None, None
+            self._look()
+
+    def _select(self, id_: str, against_baseline: bool) -> None:
+        self._selected = id_, against_baseline
+        self._look()
+
+    def _look(self) -> None:
+        """Send what has changed. The study's events cause this, and so does a timer, for those of its run."""
+        with self._lock:
+            if (updates := self._updates) is None or not self._asked:
+                return
+            try:
+                feed = self._study.feed
+                if not updates.follows(feed):
+                    updates.follow(feed)
+                self._tell(feed.state, str(feed.broken or ""))
+            except HexdagError as error:  # for example because its lab is closed
+                self._tell(None, str(error))
+
+    def _tell(self, state: RunState | None, error: str) -> None:
+        viewer = self._user.viewer
+        message: BoardMessage = {"t": "ledger", "study": self._study.id, "seq": self._seq, "rows": [], "error": error}
+        head = self._head if state is None else board.head(self._run.feed.state, state, self._study.id, viewer)
+        if head is not None and head != self._head:
+            message["head"] = self._head = head
+        if state is not None and state.study is not None:
+            if (selected := self._details(state.study)) is not None:
+                message["selected"] = selected
+            message["rows"], self._sent = board.changed_rows(state.study, self._sent), state.study
+        if not self._seq or message["rows"] or "head" in message or "selected" in message or error != self._error:
+            self._seq, self._error = self._seq + 1, error
+            self._send(message)
+
+    def _details(self, study: StudyState) -> ExperimentData | None:
+        """The selected experiment; None if the board has it as it is."""
+        id_, against_baseline = self._selected
+        record = study.experiments.get(id_)
+        if record is None or record.look or self._detailed == (record, against_baseline):
+            return None
+        experiment, against = self._study.experiment(id_), BASELINE if against_baseline else record.parent
+        found: ExperimentData = {
+            "id": id_,
+            "against": against,
+            "reason": board.long_text(record.reason),
+            "error": board.long_text(experiment.error or ""),
+            "traceback": board.long_text(experiment.traceback),
+            "diff": shown(experiment.diff_against(against)).as_data(),
+            "outputs": board.outputs(experiment.displays()),
+        }
+        self._detailed = record, against_baseline
+        return found

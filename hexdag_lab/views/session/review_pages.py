@@ -1,0 +1,81 @@
+"""The pages *Review* and *Studies* of a workbench."""
+
+from __future__ import annotations
+
+import secrets
+import time
+from collections.abc import Callable
+from typing import cast
+
+from ...core.base.errors import HexdagError, StoreUnavailable
+from ...core.votes.study import parent_of
+from ...lab.lab import study_ids
+from ..model.messages import BoardRequest, ExperimentRequest, ToPage
+from ..model.review import no_review, review_data
+from ..model.review_data import ReviewData
+from ..model.study_data import StudiesData
+from .board import BoardSession
+from .expired import Renewals
+from .run_screen import receipt_of
+from .user_session import UserSession, study_named
+
+MOST_STUDIES = 200
+
+
+class ReviewPages:
+    """Makes the content of both pages, and keeps the session of the board that is shown."""
+
+    def __init__(self, user: UserSession, send: Callable[[ToPage], None]) -> None:
+        self._user, self._send = user, send
+        self._renewals = Renewals()
+        self._board: BoardSession | None = None
+        self._study = ""
+        self._key = secrets.token_hex(8)
+
+    def review(self, id_: str) -> ReviewData:
+        """Return the review of a proposal."""
+        run_id = id_.rpartition("/")[0]
+        if not run_id:
+            return no_review("This address names no proposal. Choose one on Decide.")
+        try:
+            run = self._user.lab.open_run(run_id)
+        except StoreUnavailable:
+            raise
+        except HexdagError as error:
+            return no_review(str(error))
+        state = run.feed.state
+        if (proposal := state.proposals.get(id_)) is None:
+            return no_review(f"The run {run_id} has no proposal {id_}.")
+        renewal = next((new for new in self._renewals.of_run(state) if new.renews == id_), None)
+        found = review_data(state, proposal, time.time(), self._user.viewer, renewal=renewal)
+        if (card := found["card"]) is not None and card["version"]:
+            card["receipt"] = receipt_of(run, cast(dict[str, object], card))
+        return found
+
+    def studies(self, id_: str, run_id: str) -> StudiesData:
+        """Return the studies of the lab. Without `id_`, the latest one of the run is shown, or else the latest."""
+        ids = study_ids(self._user.lab)[::-1][:MOST_STUDIES]
+        shown = id_ or next((one for one in ids if parent_of(one) == run_id), ids[0] if ids else "")
+        return {"studies": ids if shown in ("", *ids) else [shown, *ids], "study": shown, "key": self._key}
+
+    def receive(self, message: BoardRequest | ExperimentRequest) -> None:
+        """Take a message of the board."""
+        if message["t"] == "board" and (self._board is None or message.get("study") != self._study):
+            self.close_board()
+            self._study = str(message.get("study", ""))
+            try:
+                self._board = BoardSession(self._user, study_named(self._user.lab, self._study), self._send)
+            except HexdagError as error:
+                self._send({"t": "ledger", "study": self._study, "seq": 0, "rows": [], "error": str(error)})
+        if self._board is not None:
+            self._board.receive(message)
+
+    def close_board(self) -> None:
+        """Stop following the study that was shown."""
+        board, self._board = self._board, None
+        if board is not None:
+            board.stop()
+
+    def restart(self) -> None:
+        """Make a board that may have missed messages ask for its study again."""
+        self._key = secrets.token_hex(8)

@@ -1,0 +1,161 @@
+// The card of a proposal: what would be done, why, what it costs and loses, and the buttons that decide.
+// The dashboard, widgets, cells and JupyterLab's side bar use the same one.
+
+import { useState } from "preact/hooks";
+import type { CardData } from "../messages.d.ts";
+import type { Acts } from "../pages/actions.d.ts";
+import { ago, countdown } from "../workbench/format.js";
+import { Link, Said } from "./controls.tsx";
+import { Approve, Buttons, type Deciding, isDecided, Limit, mayProposeAgain } from "./deciding.tsx";
+import { Parameters, ProposeAgain, Reject, useDeciding } from "./deciding.tsx";
+import { Diff } from "./diff.tsx";
+import { Evidence, Terms } from "./evidence.tsx";
+import { Changes, Checks, Facts, Lost, Notes, Objective, outcomeOf, Since, Votes, Waits } from "./facts.tsx";
+
+export type CardProps = {
+  card: CardData;
+  acts: Acts;
+  /** The short form, for a list of all that waits. */
+  compact?: boolean;
+  /** Whether an expired proposal that can be renewed takes one line, like a decided one. */
+  folded?: boolean;
+  /** Opens the page Review, if the host has one. */
+  open?: () => void;
+};
+type FormProps = { card: CardData; deciding: Deciding; open: CardProps["open"] };
+
+export function Card({ card, acts, compact = false, folded = false, open }: CardProps) {
+  const deciding = useDeciding(card, acts);
+  const Form = isDecided(card) && (folded || !card.renewable) ? Decided : compact ? Compact : Whole;
+  return <Form card={card} deciding={deciding} open={open} />;
+}
+
+const named = (card: CardData) => ({
+  class: `hx-part card ${card.risk}${card.routine ? " routine" : ""}`,
+  "data-proposal": card.id,
+  tabIndex: -1,
+  "aria-label": `Proposal ${card.id}: ${card.heading}`,
+});
+
+const OfStudy = ({ card }: { card: CardData }) => (
+  <>
+    {card.evidence && <Evidence of={card.evidence} />}
+    {card.terms && <Terms of={card.terms} title="What an approval allows" />}
+  </>
+);
+
+/** The buttons stay in sight from the end of the diff on, or on a routine card from below the title. */
+function Whole({ card, deciding, open }: FormProps) {
+  return (
+    <article {...named(card)}>
+      <h3>{card.heading}</h3>
+      <div class="under">
+        <p class="dim about">
+          {card.by} · {ago(card.at)}
+          {countdown(card) && <b class="warn"> · {countdown(card)}</b>}
+          {card.renewable && " · expired"}
+          {open && [" · ", <Link act={open}>Review</Link>]}
+        </p>
+        <OfStudy card={card} />
+        <Notes texts={card.thread} tone="dim" />
+        <Since card={card} />
+        {card.reason && <blockquote>{card.reason}</blockquote>}
+        <Objective card={card} />
+        <Notes texts={card.standing} tone="warn" />
+        <Facts card={card} />
+        {card.added?.rows.length ? (
+          <Parameters card={card} deciding={deciding} table={card.added} />
+        ) : (
+          <Changes lines={card.changes} />
+        )}
+        <Diff of={card} />
+        <div class="after">
+          <Votes card={card} />
+          <Checks card={card} />
+          <Limit card={card} deciding={deciding} />
+          {card.live && (
+            <footer>
+              <Buttons card={card} deciding={deciding} />
+            </footer>
+          )}
+        </div>
+      </div>
+    </article>
+  );
+}
+
+/** A study's proposal leads to its review instead. It has no Approve here, because it shows no diff. */
+function Compact({ card, deciding, open }: FormProps) {
+  const leadsOn = Boolean(card.evidence && open);
+  return (
+    <article {...named(card)}>
+      <div class="compact">
+        <div class="what">
+          <h3>{card.heading}</h3>
+          <p class="dim">
+            {card.by}
+            {card.reason && `: “${card.reason}”`} · {card.run} <Waits card={card} />
+          </p>
+          <Objective card={card} />
+          <OfStudy card={card} />
+        </div>
+        <Facts card={card} />
+        <div class="body">
+          <Notes texts={card.thread} tone="dim" />
+          <Notes texts={card.standing} tone="warn" />
+          {!leadsOn && [<Since card={card} />, <Diff of={card} />]}
+        </div>
+        <div class="deciding">
+          <div class="buttons">
+            {card.live && !leadsOn && <Approve card={card} deciding={deciding} primary={card.risk === "low"} />}
+            {card.live && !leadsOn && <Reject deciding={deciding} />}
+            {open && (
+              <button type="button" class={leadsOn ? "leading" : ""} data-act="open" onClick={open}>
+                Review
+              </button>
+            )}
+          </div>
+          <p class="dim">{card.renewable ? `expired, proposed ${ago(card.at)}` : countdown(card)}</p>
+        </div>
+      </div>
+      <Said text={deciding.said} />
+    </article>
+  );
+}
+
+/** A decided proposal takes one line in its place. */
+function Decided({ card, deciding, open }: FormProps) {
+  const [opened, setOpened] = useState(false);
+  const mayRenew = card.renewable && card.may_vote;
+  return (
+    <details class="hx-part decided" data-proposal={card.id} onToggle={(event) => setOpened(event.currentTarget.open)}>
+      <summary>
+        <b class={card.state === "APPLIED" ? "ok" : "dim"}>{outcomeOf(card)}</b> <span>{card.heading}</span>
+        {card.receipt && <small class="dim"> {card.receipt}</small>}
+        <Said text={deciding.said} />
+      </summary>
+      <p class="dim">
+        {card.by} · {ago(card.at)}
+        {card.why && ` · ${card.why}`}
+        {open && opened && [" · ", <Link act={open}>Review</Link>]}
+      </p>
+      <OfStudy card={card} />
+      <Notes texts={card.thread} tone="dim" />
+      {opened && <Since card={card} />}
+      {card.reason && <blockquote>{card.reason}</blockquote>}
+      <Objective card={card} />
+      <Changes lines={card.changes} />
+      {opened && <Diff of={card} />}
+      <Votes card={card} />
+      {opened && card.live && mayRenew && (
+        <>
+          <p>
+            Work thrown away: <Lost card={card} />
+          </p>
+          <Approve card={card} deciding={deciding} />
+        </>
+      )}
+      {opened && card.live && !mayRenew && mayProposeAgain(card) && <ProposeAgain card={card} deciding={deciding} />}
+    </details>
+  );
+}

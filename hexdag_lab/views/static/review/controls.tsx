@@ -1,0 +1,61 @@
+// Small parts that the card, the diff and the board share.
+
+import { TriangleAlert } from "lucide-preact";
+import type { ComponentChildren } from "preact";
+
+type ChoiceProps<T> = { label: string; options: [T, string][]; value: T; pick: (value: T) => void };
+
+/** Buttons of which one is pressed. */
+export function Choice<T extends string>({ label, options, value, pick }: ChoiceProps<T>) {
+  return (
+    <div class="choice" role="group" aria-label={label}>
+      {options.map(([option, text]) => (
+        <button type="button" key={option} aria-pressed={option === value} onClick={() => pick(option)}>
+          {text}
+        </button>
+      ))}
+    </div>
+  );
+}
+
+export const Badge = ({ tone = "", children }: { tone?: string; children: ComponentChildren }) => (
+  <span class={`pill ${tone}`}>{children}</span>
+);
+
+export const Link = ({ act, children }: { act?: (() => void) | undefined; children: ComponentChildren }) =>
+  act ? (
+    <button type="button" class="link" onClick={act}>
+      {children}
+    </button>
+  ) : (
+    <span>{children}</span>
+  );
+
+/** The answer to an action that did not work. */
+export const Said = ({ text }: { text: string }) =>
+  text ? (
+    <p role="status" class="bad said">
+      {text}
+    </p>
+  ) : null;
+
+/** Warnings. One that starts with a label, such as "Not isolated:", has it in bold. */
+export function Doubts({ texts }: { texts: readonly string[] }) {
+  if (!texts.length) return null;
+  return (
+    <ul class="doubts">
+      {texts.map((text) => {
+        const label = /^[\w ]{1,20}:/.exec(text)?.[0] ?? "";
+        return (
+          <li key={text}>
+            <TriangleAlert size={15} aria-hidden="true" />
+            <span>
+              <b>{label}</b>
+              {text.slice(label.length)}
+            </span>
+          </li>
+        );
+      })}
+    </ul>
+  );
+}

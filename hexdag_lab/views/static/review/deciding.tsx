@@ -1,0 +1,170 @@
+// The buttons that decide on a proposal, and the edits that can go with them.
+
+import { useState } from "preact/hooks";
+import type { CardData, DoVote, ParameterTable } from "../messages.d.ts";
+import type { Acts } from "../pages/actions.d.ts";
+import { useClock } from "../workbench/parts.js";
+import { Said } from "./controls.tsx";
+import { useAction } from "./hooks.ts";
+
+export type Deciding = ReturnType<typeof useDeciding>;
+type Props = { card: CardData; deciding: Deciding };
+
+export const isDecided = (card: CardData) => !["DRAFT", "CHECKING", "OPEN", "APPROVED"].includes(card.state);
+export const mayProposeAgain = (card: CardData) => ["REJECTED", "EXPIRED", "WITHDRAWN"].includes(card.state);
+
+/** What the user has typed into a card, and the answer to her last action. It outlasts a change of the card's form. */
+export function useDeciding(card: CardData, acts: Acts) {
+  useClock(Boolean(card.live) && (card.deadline !== null || Boolean(card.lost?.since.length)));
+  const action = useAction(acts);
+  const [reason, setReason] = useState("");
+  const [limit, setLimit] = useState("");
+  const [left, setLeft] = useState<string[]>([]);
+  const [values, setValues] = useState<[node: string, key: string, text: string][]>([]);
+  const decide = (choice: DoVote["choice"]) => {
+    if (choice === "request_changes" && !reason.trim()) return action.say("Say in the text field what should change.");
+    const limits = choice === "approve" && limit !== "" ? { most_lost: limit } : {};
+    const { id: proposal, seen, renewable: renew } = card;
+    return action.send({ act: "vote", proposal, choice, reason, seen, renew, ...limits });
+  };
+  const proposeEdit = () => {
+    const kept = (card.added?.rows ?? []).map(({ node }) => node).filter((node) => !left.includes(node));
+    return action.send({ act: "edit", proposal: card.id, reason, kept, values });
+  };
+  return { ...action, reason, setReason, limit, setLimit, left, setLeft, values, setValues, decide, proposeEdit };
+}
+
+/** A button that says yes needs the diff. */
+export function Approve({ card, deciding, primary = true }: Props & { primary?: boolean }) {
+  const edited = deciding.left.length > 0 || deciding.values.length > 0;
+  return (
+    <button
+      type="button"
+      class={primary ? "primary" : ""}
+      data-act="approve"
+      disabled={deciding.busy || !card.source}
+      onClick={() => (edited ? deciding.proposeEdit() : deciding.decide("approve"))}
+    >
+      {edited ? "Propose this edit" : card.renewable ? "Renew and approve" : "Approve"}
+    </button>
+  );
+}
+
+export const Reject = ({ deciding }: Pick<Props, "deciding">) => (
+  <button type="button" data-act="reject" disabled={deciding.busy} onClick={() => deciding.decide("reject")}>
+    Reject
+  </button>
+);
+
+export const ProposeAgain = ({ card, deciding }: Props) => (
+  <button
+    type="button"
+    disabled={deciding.busy || !card.source}
+    onClick={() => deciding.send({ act: "again", proposal: card.id })}
+  >
+    Propose again
+  </button>
+);
+
+/** The field for a reason, and all buttons of an open proposal. */
+export function Buttons({ card, deciding }: Props) {
+  const { busy, decide, send } = deciding;
+  return (
+    <>
+      <input
+        class="reason"
+        placeholder={`reason (goes to ${card.by})`}
+        aria-label="Reason"
+        value={deciding.reason}
+        onInput={(event) => deciding.setReason(event.currentTarget.value)}
+      />
+      <Approve card={card} deciding={deciding} />
+      <Reject deciding={deciding} />
+      <button type="button" data-act="request_changes" disabled={busy} onClick={() => decide("request_changes")}>
+        Ask for changes
+      </button>
+      {card.needs_you && card.runs.length > 0 && !card.tried && !card.evidence && (
+        <button
+          type="button"
+          disabled={busy || !card.source}
+          title="Run the proposed nodes once before you decide; the results are used if it is approved"
+          onClick={() => send({ act: "try", proposal: card.id, seen: card.seen })}
+        >
+          Try it
+        </button>
+      )}
+      <Said text={deciding.said} />
+    </>
+  );
+}
+
+/** A limit for a yes on the work that it discards. */
+export const Limit = ({ card, deciding }: Props) =>
+  card.live && card.lost && !card.evidence ? (
+    <label class="limit dim">
+      Approve only if at most{" "}
+      <input
+        type="number"
+        min="0"
+        value={deciding.limit}
+        onInput={(event) => deciding.setLimit(event.currentTarget.value)}
+      />{" "}
+      s of work are thrown away
+    </label>
+  ) : null;
+
+/** The changed nodes with their parameters, to be edited before a vote. */
+export function Parameters({ card, deciding, table }: Props & { table: ParameterTable }) {
+  const { left, setLeft, values, setValues } = deciding;
+  const mayEdit = card.live && card.editable;
+  const field = (node: string, key: string, was: string) => {
+    const others = values.filter((value) => value[0] !== node || value[1] !== key);
+    const change = (text: string) => setValues(text === was ? others : [...others, [node, key, text]]);
+    return (
+      <input
+        aria-label={`${node}: ${key}`}
+        value={values.find((value) => !others.includes(value))?.[2] ?? was}
+        size={6}
+        onInput={(event) => change(event.currentTarget.value)}
+      />
+    );
+  };
+  const keep = (node: string, on: boolean) => setLeft(on ? left.filter((name) => name !== node) : [...left, node]);
+  return (
+    <div class="parameters" tabIndex={0}>
+      <table>
+        <caption>What it changes {mayEdit && <small class="dim">untick or edit before you approve</small>}</caption>
+        <thead>
+          <tr>
+            {["node", ...table.columns].map((name) => (
+              <th scope="col">{name}</th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {table.rows.map(({ node, sign, params }) => (
+            <tr key={node}>
+              <th scope="row">
+                <label>
+                  {mayEdit && (
+                    <input
+                      type="checkbox"
+                      checked={!left.includes(node)}
+                      onChange={(event) => keep(node, event.currentTarget.checked)}
+                    />
+                  )}{" "}
+                  {sign} {node}
+                </label>
+              </th>
+              {table.columns.map((key) => {
+                const value = params[key];
+                return <td>{value !== undefined && mayEdit ? field(node, key, value) : value}</td>;
+              })}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      {table.more > 0 && <p class="dim">and {table.more} more</p>}
+    </div>
+  );
+}

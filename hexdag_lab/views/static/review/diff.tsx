@@ -1,0 +1,142 @@
+// A diff, split or unified. It is whole and in the flow of the page: nothing is folded, cut or scrolled sideways.
+
+import type { ComponentChildren } from "preact";
+import { useMemo, useRef, useState } from "preact/hooks";
+import type { DiffData } from "../messages.d.ts";
+import { Choice } from "./controls.tsx";
+import { useSeen, useSize } from "./hooks.ts";
+import { counted } from "./numbers.ts";
+import { changedWords, type Hunk, type Line, rowsOf, type Section, sectionsOf } from "./patch.ts";
+import { tokensOf } from "./syntax.ts";
+
+type Layout = "split" | "unified";
+type Row = (Line | undefined)[];
+
+const LONG = 60; // lines; a longer diff has a button that skips it
+const CHUNK = 40; // rows that are highlighted together, when they come into sight
+const SPLIT_POSSIBLE = 640; // pixels
+const SPLIT_BY_DEFAULT = 900;
+const KINDS = { "+": "added", "-": "removed", " ": "same" };
+
+export function Diff({ of: { source, unseen } }: { of: Pick<DiffData, "source" | "unseen"> }) {
+  const box = useRef<HTMLDivElement>(null);
+  const width = useSize(box)?.width;
+  const [chosen, choose] = useState<Layout>();
+  const text = useMemo(() => source?.join("\n"), [source]); // updates of a card bring equal lines in a new array
+  const sections = useMemo(() => sectionsOf(source ?? []), [text]);
+  const maySplit = (width ?? 0) >= SPLIT_POSSIBLE && sections.some(hasTwoSides);
+  const layout = maySplit ? (chosen ?? ((width ?? 0) >= SPLIT_BY_DEFAULT ? "split" : "unified")) : "unified";
+  const drawn = useMemo(
+    () => width !== undefined && sections.map((section, k) => <File key={k} section={section} layout={layout} />),
+    [sections, layout, width === undefined],
+  );
+  const isLong = source !== null && source.length > LONG;
+  const skip = () =>
+    [...(box.current?.querySelectorAll(".diff-row") ?? [])].at(-1)?.scrollIntoView({ block: "center" });
+  return (
+    <div class="hx-part diff" ref={box} role="group" aria-label="Diff">
+      {source === null && (
+        <p class="bad" role="alert">
+          The diff has not arrived. Reload the page.
+        </p>
+      )}
+      {(maySplit || isLong) && (
+        <div class="diff-bar">
+          <span class="dim">
+            {sections
+              .slice(0, 5)
+              .map(({ name }) => name)
+              .join(", ")}
+            {sections.length > 5 && ` and ${sections.length - 5} more`}
+          </span>
+          {isLong && (
+            <button type="button" class="link" onClick={skip}>
+              {counted(source.length, "line")}: go to the end
+            </button>
+          )}
+          {maySplit && <Choice<Layout> label="Layout of the diff" options={LAYOUTS} value={layout} pick={choose} />}
+        </div>
+      )}
+      {drawn}
+      {unseen.map((sentence) => (
+        <p class="bad unseen" key={sentence}>
+          {sentence}
+        </p>
+      ))}
+    </div>
+  );
+}
+
+const LAYOUTS: [Layout, string][] = [
+  ["split", "Split"],
+  ["unified", "Unified"],
+];
+
+const hasTwoSides = ({ sides }: Section) => sides.every(Boolean);
+
+function File({ section, layout }: { section: Section; layout: Layout }) {
+  const { name, sides, hunks, added, removed } = section;
+  const split = layout === "split" && hasTwoSides(section);
+  return (
+    <div class={`diff-file ${split ? "split" : "unified"}`}>
+      <div class="diff-head">
+        <b>{name}</b>
+        {added > 0 && <span class="ok">+{added}</span>}
+        {removed > 0 && <span class="bad">−{removed}</span>}
+        <span class="dim">{hasTwoSides(section) ? sides.join(" → ") : sides[0] ? "removed" : sides[1] && "new"}</span>
+      </div>
+      {hunks.map((hunk, k) => {
+        const paired = rowsOf(hunk.lines); // both layouts need the partners
+        const rows: Row[] = split ? paired : hunk.lines.map((line) => [line]);
+        const chunks = Array.from({ length: Math.ceil(rows.length / CHUNK) }, (_, n) => n * CHUNK);
+        return [
+          hunk.skipped > 0 && <div class="diff-gap">{counted(hunk.skipped, "unchanged line")}</div>,
+          chunks.map((start) => <Chunk key={`${k} ${start}`} rows={rows.slice(start, start + CHUNK)} hunk={hunk} />),
+        ];
+      })}
+    </div>
+  );
+}
+
+function Chunk({ rows, hunk }: { rows: Row[]; hunk: Hunk }) {
+  const box = useRef<HTMLDivElement>(null);
+  const seen = useSeen(box);
+  return (
+    <div ref={box}>
+      {rows.map((row) => (
+        <div class="diff-row">
+          {row.map((line, side) =>
+            line ? (
+              <div
+                class={`diff-line ${KINDS[line.sign]}`}
+                data-number={row.length === 2 && side === 0 ? line.before : (line.after ?? line.before)}
+              >
+                <i>{line.sign}</i>
+                <code style={{ "--indent": indentOf(line) }}>{seen ? coloured(line, hunk) : line.text}</code>
+              </div>
+            ) : (
+              <div class="diff-line none" />
+            ),
+          )}
+        </div>
+      ))}
+    </div>
+  );
+}
+
+/** The further rows of a wrapped line start to the right of its first word. */
+const indentOf = ({ text }: Line) => `${Math.min(12, Math.max(0, text.search(/\S/))) + 2}ch`;
+
+/** The text of a line, cut wherever its colour or its mark changes. */
+function coloured(line: Line, hunk: Hunk): ComponentChildren {
+  const tokens = tokensOf(line, hunk);
+  const marks = changedWords(line);
+  const edges = new Set([0, line.text.length, ...marks.flat(), ...tokens.flatMap(({ span }) => span)]);
+  const cuts = [...edges].sort((a, b) => a - b);
+  return cuts.slice(0, -1).map((start, k) => {
+    const text = line.text.slice(start, cuts[k + 1]);
+    const kind = tokens.find(({ span }) => span[0] <= start && start < span[1])?.kind;
+    if (marks.some(([from, to]) => from <= start && start < to)) return <mark>{text}</mark>;
+    return kind ? <span class={`py-${kind}`}>{text}</span> : text;
+  });
+}

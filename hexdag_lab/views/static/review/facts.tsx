@@ -1,0 +1,172 @@
+// The parts of a proposal that the card and the page Review both show.
+
+import { Bot, User } from "lucide-preact";
+import type { BallotData, CardData } from "../messages.d.ts";
+import { duration, now } from "../workbench/format.js";
+import { Badge } from "./controls.tsx";
+import { Diff } from "./diff.tsx";
+import { counted } from "./numbers.ts";
+
+type Props = { card: CardData };
+
+const TONES: Record<string, string> = { "+": "ok", "-": "bad", "~": "warn" };
+const OUTCOMES: Record<string, string> = {
+  APPLIED: "✓ Applied",
+  REJECTED: "✕ Rejected",
+  EXPIRED: "✕ Refused: no decision in time",
+  WITHDRAWN: "– Withdrawn",
+  CONFLICTED: "✕ In conflict with another change",
+  SUPERSEDED: "– Superseded",
+  APPROVED: "✓ Approved",
+};
+const CHOICES: Record<string, [words: string, tone: string]> = {
+  approve: ["✓ approves", "ok"],
+  reject: ["✕ rejects", "bad"],
+  request_changes: ["asks for changes", "warn"],
+  abstain: ["abstains", "dim"],
+  absent: ["did not answer", "dim"],
+  sealed: ["has voted (sealed)", "dim"],
+};
+
+/** "✓ Applied by dana". */
+export function outcomeOf({ state, decided_by: by }: CardData): string {
+  return (OUTCOMES[state] ?? "Open") + (by && by !== "checks" && state !== "EXPIRED" ? ` by ${by}` : "");
+}
+
+export const Waits = ({ card }: Props) =>
+  card.waits ? <Badge tone={card.needs_you ? "warn" : ""}>{card.waits}</Badge> : null;
+
+/** The work that an approval throws away. That of running nodes grows. */
+export function Lost({ card: { lost, live } }: Props) {
+  if (!lost) return <span>none</span>;
+  const seconds = lost.since.reduce((sum, at) => sum + Math.max(0, now() - at), lost.seconds);
+  const grows = live && lost.since.length > 0;
+  return (
+    <>
+      <b class={grows || seconds >= 1 ? "bad" : ""}>
+        {duration(seconds)}
+        {grows && ", growing"}
+      </b>{" "}
+      <span class="dim">{lost.nodes.join(", ")}</span>
+    </>
+  );
+}
+
+/** What an approval costs and loses. A study's opening changes nothing of the run. */
+export const Facts = ({ card }: Props) =>
+  card.terms ? null : (
+    <div class="effects">
+      {card.handover && <p>{card.handover}</p>}
+      <dl class="consequences">
+        <div>
+          <dt>Work thrown away</dt>
+          <dd>
+            <Lost card={card} />
+          </dd>
+        </div>
+        {card.facts.map(({ label, text, tone }) => (
+          <div key={label}>
+            <dt>{label}</dt>
+            <dd class={tone}>{text}</dd>
+          </div>
+        ))}
+      </dl>
+    </div>
+  );
+
+/** Evidence says more than that the objective scores a change, so then only a warning is shown. */
+export const Objective = ({ card: { objective, evidence } }: Props) =>
+  objective && (objective.warns || !evidence) ? (
+    <p class={objective.warns ? "bad objective" : "dim"}>{objective.text}</p>
+  ) : null;
+
+export const Notes = ({ texts, tone }: { texts: readonly string[]; tone: string }) => (
+  <>
+    {texts.map((text) => (
+      <p class={tone}>{text}</p>
+    ))}
+  </>
+);
+
+export const Since = ({ card }: Props) =>
+  card.since.length ? (
+    <details>
+      <summary>Changes since the last revision</summary>
+      <Diff of={{ source: card.since, unseen: [] }} />
+    </details>
+  ) : null;
+
+/** Lines such as "+ fit (depth=3)". */
+export const Changes = ({ lines }: { lines: readonly string[] }) =>
+  lines.length ? (
+    <pre class="hx-part changes" tabIndex={0}>
+      {lines.map((line) => (
+        <div class={TONES[line.charAt(0)] ?? ""}>{line}</div>
+      ))}
+    </pre>
+  ) : null;
+
+export function Votes({ card }: Props) {
+  const { share } = card;
+  return (
+    <div class="votes">
+      {card.ballots.map((ballot) => (
+        <Vote key={ballot.voter} of={ballot} />
+      ))}
+      <p class="dim">
+        <Waits card={card} /> {card.progress}
+      </p>
+      {share && !card.decided_at && (
+        <div
+          class="tally"
+          role="img"
+          aria-label={`${share.yes.toFixed(2)} for, ${share.no.toFixed(2)} against, ${share.needed.toFixed(2)} needed`}
+        >
+          <i class="yes" style={{ width: `${share.yes * 100}%` }} />
+          <i class="no" style={{ width: `${share.no * 100}%` }} />
+          <i class="tick" style={{ left: `${share.needed * 100}%` }} />
+        </div>
+      )}
+    </div>
+  );
+}
+
+function Vote({ of: { voter, person, choice, trust, reason, limits } }: { of: BallotData }) {
+  const [words, tone] = CHOICES[choice] ?? [choice, "dim"];
+  const Icon = person ? User : Bot;
+  return (
+    <div class="vote">
+      <Icon size={16} role="img" aria-label={person ? "person" : "agent"} />
+      <span>
+        <b>{voter}</b> <span class={tone}>{words}</span>
+        {limits && <span class="dim">, {limits}</span>}
+      </span>
+      <span class="dim">{trust !== null ? `trust ${trust.toFixed(2)}` : person ? "" : "advice"}</span>
+      {reason && <p>{reason}</p>}
+    </div>
+  );
+}
+
+/** The checks, and the texts that had to be shortened. */
+export function Checks({ card: { checks, whole } }: Props) {
+  const passed = checks.filter(({ ok }) => ok).map(({ text }) => `✓ ${text}`);
+  return (
+    <>
+      <Notes texts={checks.filter(({ ok }) => !ok).map(({ text }) => `✕ ${text}`)} tone="bad" />
+      {passed.length > 0 && (
+        <details>
+          <summary>✓ {counted(passed.length, "check")} passed</summary>
+          <Notes texts={passed} tone="" />
+        </details>
+      )}
+      {whole && (
+        <details>
+          <summary>Show full text ({counted(whole.length, "character")})</summary>
+          <pre class="whole" tabIndex={0}>
+            {whole}
+          </pre>
+        </details>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,52 @@
+// Hooks that the card, the diff and the board share.
+
+import type { RefObject } from "preact";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
+import type { Acts } from "../pages/actions.d.ts";
+
+/** Returns a function that sends an action, whether one is on its way, and the answer to the last. */
+export function useAction(acts: Acts) {
+  const [said, say] = useState("");
+  const [busy, setBusy] = useState(false);
+  const send = async (action: Parameters<Acts>[0]) => {
+    setBusy(true);
+    try {
+      const answer = await acts(action);
+      say(answer);
+      return answer;
+    } finally {
+      setBusy(false);
+    }
+  };
+  return { said, say, busy, send };
+}
+
+/** Returns the size of an element; undefined before it is first measured. */
+export function useSize(ref: RefObject<Element>): { width: number; height: number } | undefined {
+  const [size, setSize] = useState<{ width: number; height: number }>();
+  useLayoutEffect(() => {
+    const element = ref.current;
+    if (!element) return undefined;
+    const measure = () => {
+      const { clientWidth: width, clientHeight: height } = element;
+      setSize((old) => (old?.width === width && old.height === height ? old : { width, height }));
+    };
+    const observer = new ResizeObserver(measure);
+    observer.observe(element);
+    measure();
+    return () => observer.disconnect();
+  }, []);
+  return size;
+}
+
+/** Returns whether an element has been in sight. */
+export function useSeen(ref: RefObject<Element>, from = false): boolean {
+  const [seen, setSeen] = useState(from);
+  useEffect(() => {
+    if (seen || !ref.current) return undefined;
+    const observer = new IntersectionObserver((entries) => entries.some((one) => one.isIntersecting) && setSeen(true));
+    observer.observe(ref.current);
+    return () => observer.disconnect();
+  }, [seen]);
+  return seen;
+}

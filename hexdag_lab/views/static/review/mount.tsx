@@ -1,0 +1,61 @@
+// Draws the diff and the cards into an element of any host, as often on a page as it likes.
+//
+// Each stands in a shadow root of its own. It is light or dark like the background behind it, and a host can set
+// --hexdag-ink, --hexdag-paper and the other variables of base.css.
+
+import { type ComponentChild, render } from "preact";
+import { isDark } from "../graph/theme.js";
+import type { CardData, DiffData } from "../messages.d.ts";
+import type { Acts } from "../pages/actions.d.ts";
+import { Card, type CardProps } from "./card.tsx";
+import { Diff } from "./diff.tsx";
+import { type Asked, Question } from "./question.tsx";
+import { CARD_STYLE, DIFF_STYLE } from "./styles.ts";
+
+export type Mounted<Data> = { update(data: Data): void; dispose(): void };
+export type Decisions = { cards: CardData[]; questions?: Asked[] };
+
+/** Adds a component to `el`. It is empty until the first `update`. */
+export function mount<Data>(el: ParentNode, style: string, draw: (data: Data) => ComponentChild): Mounted<Data> {
+  const host = document.createElement("div");
+  const box = Object.assign(document.createElement("div"), { className: "hx-root" });
+  host.dataset.lmSuppressShortcuts = "true"; // else JupyterLab takes keys that are typed here for its own
+  host
+    .attachShadow({ mode: "open" })
+    .append(Object.assign(document.createElement("style"), { textContent: style }), box);
+  el.append(host);
+  const theme = () => void box.classList.toggle("dark", isDark(host));
+  const observer = new MutationObserver(theme);
+  for (const each of [document.documentElement, document.body]) observer.observe(each, { attributes: true });
+  const system = matchMedia("(prefers-color-scheme: dark)");
+  system.addEventListener("change", theme);
+  const frame = requestAnimationFrame(theme); // the element may not be on the page yet
+  return {
+    update(data) {
+      theme();
+      render(draw(data), box);
+    },
+    dispose() {
+      cancelAnimationFrame(frame);
+      observer.disconnect();
+      system.removeEventListener("change", theme);
+      render(null, box);
+      host.remove();
+    },
+  };
+}
+
+/** A diff, as `ShownDiff.as_data` of views/model/shown_diff.py gives it. */
+export const diff = (el: ParentNode): Mounted<DiffData> => mount(el, DIFF_STYLE, (data) => <Diff of={data} />);
+
+/** Cards, as `decision` of views/model/decision.py gives them. Only those with `live` have buttons. */
+export function cards(
+  el: ParentNode,
+  acts: Acts,
+  form: Pick<CardProps, "compact" | "folded"> = {},
+): Mounted<Decisions> {
+  return mount(el, CARD_STYLE, (data) => [
+    data.questions?.map((asked) => <Question key={asked.id + asked.seen} asked={asked} acts={acts} />),
+    data.cards.map((card) => <Card key={card.id} card={card} acts={acts} {...form} />),
+  ]);
+}

@@ -1,0 +1,130 @@
+// Reads a unified diff into sections, hunks and numbered lines. No line is ever dropped or changed.
+
+import { diffArrays } from "diff";
+
+export type Line = { sign: "+" | "-" | " "; text: string; before?: number; after?: number; partner?: Line };
+export type Hunk = { lines: Line[]; skipped: number };
+export type Section = { name: string; sides: [string, string]; hunks: Hunk[]; added: number; removed: number };
+export type Span = [start: number, end: number];
+
+const HUNK = /^@@ -(\d+)(?:,(\d+))? \+(\d+)(?:,(\d+))? @@/;
+const WORD = /\d+\.\d+|[\p{L}\p{N}_]+|\s+|./gsu;
+const MOST_COMPARED = 10_000; // pairs of removed and added lines in one block
+const LONGEST_MARKED = 1000; // characters of a line whose changed words are looked for
+
+/** The counts in a hunk's header say where it ends, so that code which looks like a header stays code. */
+export function sectionsOf(source: readonly string[]): Section[] {
+  const sections: Section[] = [];
+  const open = (name: string, sides: [string, string]) => {
+    const section: Section = { name, sides, hunks: [], added: 0, removed: 0 };
+    sections.push(section);
+    return section;
+  };
+  const at = { before: 1, after: 1, beforeEnd: 0, afterEnd: 0 };
+  for (let k = 0; k < source.length; k++) {
+    const text = source[k] ?? "";
+    const inHunk = at.before < at.beforeEnd || at.after < at.afterEnd;
+    if (!inHunk && text.startsWith("--- ") && source[k + 1]?.startsWith("+++ ")) {
+      const [one, two] = [pathOf(text), pathOf(source[++k] ?? "")];
+      open(two.name || one.name, [one.side, two.side]);
+      Object.assign(at, { before: 1, after: 1, beforeEnd: 0, afterEnd: 0 });
+      continue;
+    }
+    const section = sections.at(-1) ?? open("", ["", ""]);
+    const header = inHunk ? null : HUNK.exec(text);
+    if (header) {
+      const [before, after] = [Number(header[1]), Number(header[3])];
+      section.hunks.push({ lines: [], skipped: Math.max(0, before - at.before) });
+      const ends = { beforeEnd: before + Number(header[2] ?? 1), afterEnd: after + Number(header[4] ?? 1) };
+      Object.assign(at, { before, after, ...ends });
+      continue;
+    }
+    const sign = text[0] === "+" || text[0] === "-" ? text[0] : " ";
+    const line: Line = { sign, text: text[0] === sign ? text.slice(1) : text };
+    if (sign !== "+") line.before = at.before++;
+    if (sign !== "-") line.after = at.after++;
+    if (sign === "+") section.added++;
+    if (sign === "-") section.removed++;
+    if (!section.hunks.length) section.hunks.push({ lines: [], skipped: 0 });
+    section.hunks.at(-1)?.lines.push(line);
+  }
+  return sections;
+}
+
+/** "--- v1/model" has the side "v1" and the name "model". */
+function pathOf(header: string): { side: string; name: string } {
+  const [side = "", ...name] = header.slice(4).split("/");
+  return header.slice(4) === "/dev/null" ? { side: "", name: "" } : { side, name: name.join("/") };
+}
+
+/** Returns the rows of a split view. A removed and an added line that are alike become each other's `partner`. */
+export function rowsOf(lines: readonly Line[]): [Line | undefined, Line | undefined][] {
+  const rows: [Line | undefined, Line | undefined][] = [];
+  const beside = (left: Line[], right: Line[]) => {
+    for (let k = 0; k < Math.max(left.length, right.length); k++) rows.push([left[k], right[k]]);
+  };
+  let removed: Line[] = [];
+  let added: Line[] = [];
+  const endBlock = () => {
+    let [i, j] = [0, 0];
+    for (const [one, two] of partners(removed, added)) {
+      beside(removed.slice(i, one), added.slice(j, two));
+      const [left, right] = [removed[one], added[two]];
+      if (left && right) [left.partner, right.partner] = [right, left];
+      rows.push([left, right]);
+      [i, j] = [one + 1, two + 1];
+    }
+    beside(removed.slice(i), added.slice(j));
+    [removed, added] = [[], []];
+  };
+  for (const line of lines) {
+    if (line.sign === " ") {
+      endBlock();
+      rows.push([line, line]);
+    } else (line.sign === "-" ? removed : added).push(line);
+  }
+  endBlock();
+  return rows;
+}
+
+/** The indexes of removed and added lines that are alike, in order. */
+function partners(removed: Line[], added: Line[]): [number, number][] {
+  if (!removed.length || !added.length) return [];
+  const [left = [], right = []] = [removed, added].map((side) => side.map((line) => wordsOf(line.text)));
+  if (left.length * right.length > MOST_COMPARED) {
+    return left.flatMap((words, k): [number, number][] => (areAlike(words, right[k] ?? new Set()) ? [[k, k]] : []));
+  }
+  const found: [number, number][] = [];
+  let [i, j] = [0, 0];
+  for (const change of diffArrays(left, right, { comparator: areAlike })) {
+    if (change.removed) i += change.count;
+    else if (change.added) j += change.count;
+    else for (let n = 0; n < change.count; n++) found.push([i++, j++]);
+  }
+  return found;
+}
+
+const wordsOf = (text: string) => new Set(text.match(/[\p{L}\p{N}_]+/gu));
+
+function areAlike(one: Set<string>, two: Set<string>): boolean {
+  const shared = [...one].filter((word) => two.has(word)).length;
+  return shared > 0 && 2 * shared >= Math.min(one.size, two.size) && 5 * shared >= Math.max(one.size, two.size);
+}
+
+/** Returns the parts of a line that its partner lacks. */
+export function changedWords({ sign, text, partner }: Line): Span[] {
+  if (!partner || Math.max(text.length, partner.text.length) > LONGEST_MARKED) return [];
+  const [own = [], other = []] = [text, partner.text].map((each) => [...(each.match(WORD) ?? [])]);
+  const changes = sign === "-" ? diffArrays(own, other) : diffArrays(other, own);
+  const spans: Span[] = [];
+  let at = 0;
+  for (const { value: words, added, removed } of changes) {
+    const value = words.join("");
+    if (sign === "-" ? added : removed) continue;
+    const last = spans.at(-1);
+    if ((added || removed) && last && /^\W{0,2}$/.test(text.slice(last[1], at))) last[1] = at + value.length;
+    else if (added || removed) spans.push([at, at + value.length]);
+    at += value.length;
+  }
+  return spans;
+}

@@ -1,0 +1,115 @@
+// The question of a node: a button for each option, a field for each part of a form, or a text.
+
+import { useState } from "preact/hooks";
+import type { Acts } from "../pages/actions.d.ts";
+import { duration, now } from "../workbench/format.js";
+import { useClock } from "../workbench/parts.js";
+import { Said } from "./controls.tsx";
+import { Notes } from "./facts.tsx";
+import { useAction } from "./hooks.ts";
+
+/** As views/model/questions.py makes it. `example` is JSON. */
+export type Asked = {
+  id: string;
+  run: string;
+  node: string;
+  text: string;
+  to: string[];
+  options: string[];
+  example: string;
+  notes: string[];
+  deadline: number | null;
+  default: string;
+  seen: number;
+};
+type Fields = Record<string, unknown>;
+
+export function Question({ asked, acts }: { asked: Asked; acts: Acts }) {
+  useClock(asked.deadline !== null);
+  const { said, busy, send } = useAction(acts);
+  const answer = (value: string) => send({ act: "answer", question: asked.id, value, seen: asked.seen });
+  return (
+    <article
+      class="hx-part card question"
+      data-question={asked.id}
+      tabIndex={-1}
+      aria-label={`Question of ${asked.node}`}
+    >
+      <h3>{asked.text}</h3>
+      <p class="dim">
+        {asked.node} in {asked.run} asks {asked.to.join(", ") || "nobody in this run"}
+        {asked.deadline !== null && (
+          <b class="warn">
+            {" "}
+            · “{asked.default}” counts in {duration(Math.max(0, asked.deadline - now()))}
+          </b>
+        )}
+      </p>
+      <Notes texts={asked.notes} tone="warn" />
+      <footer>
+        {asked.options.map((option) => (
+          <button type="button" key={option} disabled={busy} onClick={() => answer(option)}>
+            {option}
+          </button>
+        ))}
+        {asked.options.length === 0 && <Form example={asked.example} busy={busy} answer={answer} />}
+        <Said text={said} />
+      </footer>
+    </article>
+  );
+}
+
+function Form({ example, busy, answer }: { example: string; busy: boolean; answer: (value: string) => void }) {
+  const parsed: unknown = example ? JSON.parse(example) : null;
+  const fields = parsed !== null && typeof parsed === "object" && !Array.isArray(parsed) ? (parsed as Fields) : null;
+  const [text, type] = useState(fields ? "" : example);
+  const [values, fill] = useState(fields ?? {});
+  const field = (name: string, value: unknown) =>
+    typeof value === "boolean" ? (
+      <input
+        type="checkbox"
+        checked={value}
+        onChange={(event) => fill({ ...values, [name]: event.currentTarget.checked })}
+      />
+    ) : (
+      <input
+        value={typeof value === "string" ? value : JSON.stringify(value)}
+        onInput={(event) => fill({ ...values, [name]: typed(event.currentTarget.value, fields?.[name]) })}
+      />
+    );
+  const submit = (event: Event) => {
+    event.preventDefault();
+    answer(fields ? JSON.stringify(values) : text);
+  };
+  return (
+    <form class="fields" onSubmit={submit}>
+      {Object.entries(values).map(([name, value]) => (
+        <label key={name}>
+          <span>{name}</span> {field(name, value)}
+        </label>
+      ))}
+      {!fields && (
+        <input
+          class="reason"
+          placeholder="answer"
+          aria-label="Answer"
+          value={text}
+          onInput={(event) => type(event.currentTarget.value)}
+        />
+      )}
+      <button class="primary" disabled={busy}>
+        Answer
+      </button>
+    </form>
+  );
+}
+
+/** Text stays text, and anything else is read as JSON where it is some. */
+function typed(text: string, example: unknown): unknown {
+  if (typeof example === "string") return text;
+  try {
+    return JSON.parse(text);
+  } catch {
+    return text;
+  }
+}

@@ -1,0 +1,214 @@
+// The page Review: one proposal at full width. Its buttons have a row of their own below the part that scrolls.
+
+import { useRef, useState } from "preact/hooks";
+import type { CardData, EvidenceData, RemarkData, ReviewData, StepData } from "../messages.d.ts";
+import type { Acts, Go } from "../pages/actions.d.ts";
+import { ago, countdown } from "../workbench/format.js";
+import { Badge, Doubts, Link, Said } from "./controls.tsx";
+import { Buttons, isDecided, Limit, mayProposeAgain, Parameters, ProposeAgain, useDeciding } from "./deciding.tsx";
+import { Diff } from "./diff.tsx";
+import { Evidence, Terms } from "./evidence.tsx";
+import { Changes, Checks, Facts, Objective, outcomeOf, Since, Votes, Waits } from "./facts.tsx";
+import { useSeen } from "./hooks.ts";
+import { counted, signed } from "./numbers.ts";
+
+/** `pages`: the only pages that the host has, if it lacks some. */
+type Props = { data: ReviewData; acts: Acts; go: Go; pages?: string[] | null };
+/** Returns the action of a link; undefined if the host lacks its page. */
+type To = (change: Parameters<Go>[0] & { page: string }) => (() => void) | undefined;
+
+const MOST_STEPS = 12; // until all are asked for
+
+export function Review({ data, acts, go, pages }: Props) {
+  const to: To = (change) => (!pages || pages.includes(change.page) ? () => go(change) : undefined);
+  if (data.card) return <Proposal key={data.card.id} card={data.card} data={data} acts={acts} to={to} />;
+  return (
+    <main class="hx-part review">
+      <header class="heading">
+        <h2>Review</h2>
+        <p>
+          {data.error} <Link act={() => go({ page: "Decide" })}>Open Decide</Link>
+        </p>
+      </header>
+    </main>
+  );
+}
+
+function Proposal({ card, data, acts, to }: { card: CardData; data: ReviewData; acts: Acts; to: To }) {
+  const deciding = useDeciding(card, acts);
+  const end = useRef<HTMLDivElement>(null);
+  const hasSeenEnd = useSeen(end, !card.source?.length);
+  const isOpen = !isDecided(card) || card.renewable;
+  const review = (proposal: string) => to({ page: "Review", proposal });
+  return (
+    <main class="hx-part review" data-proposal={card.id} tabIndex={-1}>
+      <div class="reading" tabIndex={0} role="region" aria-label={`Proposal ${card.id}`}>
+        <Heading card={card} base={data.base} to={to} />
+        <div class="panels">
+          {card.evidence && <Evidence of={card.evidence} />}
+          {card.terms && <Terms of={card.terms} title="What an approval allows" />}
+          <Doubts texts={card.standing} />
+          <div class="columns">
+            <section class="panel">
+              {card.evidence ? (
+                <Steps steps={data.steps} evidence={card.evidence} to={to} />
+              ) : (
+                <>
+                  <h3>Reason</h3>
+                  {card.reason ? <blockquote>{card.reason}</blockquote> : <p class="dim">None was given.</p>}
+                </>
+              )}
+              <Objective card={card} />
+              {isOpen && !card.evidence && <Facts card={card} />}
+              <Limit card={card} deciding={deciding} />
+            </section>
+            <section class="panel">
+              <h3>Votes</h3>
+              <Votes card={card} />
+              {isOpen && card.evidence && <Facts card={card} />}
+              <Checks card={card} />
+              {card.rivals.length > 0 && (
+                <p>Competes with {card.rivals.map((id, k) => [k > 0 && ", ", <Link act={review(id)}>{id}</Link>])}</p>
+              )}
+            </section>
+          </div>
+          {data.thread.length > 0 && (
+            <section class="panel">
+              <h3>Earlier revisions</h3>
+              {data.thread.map((remark) => (
+                <Remark of={remark} open={review(remark.proposal)} />
+              ))}
+              <Since card={card} />
+            </section>
+          )}
+          {card.editable && Boolean(card.added?.columns.length || (card.added?.rows.length ?? 0) > 1) && card.added && (
+            <section class="panel">
+              <Parameters card={card} deciding={deciding} table={card.added} />
+            </section>
+          )}
+          {card.source?.length === 0 && <Changes lines={card.changes} />}
+          <Diff of={card} />
+          <div class="end" ref={end} />
+        </div>
+      </div>
+      <footer>
+        {isOpen ? (
+          <>
+            <p class="outlook dim">
+              {hasSeenEnd ? (
+                countdown(card) || "No deadline. Nothing changes until it is decided."
+              ) : (
+                <Link act={() => readOn(end.current)}>↓ Read the rest of the diff</Link>
+              )}
+            </p>
+            <Buttons card={card} deciding={deciding} />
+          </>
+        ) : (
+          <>
+            <p class="outlook" role="status">
+              <Outcome card={card} /> {data.next && ["Continued in ", <Link act={review(data.next)}>{data.next}</Link>]}
+            </p>
+            {mayProposeAgain(card) && !data.next && <ProposeAgain card={card} deciding={deciding} />}
+            <button type="button" onClick={to({ page: "Decide" })}>
+              Back to Decide
+            </button>
+            <Said text={deciding.said} />
+          </>
+        )}
+      </footer>
+    </main>
+  );
+}
+
+function readOn(end: Element | null) {
+  const reading = end?.closest(".reading");
+  reading?.scrollBy({ top: 0.85 * reading.clientHeight });
+}
+
+function Heading({ card, base, to }: { card: CardData; base: number; to: To }) {
+  const study = card.evidence?.study ?? (card.state === "APPLIED" ? card.terms?.study : "");
+  return (
+    <header class="heading">
+      <div class="title-row">
+        <h2>{card.heading}</h2>
+        {card.waits ? (
+          <Waits card={card} />
+        ) : (
+          <Badge tone={card.state === "APPLIED" ? "ok" : ""}>{outcomeOf(card)}</Badge>
+        )}
+        {!isDecided(card) && card.risk === "high" && !card.evidence && <Badge tone="bad">{card.risk_why}</Badge>}
+        <Link act={to({ page: "Decide" })}>All decisions</Link>
+      </div>
+      <p class="dim">
+        <b>{card.by}</b> proposed this {ago(card.at)} for{" "}
+        <Link act={to({ page: "Run", run: card.run })}>
+          {card.run} v{base}
+        </Link>
+        {study && [" · study ", <Link act={to({ page: "Studies", study })}>{study}</Link>]}
+        {countdown(card) && <b class="warn"> · {countdown(card)}</b>}
+      </p>
+      {card.evidence && card.reason && <p>{card.reason}</p>}
+    </header>
+  );
+}
+
+function Outcome({ card }: { card: CardData }) {
+  return (
+    <>
+      <b class={card.state === "APPLIED" ? "ok" : ""}>
+        {outcomeOf(card)}
+        {card.version !== null && ` as v${card.version}`}.
+      </b>{" "}
+      <span class="dim">{card.receipt || card.why}</span>
+      {card.version !== null && (
+        <span class="pull">
+          To write it into your file: <code>hexdag-lab pull {card.run} FILE</code>
+        </span>
+      )}
+    </>
+  );
+}
+
+function Steps({ steps, evidence, to }: { steps: StepData[]; evidence: EvidenceData; to: To }) {
+  const [all, showAll] = useState(false);
+  const toStudy = to({ page: "Studies", study: evidence.study });
+  const largest = steps.reduce((most, { gain }) => Math.max(most, Math.abs(gain ?? 0)), 0) || 1;
+  return (
+    <>
+      <div class="title-row">
+        <h3>How it got there</h3>
+        <span class="dim">{counted(steps.length, "step")}, each with its change of the objective</span>
+        {toStudy && <Link act={toStudy}>All experiments</Link>}
+      </div>
+      <ol class="steps">
+        {steps.slice(0, all ? undefined : MOST_STEPS).map(({ experiment, by, reason, gain }) => (
+          <li key={experiment}>
+            <span class="dim">{experiment}</span>
+            <span>
+              {reason} <span class="dim">· {by}</span>
+            </span>
+            <span class="gain">
+              {gain !== null && (
+                <i class={gain < 0 ? "bad" : "ok"} style={{ width: `${(100 * Math.abs(gain)) / largest}%` }} />
+              )}
+            </span>
+            <span class="figure-cell">
+              {gain === null ? "no score" : signed(evidence.best === "min" ? -gain : gain, evidence.objective.after)}
+            </span>
+          </li>
+        ))}
+      </ol>
+      {!all && steps.length > MOST_STEPS && <Link act={() => showAll(true)}>Show all {steps.length} steps</Link>}
+    </>
+  );
+}
+
+const Remark = ({ of, open }: { of: RemarkData; open: ReturnType<To> }) => (
+  <div class={`remark ${of.kind}`}>
+    <p>
+      <b>{of.by}</b> {of.kind === "request" ? <span class="warn">asked for changes to</span> : "proposed"}{" "}
+      <Link act={open}>{of.proposal}</Link> <span class="dim">{ago(of.at)}</span>
+    </p>
+    <p>{of.text || <span class="dim">no reason given</span>}</p>
+  </div>
+);

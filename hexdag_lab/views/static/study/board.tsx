@@ -1,0 +1,224 @@
+// The board of a study: its limits, the best so far, the ledger, and the selected experiment.
+// The server's side is views/session/board.py.
+
+import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
+import type { BoardMessage, BoardRequest, ExperimentRequest, StudyHead } from "../messages.d.ts";
+import type { Acts, Go } from "../pages/actions.d.ts";
+import { Badge, Doubts, Link, Said } from "../review/controls.tsx";
+import { Terms } from "../review/evidence.tsx";
+import { useAction } from "../review/hooks.ts";
+import { counted, percent, score, toneOf } from "../review/numbers.ts";
+import { ago, duration, now } from "../workbench/format.js";
+import { Twice, useClock } from "../workbench/parts.js";
+import { Chart } from "./chart.tsx";
+import { Experiment, type Tab } from "./experiment.tsx";
+import { EMPTY, entriesOf, type Entry, type Ledger, received } from "./ledger.ts";
+import { Table } from "./table.tsx";
+
+/** The board's connection to its session. `listen` returns a function that ends the listening. */
+export type BoardChannel = {
+  say(message: BoardRequest | ExperimentRequest): void;
+  listen(hear: (message: BoardMessage) => void): () => void;
+  acts: Acts;
+};
+type Props = {
+  channel: BoardChannel;
+  /** Its id, if the session has several. */
+  study?: string;
+  /** Opens other pages, if the host has them. */
+  go?: Go;
+  /** Called when the user selects an experiment. */
+  selects?: ((id: string) => void) | undefined;
+};
+
+const STATUS = {
+  waiting: ["Waits for its vote", "warn"],
+  refused: ["Not opened", ""],
+  open: ["Running", "running"],
+  proposing: ["Computing the holdout", "running"],
+  ended: ["Ended", ""],
+};
+
+function useLedger(channel: BoardChannel, study: string | undefined): Ledger {
+  const [ledger, setLedger] = useState(EMPTY);
+  useLayoutEffect(() => {
+    let known: Ledger | undefined;
+    const ask = () => channel.say(study ? { t: "board", study } : { t: "board" });
+    const end = channel.listen((message) => {
+      if ((study && message.study !== study) || (!known && message.seq !== 0)) return;
+      known = received(known ?? EMPTY, message);
+      if (known) setLedger(known);
+      else ask();
+    });
+    ask();
+    return end;
+  }, []);
+  return ledger;
+}
+
+export function Board({ channel, study, go, selects }: Props) {
+  const { head, rows, selected: details, error } = useLedger(channel, study);
+  const entries = useMemo(() => entriesOf(rows, head?.best ?? ""), [rows, head?.best]);
+  const [chosen, choose] = useState("");
+  const [tab, turn] = useState<Tab>("parent");
+  const { said, busy, send } = useAction((action) => channel.acts(action));
+  const selected = chosen || (head?.best ?? ""); // it follows the best until the user chooses
+  const entry = entries.find(({ id }) => id === selected);
+  useEffect(() => {
+    if (entry) channel.say({ t: "experiment", id: selected, against_baseline: tab === "baseline" });
+  }, [entry?.id, tab === "baseline"]);
+  if (!head) return <p class="hx-part board-note">{error || "Loading …"}</p>;
+  const select = (id: string) => {
+    choose(id);
+    selects?.(id);
+  };
+  const propose = (experiment: string, label: string, kind: string) => {
+    const act = () => send({ act: "propose_experiment", study: head.id, experiment });
+    const again = head.status === "open" ? `End the study and propose ${experiment}?` : `Propose ${experiment}?`;
+    return <Twice key={experiment} class={kind} label={label} again={again} act={act} disabled={busy} />;
+  };
+  const stop = () => send({ act: "stop_study", study: head.id });
+  const mayPropose = head.may_propose && entry?.state === "succeeded" && entry.number > 0 && entry.id !== head.best;
+  return (
+    <div class="hx-part board">
+      <header>
+        <Title head={head} go={go} />
+        <div class="board-buttons">
+          {head.may_stop && <Twice label="Stop" again="Stop without a proposal?" act={stop} disabled={busy} />}
+          {head.may_propose && head.best !== "baseline" && propose(head.best, `Propose best (${head.best})`, "leading")}
+          <Decision head={head} go={go} />
+        </div>
+      </header>
+      <Said text={said} />
+      <Doubts texts={[error, ...head.errors].filter(Boolean)} />
+      {entry ? (
+        <>
+          <Limits head={head} entries={entries} />
+          <div class="board-columns">
+            <div>
+              <section class="panel">
+                <div class="title-row">
+                  <h3>Best so far</h3>
+                  <span class="dim">{head.direction === "min" ? "lower" : "higher"} is better</span>
+                  <span class="legend dim">
+                    <i class="ok">●</i> kept <i>○</i> dropped <i class="bad">○</i> failed
+                  </span>
+                </div>
+                <Chart head={head} entries={entries} selected={selected} select={select} />
+              </section>
+              <Table entries={entries} direction={head.direction} selected={selected} select={select} />
+            </div>
+            <Experiment
+              {...{ entry, entries, tab, turn, select }}
+              details={details?.id === selected ? details : undefined}
+              direction={head.direction}
+            >
+              {mayPropose && propose(selected, `Propose ${selected}`, "")}
+            </Experiment>
+          </div>
+        </>
+      ) : (
+        <Terms of={head.terms} title="What its opening allows" />
+      )}
+    </div>
+  );
+}
+
+function Title({ head, go }: { head: StudyHead; go: Go | undefined }) {
+  const [word, tone] = STATUS[head.status];
+  return (
+    <div>
+      <div class="title-row">
+        <h2>{head.title}</h2>
+        <Badge tone={tone}>{word}</Badge>
+      </div>
+      <p class="dim">
+        A study of{" "}
+        <Link act={go && (() => go({ page: "Run", run: head.run }))}>
+          {head.run} v{head.version}
+        </Link>
+        {head.opened_at !== null && `, opened by ${head.opener} ${ago(head.opened_at)}`}.{" "}
+        {head.status === "open" && "At a limit it ends, and proposes its best."}
+        {head.why && `${head.status === "refused" ? "Not opened" : "Ended"}: ${head.why}.`}
+      </p>
+    </div>
+  );
+}
+
+/** The proposal that the study waits for or has made. */
+function Decision({ head, go }: { head: StudyHead; go: Go | undefined }) {
+  const proposal = head.status === "waiting" ? head.opening : head.proposal;
+  const isOpen = head.status === "waiting" || head.proposal_state === "OPEN";
+  if (!proposal) return null;
+  const text = `${proposal} is ${isOpen ? "open to votes" : head.proposal_state.toLowerCase()}`;
+  if (!go) return <Badge tone={isOpen ? "warn" : ""}>{text}</Badge>;
+  return (
+    <button type="button" class={isOpen ? "leading" : ""} onClick={() => go({ page: "Review", proposal })}>
+      {isOpen ? `Review ${proposal}` : text}
+    </button>
+  );
+}
+
+function Limits({ head, entries }: { head: StudyHead; entries: Entry[] }) {
+  useClock(head.status === "open");
+  const best = entries.find(({ id }) => id === head.best)?.score ?? head.baseline;
+  const tried = entries.length - 1;
+  const running = entries.filter(({ state }) => state === "running").length;
+  const seconds = Math.min(head.most_seconds, (head.ended_at ?? now()) - (head.opened_at ?? 0));
+  const { doubts } = head.terms;
+  const labels = doubts.flatMap((text) => /^[\w ]{1,20}(?=:)/.exec(text) ?? []);
+  const others = doubts.length - labels.length;
+  return (
+    <div class="limits">
+      <div class="gauges">
+        <div>
+          <p class="dim">
+            {head.objective} · {tried ? `best of ${tried.toLocaleString("en")}` : "baseline"}
+          </p>
+          <p>
+            <strong>{score(best)}</strong>{" "}
+            {best !== head.baseline && (
+              <>
+                <b class={toneOf(best - head.baseline, head.direction)}>{percent(head.baseline, best)}</b>{" "}
+                <span class="dim">from {score(head.baseline)}</span>
+              </>
+            )}
+          </p>
+        </div>
+        <Gauge label="Experiments" share={tried / head.most_experiments} used={tried.toLocaleString("en")}>
+          {`of ${head.most_experiments.toLocaleString("en")}${running ? ` · ${running} running` : ""}`}
+        </Gauge>
+        <Gauge label="Time" share={seconds / head.most_seconds} used={duration(seconds)}>
+          {`of ${duration(head.most_seconds)}`}
+        </Gauge>
+      </div>
+      <details>
+        <summary>
+          May change {head.may_change.join(", ")}
+          {doubts.length > 0 && (
+            <b class="warn">
+              {" "}
+              ·{" "}
+              {[...new Set(labels), others > 0 && counted(others, labels.length ? "more warning" : "warning")]
+                .filter(Boolean)
+                .join(" · ")}
+            </b>
+          )}
+        </summary>
+        <Terms of={head.terms} />
+      </details>
+    </div>
+  );
+}
+
+const Gauge = ({ label, used, share, children }: { label: string; used: string; share: number; children: string }) => (
+  <div>
+    <p class="dim">{label}</p>
+    <p>
+      <b>{used}</b> <span class="dim">{children}</span>
+    </p>
+    <div class="gauge">
+      <i style={{ width: `${100 * Math.min(1, share)}%` }} />
+    </div>
+  </div>
+);

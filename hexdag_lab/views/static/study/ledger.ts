@@ -1,0 +1,45 @@
+// What a board knows of its study, kept up to date from the server's messages.
+
+import type { BoardMessage, ExperimentData, ExperimentRow, StudyHead } from "../messages.d.ts";
+
+export type Outcome = "best" | "kept" | "dropped" | "failed" | "running";
+/** `change` is the score minus that of the parent. */
+export type Entry = ExperimentRow & { outcome: Outcome; change: number | null };
+/** `rows` is indexed by the number of an experiment, and starts with the baseline. */
+export type Ledger = { seq: number; error: string; rows: ExperimentRow[]; head?: StudyHead; selected?: ExperimentData };
+
+export const EMPTY: Ledger = { seq: -1, error: "", rows: [] };
+
+/** Returns the ledger after a message; undefined if a message before it is missing. */
+export function received(ledger: Ledger, message: BoardMessage): Ledger | undefined {
+  if (message.seq !== 0 && message.seq !== ledger.seq + 1) return undefined;
+  const base = message.seq === 0 ? EMPTY : ledger;
+  const rows = message.rows.length ? [...base.rows] : base.rows;
+  for (const row of message.rows) rows[row.number] = row;
+  const { seq, error, head = base.head, selected = base.selected } = message;
+  return { seq, error, rows, head, selected };
+}
+
+/** The experiments with their outcomes. Those on the way to the best one are "kept". */
+export function entriesOf(rows: ExperimentRow[], best: string): Entry[] {
+  const byId = new Map(rows.map((row) => [row.id, row]));
+  const kept = new Set<string>();
+  for (let row = byId.get(best); row; row = byId.get(row.parent)) kept.add(row.id);
+  return rows.map((row) => {
+    const before = byId.get(row.parent)?.score ?? null;
+    const scored = row.id === best ? "best" : kept.has(row.id) ? "kept" : "dropped";
+    const change = before === null || row.score === null ? null : row.score - before;
+    return { ...row, outcome: row.state === "succeeded" ? scored : row.state, change };
+  });
+}
+
+/** Returns the entries in the order of a column. Those without a value come last either way. */
+export function sorted(entries: Entry[], column: keyof Entry, descending: boolean): Entry[] {
+  const { compare } = new Intl.Collator("en", { numeric: true });
+  return entries.toSorted((one, two) => {
+    const [a, b] = [one[column], two[column]];
+    if (a === null || b === null) return Number(a === null) - Number(b === null);
+    const order = typeof a === "number" && typeof b === "number" ? a - b : compare(String(a), String(b));
+    return descending ? -order : order;
+  });
+}
