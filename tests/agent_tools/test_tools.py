@@ -258,3 +258,9 @@ def test_a_process_without_the_catalog_builds_from_the_stored_one(tmp_path):
         step = {"do": operation["do"], "name": "new1", "after": ["load"], "params": {"depth": 3}}
         approved(lab, scout, scout("propose", reason="once more", steps=[step]))
         assert run.wait(30)["look_1"] == 30
+
+
+def test_an_unknown_parameter_of_proposed_code_is_refused_with_only_its_own_parameters(lab, scout):
+    approved(lab, scout, scout("propose_code", node="trial", source=TRIAL, reason="try"))
+    (problem,) = scout("set_params", node="trial", params={"dept": 1}, reason="a slip")["problems"]
+    assert problem.endswith("has no parameter 'dept'; it takes load")

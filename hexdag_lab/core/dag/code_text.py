@@ -11,17 +11,17 @@ from typing import Any
 
 from ..base.safe_text import python_lines
 from .code.source_text import is_node
-from .node import NodeSpec
+from .node import DIGEST as DIGEST
+from .node import REPLACED as REPLACED
+from .node import SOURCE as SOURCE
+from .node import TEXT_MODULE, NodeSpec
+from .node import TEXT_PARAMS as TEXT_PARAMS
 from .source.definitions import Definition, NodeSource
-
-SOURCE, DIGEST, REPLACED = "source", "digest", "replaced"  #: the text, its SHA-256, and the text in whose place it came
-TEXT_PARAMS = frozenset({SOURCE, DIGEST, REPLACED})
-_MODULE = "hexdag_lab.worker.source"  #: has the functions that run such text
 
 
 def is_text(spec: NodeSpec) -> bool:
     """Whether the code of a node is text that was proposed."""
-    return spec.code.module == _MODULE
+    return spec.code.module == TEXT_MODULE
 
 
 def own_params(spec: NodeSpec) -> dict[str, Any]:

@@ -46,6 +46,9 @@ from .sweep import grid
 
 CALLBACKS = ("when", "on_error")  #: fields that are functions beside the node's own
 MODELS = ("in_model", "out_model")  #: fields that are pydantic models
+TEXT_MODULE = "hexdag_lab.worker.source"  #: has the functions that run proposed text
+SOURCE, DIGEST, REPLACED = "source", "digest", "replaced"  #: the text, its SHA-256, and the text in whose place it came
+TEXT_PARAMS = frozenset({SOURCE, DIGEST, REPLACED})
 NOT_READ = Code("", "", b"")  #: default for `code`: read it from the function
 
 _NONE: FrozenDict[Any] = FrozenDict()
@@ -163,7 +166,8 @@ class NodeSpec:
                 raise SchemaError(f"{self.name}: {name} must be {expected}, not {value!r}")
         for name in self.params:
             if not self.code.accepts(name):
-                takes = ", ".join(self.code.names()) or "nothing"
+                internal = TEXT_PARAMS if self.code.module == TEXT_MODULE else ()
+                takes = ", ".join(one for one in self.code.names() if one not in internal) or "nothing"
                 raise UnboundParameter(f"{self.name}: {self.code.name}() has no parameter {name!r}; it takes {takes}")
         for name in CALLBACKS:
             callback = getattr(self, name)
