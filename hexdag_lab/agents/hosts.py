@@ -1,4 +1,4 @@
-"""Adds MCP servers to the settings files of programs with agents, and removes them.
+"""Adds MCP servers and the skill for studies to the settings of programs with agents, and removes them.
 
 Other settings in a file are not changed. A file that cannot be read, or that other users may write to, is left alone.
 """
@@ -10,14 +10,17 @@ import os
 import stat
 import tomllib
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from difflib import unified_diff
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
 from ..core.base.errors import HexdagError
 from ..core.base.urls import hide_passwords, without_password
+from .skill import SkillEdit, skill_edit
 
 Settings = dict[str, Any]
+_Format = tuple[Callable[[str], dict[str, list[str]]], Callable[[str, "Server"], str], Callable[[str, str], str]]
 
 
 class Server(NamedTuple):
@@ -32,12 +35,14 @@ class Host(NamedTuple):
 
     listed(settings)  the servers in it, name -> arguments of the command
     put(text, server), drop(text, name)   the text with a server, and without one
+    skills   the folders in which it looks for skills
     """
 
     file: str
     listed: Callable[[str], dict[str, list[str]]]
     put: Callable[[str, Server], str]
     drop: Callable[[str, str], str]
+    skills: tuple[str, ...]
 
 
 class SettingsEdit(NamedTuple):
@@ -46,11 +51,16 @@ class SettingsEdit(NamedTuple):
     path: Path
     before: str
     after: str
+    skills: tuple[SkillEdit, ...] = ()
 
     def write(self) -> None:
         """Write it. Raises `HexdagError` if the file has changed since, and OSError."""
-        if self.before == self.after:
-            return
+        if self.before != self.after:
+            self._replace_file()
+        for skill in self.skills:
+            skill.write()
+
+    def _replace_file(self) -> None:
         if _text(self.path) != self.before:
             raise HexdagError(f"{self.path} has changed in the meantime, so it stays as it is; try again")
         self.path.parent.mkdir(parents=True, exist_ok=True)
@@ -64,6 +74,9 @@ class SettingsEdit(NamedTuple):
             aside.unlink(missing_ok=True)
 
     def __str__(self) -> str:
+        return "\n".join([self._difference(), *map(str, self.skills)])
+
+    def _difference(self) -> str:
         if self.before == self.after:
             return f"{self.path}: no change"
         lines = unified_diff(self.before.splitlines(), self.after.splitlines(), lineterm="", n=2)
@@ -80,11 +93,10 @@ def added(host: str, folder: Path, agent: str, command: Sequence[str], store: st
     try:
         names = kind.listed(text)
         mine = _mine(names, agent, store)
-        return SettingsEdit(
-            path, text, kind.put(text, Server(mine[0] if mine else _free(f"hexdag-{agent}", names), command))
-        )
+        after = kind.put(text, Server(mine[0] if mine else _free(f"hexdag-{agent}", names), command))
     except _FAULTS as error:
         raise _unreadable(path, error) from error
+    return SettingsEdit(path, text, after, _skills(folder, kind.skills, adds=True))
 
 
 def removed(host: str, folder: Path, agent: str, store: str) -> SettingsEdit:
@@ -96,7 +108,21 @@ def removed(host: str, folder: Path, agent: str, store: str) -> SettingsEdit:
             text = kind.drop(text, name)
     except _FAULTS as error:
         raise _unreadable(path, error) from error
-    return SettingsEdit(path, before, text)
+    serving = [HOSTS[other] for other in HOSTS if _serves(other, folder, text if other == host else None)]
+    unused = [place for place in kind.skills if not any(place in other.skills for other in serving)]
+    return SettingsEdit(path, before, text, _skills(folder, unused, adds=False))
+
+
+def _skills(folder: Path, places: Sequence[str], *, adds: bool) -> tuple[SkillEdit, ...]:
+    return tuple(filter(None, (skill_edit(folder.absolute() / place, adds=adds) for place in places)))
+
+
+def _serves(host: str, folder: Path, text: str | None) -> bool:
+    """Whether a host's settings, or else this text of them, have the server of any lab."""
+    with suppress(HexdagError, OSError, *_FAULTS):
+        servers = HOSTS[host].listed(_text(_place(folder.absolute(), HOSTS[host].file)) if text is None else text)
+        return any("hexdag_lab" in args for args in servers.values())
+    return False
 
 
 _FAULTS = (ValueError, TypeError, KeyError, AttributeError, RecursionError)
@@ -171,7 +197,7 @@ def _written(settings: Settings, text: str) -> str:
     return json.dumps(settings, indent=indent, ensure_ascii=False) + "\n"
 
 
-def _by_name(key: str, **more: str) -> tuple[Any, ...]:
+def _by_name(key: str, **more: str) -> _Format:
     """A file with an object of servers by name."""
 
     def listed(text: str) -> dict[str, list[str]]:
@@ -189,7 +215,7 @@ def _by_name(key: str, **more: str) -> tuple[Any, ...]:
     return listed, put, drop
 
 
-def _in_a_list(key: str) -> tuple[Any, ...]:
+def _in_a_list(key: str) -> _Format:
     """A file with a list of servers that have their names in them, as the Agent Client Protocol writes them."""
 
     def listed(text: str) -> dict[str, list[str]]:
@@ -211,7 +237,7 @@ def _in_a_list(key: str) -> tuple[Any, ...]:
 # -- TOML
 
 
-def _tables(key: str) -> tuple[Any, ...]:
+def _tables(key: str) -> _Format:
     """A file with a table for each server. Comments and order stay, since only the lines of one table change."""
 
     def listed(text: str) -> dict[str, list[str]]:
@@ -249,9 +275,10 @@ def _tables(key: str) -> tuple[Any, ...]:
 
 HostName = Literal["jupyter-ai", "claude-code", "codex", "cursor", "vscode"]
 HOSTS = {
-    "jupyter-ai": Host(".jupyter/mcp_settings.json", *_in_a_list("mcp_servers")),
-    "claude-code": Host(".mcp.json", *_by_name("mcpServers", type="stdio")),
-    "codex": Host(".codex/config.toml", *_tables("mcp_servers")),
-    "cursor": Host(".cursor/mcp.json", *_by_name("mcpServers")),
-    "vscode": Host(".vscode/mcp.json", *_by_name("servers", type="stdio")),
+    # The agents in its chat are other programs, which look for skills in their own folders.
+    "jupyter-ai": Host(".jupyter/mcp_settings.json", *_in_a_list("mcp_servers"), (".claude/skills", ".agents/skills")),
+    "claude-code": Host(".mcp.json", *_by_name("mcpServers", type="stdio"), (".claude/skills",)),
+    "codex": Host(".codex/config.toml", *_tables("mcp_servers"), (".agents/skills",)),
+    "cursor": Host(".cursor/mcp.json", *_by_name("mcpServers"), (".cursor/skills",)),
+    "vscode": Host(".vscode/mcp.json", *_by_name("servers", type="stdio"), (".github/skills",)),
 }

@@ -425,8 +425,8 @@ class Lab:
     ) -> Invitation:
         """Invite a coding assistant, or an agent of JupyterLab's chat.
 
-        This adds the lab to the assistant's settings, and prints the change. The invitation outlives the kernel and the
-        lab, until it is withdrawn.
+        This adds the lab and a skill for studies to the assistant's settings, and prints the change. The invitation
+        outlives the kernel and the lab, until it is withdrawn.
 
         Args:
             agent: The name that it gets in this lab.

@@ -7,6 +7,7 @@ import os
 import tomllib
 
 import pytest
+import yaml
 
 import hexdag_lab as hx
 from hexdag_lab.agents import hosts
@@ -124,3 +125,32 @@ def test_jupyter_ai_takes_the_nearest_settings_and_jupyters_own_folder_is_none(t
     assert hosts.added("jupyter-ai", inside, "claude", command(LAB), LAB).path.is_relative_to(inside)
     (tmp_path / ".jupyter" / "mcp_settings.json").write_text("{}")
     assert hosts.added("jupyter-ai", inside, "claude", command(LAB), LAB).path.parent.parent == tmp_path
+
+
+def skills_in(folder):
+    return sorted(path.relative_to(folder).parts[0] for path in folder.glob("*/skills/hexdag-study/SKILL.md"))
+
+
+def test_the_skill_stays_until_the_last_invitation_is_taken_out(host, tmp_path):
+    for agent in ("claude", "other"):
+        hosts.added(host, tmp_path, agent, ["python", "hexdag_lab", LAB, agent], LAB).write()
+    hosts.removed(host, tmp_path, "claude", LAB).write()
+    homes = {"claude-code": [".claude"], "codex": [".agents"], "cursor": [".cursor"], "vscode": [".github"]}
+    assert skills_in(tmp_path) == homes.get(host, [".agents", ".claude"])
+    _, head, body = next(tmp_path.rglob("SKILL.md")).read_text().split("---\n")
+    assert yaml.safe_load(head)["name"] == "hexdag-study"
+    assert "improve the score" in yaml.safe_load(head)["description"]
+    assert all(f"`{tool}`" in body for tool in ("study", "inspect", "experiment", "finish_study"))
+    hosts.removed(host, tmp_path, "other", LAB).write()
+    assert skills_in(tmp_path) == []
+
+
+def test_a_skill_stays_if_another_host_reads_it_or_the_user_has_edited_it(tmp_path):
+    for host in ("jupyter-ai", "claude-code"):
+        hosts.added(host, tmp_path, "claude", command(LAB), LAB).write()
+    hosts.removed("jupyter-ai", tmp_path, "claude", LAB).write()
+    assert skills_in(tmp_path) == [".claude"]
+    (skill := next(tmp_path.rglob("SKILL.md"))).write_text("my own words")
+    hosts.added("claude-code", tmp_path, "claude", command(LAB), LAB).write()
+    hosts.removed("claude-code", tmp_path, "claude", LAB).write()
+    assert skill.read_text() == "my own words"

@@ -73,7 +73,7 @@ class Invitation:
         return command_of(self._connection, self.agent)
 
     def withdraw(self) -> None:
-        """Remove the agent's seats, even while it works, and remove the lab from its settings.
+        """Remove the agent's seats, even while it works, and remove the lab and its skill from its settings.
 
         Its open proposals are withdrawn, and no vote waits for it any longer.
         """
