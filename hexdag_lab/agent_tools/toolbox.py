@@ -319,16 +319,18 @@ class Toolbox:
         params: dict[str, Any] | None = None,
         run: str = "",
         in_reply_to: str = "",
+        base: int | None = None,
     ) -> dict[str, Any]:
         """Propose code for a node or a new node: Python text that defines the function `node`, without decorators.
 
         It can use the names that `source` shows, and add helpers under new names. A parameter named like a node gets
-        its result. `params`: values for the others; `after`: further nodes that a new node waits for."""
+        its result. `params`: values for the others; `after`: further nodes that a new node waits for;
+        `base`: the version that `source` gave."""
 
         def make(target: Run) -> ProposalHandle:
-            base = self._base(target, {node: source})
+            read = self._base(target, base, {node: source})
             return target.rewrite(
-                node, source, self.agent, reason, after=after or (), params=params, in_reply_to=in_reply_to, base=base
+                node, source, self.agent, reason, after=after or (), params=params, in_reply_to=in_reply_to, base=read
             )
 
         return self._proposed(run, make)
@@ -341,10 +343,11 @@ class Toolbox:
         remove: list[str] | None = None,
         run: str = "",
         in_reply_to: str = "",
+        base: int | None = None,
     ) -> dict[str, Any]:
         """Propose to change, add and remove several nodes at once, also finished ones.
 
-        `code`: text by node, as for `propose_code`; `params`: values by node and parameter."""
+        `code` (text by node) and `base` are as for `propose_code`; `params`: values by node and parameter."""
 
         def make(target: Run) -> ProposalHandle:
             return target.edit(
@@ -354,17 +357,19 @@ class Toolbox:
                 by=self.agent,
                 reason=reason,
                 in_reply_to=in_reply_to,
-                base=self._base(target, code or {}, [*(params or ()), *(remove or ())]),
+                base=self._base(target, base, code or {}, [*(params or ()), *(remove or ())]),
             )
 
         return self._proposed(run, make)
 
-    def _base(self, run: Run, code: Mapping[str, str], others: Iterable[str] = ()) -> int | None:
+    def _base(self, run: Run, base: int | None, code: Mapping[str, str], others: Iterable[str] = ()) -> int | None:
         """The version in which it has read one of these nodes, if somebody else has changed that node since."""
         versions = run.versions
+        if base is not None and not 1 <= base <= len(versions):
+            raise Refused(f"there is no version {base}", rule="arguments", fix="`source` gives the value for base=")
         defined = [name for text in code.values() for name in _FUNCTION.findall(text)]  # these nodes change, too
         for node in (*code, *defined, *others):
-            read = self._read.get((run.id, node), len(versions))
+            read = base or self._read.get((run.id, node), len(versions))
             for old, new in pairwise(versions[read - 1 :]):
                 if new.by != self.agent and old.dag.nodes.get(node) != new.dag.nodes.get(node):
                     return read

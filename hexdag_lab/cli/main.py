@@ -10,11 +10,26 @@ import threading
 from collections.abc import Sequence
 
 from ..core.base.errors import HexdagError, RunFailed
-from .commands import audit, decisions, doctor, mcp, new, pull, results, run, service, storage, studies, watch, worker
+from .commands import (
+    audit,
+    decisions,
+    doctor,
+    mcp,
+    new,
+    pull,
+    results,
+    run,
+    service,
+    storage,
+    studies,
+    tools,
+    watch,
+    worker,
+)
 from .output import safe_output
 from .parser import Commands
 
-MODULES = (new, run, results, studies, service, worker, watch, decisions, pull, mcp, audit, storage, doctor)
+MODULES = (new, run, results, studies, service, worker, watch, decisions, pull, mcp, tools, audit, storage, doctor)
 
 #: what a small installation (see pyproject.toml) lacks for some commands: module -> package
 LEFT_OUT = {"libcst": "libcst", "nbformat": "nbformat", "panel": "panel", "sklearn": "scikit-learn"}

@@ -32,6 +32,18 @@ def version(text: str) -> int:
     return int(text.removeprefix("v"))
 
 
+class CommandParser(argparse.ArgumentParser):
+    """The parser of one command. `complete` adds arguments that are slow to find, once the command is chosen."""
+
+    complete: Callable[[argparse.ArgumentParser], None] | None = None
+
+    def parse_known_args(self, *args: Any, **kwargs: Any) -> Any:
+        complete, self.complete = self.complete, None
+        if complete is not None:
+            complete(self)
+        return super().parse_known_args(*args, **kwargs)
+
+
 class Commands:
     """Builds the parser. `--store` can come before or after each command."""
 
@@ -39,7 +51,7 @@ class Commands:
         self.parser = argparse.ArgumentParser(prog="hexdag-lab", description="Pull requests for a running graph.")
         self.parser.add_argument("--version", action="version", version=f"hexdag-lab {__version__}")
         self.parser.add_argument("--store", default=os.environ.get("HEXDAG_STORE", DEFAULT_STORE), help=STORE)
-        self._commands = self.parser.add_subparsers(required=True, metavar="COMMAND")
+        self._commands = self.parser.add_subparsers(required=True, metavar="COMMAND", parser_class=CommandParser)
 
     @classmethod
     def of(cls, *modules: ModuleType) -> Commands:
@@ -49,12 +61,10 @@ class Commands:
             module.add(commands)
         return commands
 
-    def add(
-        self, name: str, function: Callable[[argparse.Namespace], int], text: str, *words: str
-    ) -> argparse.ArgumentParser:
+    def add(self, name: str, function: Callable[[argparse.Namespace], int], text: str, *words: str) -> CommandParser:
         """Add a command with the positional arguments `words`, which `WORDS` explains. `function` gets the options and
         returns the exit code."""
-        command: argparse.ArgumentParser = self._commands.add_parser(name, help=text, description=text)
+        command = self._commands.add_parser(name, help=text, description=text)
         for word in words:
             command.add_argument(word, help=WORDS[word])
         command.add_argument("--store", default=argparse.SUPPRESS, help=STORE)

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import re
 
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab import mcp
 from hexdag_lab.agent_tools import tools
 from hexdag_lab.agent_tools.pages import as_text
 from hexdag_lab.agent_tools.toolbox import Toolbox
@@ -197,3 +199,19 @@ def test_no_tool_shows_the_holdout_while_the_study_is_open(lab):
     assert len(others := seen_by("eve")) > 20
     study.stop()
     assert seen_by("claude") == others
+
+
+def test_in_a_study_the_server_lists_its_tools_and_reaches_all_others_by_one_entry(lab, run):
+    server = mcp.server_of(Toolbox(lab, "claude"), focused=True)
+
+    def other(**arguments):
+        return json.loads(asyncio.run(server.call_tool("other_tool", arguments)).content[0].text)
+
+    assert [tool.name for tool in asyncio.run(server.list_tools())] == list(tools.TOOLS)
+    improved(run, agents=["claude"])
+    *listed, last = asyncio.run(server.list_tools())
+    assert {tool.name for tool in listed} == set(tools.STUDY_TOOLS)
+    assert all(name in last.description for name in tools.TOOLS.keys() - tools.STUDY_TOOLS)
+    assert other(tool="why")["arguments"]["required"] == ["node"]
+    assert other(tool="why", arguments={"node": "loss"})["state"] == "SUCCEEDED"
+    assert "takes tool" in other(tool="why", node="loss")["problems"][0]

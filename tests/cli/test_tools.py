@@ -1,0 +1,49 @@
+"""The tools of agents as commands."""
+
+import json
+from contextlib import nullcontext
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.cli.commands import tools
+from tests.lab.study.conftest import DAG, improved
+
+PREDICT = "def predict(features, factor: float = 1.0):\n    return [factor * value for value in features]\n"
+
+
+@pytest.fixture
+def lab(shell, monkeypatch):
+    monkeypatch.chdir(shell.home)
+    with hx.Lab(pool="inline", owner="dana") as lab:
+        lab.start(DAG, run_id="fit").wait(30)
+        monkeypatch.setattr(tools, "watched", lambda store: nullcontext(lab))  # the commands run in this process
+        yield lab
+
+
+@pytest.mark.slow
+def test_an_invited_assistant_works_through_a_study_in_a_shell(shell, lab):
+    invitation = lab.invite("claude", None)
+    study = improved(lab.attached("fit"))
+    (shell.home / "predict.py").write_text(PREDICT)
+    assert "\ndef predict(" in shell("study", "fit")
+    assert "[1.0, 2.0]" in shell("inspect", "--code", "def look(rows): return rows[:2]")
+    said = shell("experiment", "--code", "predict=predict.py", "--params", "predict.factor=3", "--json")
+    assert json.loads(said)["experiments"][0]["score"] == 0
+    assert study.best.by == "claude"
+    assert "NODE.NAME=VALUE" in shell("experiment", "--params", "factor=3", code=2)
+    assert "may not change loss" in shell("experiment", "--remove", "loss", code=2)
+    assert "Verdict: better" in json.loads(shell("tool", "finish-study", "--json"))["evidence"]
+    invitation.withdraw()
+    assert "taken back" in shell("study", "--agent", "claude", code=2)
+
+
+@pytest.mark.slow
+def test_code_that_was_written_for_an_earlier_version_is_a_conflict(shell, lab):
+    lab.invite("claude", None)
+    read = json.loads(shell("tool", "source", "--node", "predict", "--json"))["version"]
+    lab.attached("fit").rewrite("predict", PREDICT).wait(30)
+    lab.attached("fit").wait(30)
+    words = ("tool", "propose_code", "--node", "predict", "--source", PREDICT.replace("1.0", "3.0"), "--reason", "3")
+    assert "read the current code" in shell(*words, "--base", str(read), code=2)
+    assert "accepted: true" in shell(*words, "--base", str(read + 1))
