@@ -90,13 +90,14 @@ def value_text(shown: Preview, *, rows: bool) -> str:
     columns = shown.data["columns"]
     types = groupby(columns, key=lambda column: column["type"])
     heads = "; ".join(f"{', '.join(str(column['name']) for column in group)}: {kind}" for kind, group in types)
+    size = shown.text.partition(f": {columns[0]['name']}")[0] if columns else shown.text  # it names some columns
     if not rows:
-        return f"{shown.text}\n{heads}" + "; `inspect` shows any further columns" * (len(columns) == COLUMNS)
+        return f"{size}\n{heads}" + "; `inspect` shows any further columns" * (len(columns) == COLUMNS)
     cells, index = shown.data["rows"], shown.data.get("index")
     if index:
         heads = f"index {', '.join(filter(None, index['names']))}".rstrip() + f"; {heads}"
         cells = [[*labels, *row] for labels, row in zip(index["rows"], cells, strict=True)]
-    return "\n".join([shown.text, heads, *(", ".join(map(_cell, row)) for row in cells)])
+    return "\n".join([size, heads, *(", ".join(map(_cell, row)) for row in cells)])
 
 
 def _cell(value: Any) -> str:
