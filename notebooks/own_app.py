@@ -19,14 +19,15 @@ def start() -> tuple[hx.Lab, hx.Run]:
     lab = hx.Lab(pool="inline", store="memory://", owner="dana")
     lab.add_agent(hx.Agent("sam"))
     run = lab.start(hx.Dag.of(wave, smooth))
+    run.wait()
     run.set_params("smooth", {"width": 8}, by="sam", reason="the curve is still jagged")
     return lab, run
 
 
 def plot(node: str | None) -> figure:
-    values = run.results.get(node, [])
+    values = run.results().get(node, [])
     drawn = figure(title=node or "Select a node", height=240, sizing_mode="stretch_width")
-    drawn.line(range(len(values)), values)
+    drawn.line(list(range(len(values))), values)
     return drawn
 
 

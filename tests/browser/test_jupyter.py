@@ -353,3 +353,33 @@ def test_a_kernel_restart_in_mid_run(open_notebook: Any, pages: Pages, tmp_path:
     after.get_by_text("succeeded 2").wait_for()
     assert sorted((tmp_path / "witness").read_text().split()) == ["first", "slow", "slow"]
     assert pages.errors == []
+
+
+EDITS = """
+import hexdag_lab as hx
+lab = hx.Lab(pool="inline", store="memory://", owner="dana")
+lab.add_agent(hx.Agent("sam"))
+run = lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1)))
+for n in range(3):
+    run.propose(run.dag.add_node(hx.NodeSpec(f"n{n}", lambda: 1)))
+run
+"""
+
+
+@pytest.mark.slow
+def test_open_cards_stand_above_own_edits_also_in_a_reopened_tab(open_notebook: Any) -> None:
+    page = open_notebook(EDITS, "p = run.propose(run.dag.add_node(hx.NodeSpec('idea', lambda: 2)), by='sam')")
+    run_cell(page, 0)
+    page.get_by_text("2 earlier edits of yours").wait_for(timeout=60_000)
+    decided = page.get_by_text("Applied by the policy").locator("visible=true")
+    assert decided.count() == 1
+    run_cell(page, 1)
+    card = page.get_by_text("Add idea").first
+    card.wait_for()
+    assert card.bounding_box()["y"] < decided.bounding_box()["y"]
+    page.keyboard.press("Control+s")
+    page.locator(".lm-TabBar-tab.jp-mod-dirty").wait_for(state="detached")
+    page.locator("#jp-main-dock-panel .lm-TabBar-tab", has_text="live.ipynb").locator(".lm-TabBar-tabCloseIcon").click()
+    card.wait_for(state="detached")
+    page.locator(".jp-DirListing-item", has_text="live.ipynb").dblclick()
+    card.wait_for(timeout=60_000)

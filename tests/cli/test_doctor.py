@@ -127,3 +127,12 @@ def test_it_needs_no_screen_no_cluster_and_no_browser() -> None:
     code += "print({'panel', 'distributed', 'playwright'} & set(sys.modules))"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout.strip() == "set()"
+
+
+def test_it_says_whether_jupyterlab_has_the_side_bar(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("jupyter_core.paths.jupyter_path", lambda folder: [str(tmp_path / folder)])
+    missing = doctor._side_bar()
+    assert missing.found.startswith("missing")
+    assert missing.found.endswith("pip install ./extensions/jupyterlab")
+    (tmp_path / "labextensions" / "hexdag-lab").mkdir(parents=True)
+    assert doctor._side_bar() == doctor.CheckResult("side bar", "JupyterLab has it")

@@ -75,6 +75,7 @@ def findings(store: str, pool: str | None, port: int) -> Iterator[CheckResult]:
     yield _python()
     yield from _packages()
     yield _widgets()
+    yield _side_bar()
     yield _sandbox()
     yield _loopback(port)
     yield from _stored(store)
@@ -122,16 +123,27 @@ def _lacking(extra: str) -> Iterator[str]:
 
 def _widgets() -> CheckResult:
     """Whether JupyterLab finds the extensions that display widgets."""
-    from jupyter_core.paths import jupyter_path
-
-    places = [Path(path) for path in jupyter_path("labextensions")]
     wanted = {"@jupyter-widgets/jupyterlab-manager": "jupyterlab_widgets", "anywidget": "anywidget"}
-    lacking = [pip for name, pip in wanted.items() if not any((place / name).is_dir() for place in places)]
+    lacking = [pip for name, pip in wanted.items() if not _has_extension(name)]
     if not lacking:
         return CheckResult("widgets", "JupyterLab can display them")
     text = f"JupyterLab does not find the extension of {' and '.join(lacking)}, so graphs in cells are only pictures"
     command = f"{sys.executable} -m pip install --force-reinstall {' '.join(lacking)}"
     return CheckResult("widgets", text, f"{command}, in the environment that JupyterLab runs in")
+
+
+def _side_bar() -> CheckResult:
+    """A lab works without it, so its lack is not a problem."""
+    if _has_extension("hexdag-lab"):
+        return CheckResult("side bar", "JupyterLab has it")
+    command = f"{sys.executable} -m pip install ./extensions/jupyterlab"
+    return CheckResult("side bar", f"missing in JupyterLab (optional); to add it, run in a clone: {command}")
+
+
+def _has_extension(name: str) -> bool:
+    from jupyter_core.paths import jupyter_path
+
+    return any(Path(place, name).is_dir() for place in jupyter_path("labextensions"))
 
 
 def _sandbox() -> CheckResult:

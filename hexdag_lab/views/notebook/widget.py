@@ -29,6 +29,7 @@ class BenchWidget(anywidget.AnyWidget):
     _esm = workbench_module()
     cell = traitlets.Bool(True).tag(sync=True)
     kind = traitlets.Unicode().tag(sync=True)  # its view in static/widgets/views.js
+    comm_id = traitlets.Unicode().tag(sync=True)  # for static/widgets/reopened.js
 
     def __init__(
         self,
@@ -38,6 +39,7 @@ class BenchWidget(anywidget.AnyWidget):
         **traits: Any,
     ) -> None:
         super().__init__(**traits)
+        self.comm_id = self.model_id
         self.bench = open_bench(self._put)
         self.on_msg(lambda _, message, __: heard(self.bench, message))
         heard_beside_cells(self)

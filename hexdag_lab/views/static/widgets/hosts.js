@@ -1,6 +1,7 @@
 // Gives the workbench its element and its connection, in a notebook's widget or in a Panel component.
 
 import { render as renderWorkbench } from "../workbench/workbench.js";
+import { connected, rememberKernel } from "./reopened.js";
 import { VIEWS } from "./views.js";
 import STYLE from "./widgets.css";
 
@@ -67,12 +68,20 @@ function drawInPanel(panel, container, view) {
 }
 
 /** @param {{ model: Model, el: HTMLElement, view?: undefined } | { model: PanelModel, el: HTMLElement, view: object }} host */
-export function render(host) {
+function render(host) {
   if (host.view) return drawInPanel(host.model, host.el, host.view);
-  return draw(host.model, host.el);
+  const [model, disconnect] = connected(host.model);
+  const remove = draw(model, host.el);
+  return () => {
+    remove();
+    disconnect();
+  };
 }
 
-export default { render };
+/** @param {{ model: Model }} host */
+const initialize = ({ model }) => rememberKernel(model);
+
+export default { initialize, render };
 
 // For a page that carries the data itself.
 export { cards, diff } from "../review/mount.tsx";

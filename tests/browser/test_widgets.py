@@ -1,0 +1,29 @@
+"""A user's own app under `panel serve`, with a prefix and a stock template."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from .conftest import Pages, Start, approve_button
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(240)]
+APP = Path(__file__).parents[2] / "notebooks" / "own_app.py"
+
+
+def test_an_own_app_shows_live_waves_and_takes_a_vote(start: Start, port: int, pages: Pages) -> None:
+    where = ["--address=127.0.0.1", f"--port={port}", f"--allow-websocket-origin=127.0.0.1:{port}", "--prefix=team"]
+    start("panel", "serve", str(APP), *where).line("process id", 120)
+    page = pages.open("about:blank")
+    page.set_default_timeout(90_000)
+    page.goto(f"http://127.0.0.1:{port}/team/own_app")
+    waves = page.get_by_role("region", name="Waves of")
+    waves.get_by_role("heading", name="Wave 2 smooth").wait_for()
+    assert page.get_by_text("My lab").is_visible()
+    waves.get_by_role("button", name="Succeeded smooth").click()
+    page.wait_for_function("[...Bokeh.documents[0].all_models].some((model) => model.text === 'smooth')")  # the plot
+    approve_button(page).click()
+    waves.get_by_text("v2", exact=True).wait_for()
+    assert pages.foreign() == []
+    assert pages.errors == []

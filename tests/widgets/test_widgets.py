@@ -1,0 +1,166 @@
+"""The widgets' parameters, voters and lifetime, with the test in the place of the browser."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterator
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+import hexdag_lab as hx
+from tests.runtime.kit import until
+
+pytestmark = pytest.mark.slow  # Panel takes seconds to load
+
+
+def load() -> int:
+    return 1
+
+
+def fit(load: int, depth: int = 1) -> int:
+    return load + depth
+
+
+class Page:
+    """One rendering of a widget."""
+
+    def __init__(self, widget: Any) -> None:
+        from bokeh.document import Document
+
+        self.widget, self.model = widget, widget.get_root(Document())
+        self.parts: dict[str, Any] = {}
+        self.answers: list[str] = []
+        widget._renderings[self.model.id].send = self._heard
+        self.say(t="hello")
+
+    def _heard(self, message: dict[str, Any]) -> None:
+        self.parts |= message.get("parts", {})
+        if message["t"] == "done":
+            self.answers.append(message["text"])
+
+    def say(self, **message: Any) -> None:
+        from panel.models.esm import DataEvent
+
+        self.widget._process_event(DataEvent(self.model, data=message))
+
+    def act(self, **message: Any) -> str:
+        self.answers.clear()
+        self.say(t="do", n=1, **message)
+        return str(until(lambda: self.answers)[0])
+
+    def close(self) -> None:
+        self.widget._cleanup(self.model)
+
+
+@pytest.fixture
+def widgets() -> Any:
+    from hexdag_lab import widgets
+
+    return widgets
+
+
+@pytest.fixture
+def lab() -> Iterator[hx.Lab]:
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        lab.add_agent(hx.Agent("sam"))
+        yield lab
+
+
+@pytest.fixture
+def run(lab: hx.Lab) -> hx.Run:
+    run = lab.start(hx.Dag.of(load, fit))
+    run.wait(30)
+    return run
+
+
+@pytest.fixture
+def show() -> Iterator[Any]:
+    pages: list[Page] = []
+    yield lambda widget: pages.append(Page(widget)) or pages[-1]
+    for page in pages:
+        page.close()
+
+
+def test_a_selection_reaches_python_other_pages_and_references(widgets: Any, run: hx.Run, show: Any) -> None:
+    waves = widgets.Waves(run)
+    one, other, result = show(waves), show(waves), show(widgets.NodeResult(run, waves.param.selected))
+    one.say(t="go", node="fit")
+    assert waves.selected == "fit"
+    until(lambda: other.parts.get("place") == {"node": "fit"} and result.parts.get("node"))
+    result.say(t="go", node="load")
+    assert result.widget.node == "load"
+    waves.selected = "fti"
+    until(lambda: "has no node 'fti'. It has fit, load." in result.parts["notice"])
+
+
+def test_a_diff_appears_when_its_version_does(widgets: Any, run: hx.Run, show: Any) -> None:
+    page = show(widgets.VersionDiff(run, 1, 2))
+    until(lambda: page.parts.get("compare", {}).get("error"))
+    run.set_params("fit", {"depth": 5}).wait(30)
+    until(lambda: page.parts["compare"].get("params"))
+    page.say(t="go", sides=["v2", "v1"])
+    assert (page.widget.old, page.widget.new) == (2, 1)
+
+
+def test_approvals_vote_only_with_a_name_and_do_nothing_else(widgets: Any, lab: hx.Lab, run: hx.Run, show: Any) -> None:
+    proposal = run.set_params("fit", {"depth": 5}, by="sam")
+    vote = {"act": "vote", "proposal": proposal.id, "choice": "approve"}
+    assert "not signed in" in show(widgets.Approvals(lab)).act(**vote)
+    assert "only shows" in show(widgets.Waves(run)).act(**vote)
+    assert proposal.state == "OPEN"
+    page = show(widgets.Approvals(lab, by="dana"))
+    assert "cannot do that" in page.act(act="steer", verb="cancel")
+    assert page.act(**vote) == ""
+    assert proposal.wait(30) == "APPLIED"
+
+
+@pytest.mark.parametrize(
+    ("config", "user", "logins", "expected"),
+    [
+        ({}, None, None, ("dana", "app")),
+        ({"basic_auth": {"lea": "secret"}}, "lea", None, ("lea", "login")),
+        ({"basic_auth": {"lea": "secret"}}, "guest", None, None),
+        ({"basic_auth": "one password for all names"}, "lea", None, None),
+        ({"oauth_provider": "github"}, "lea", None, None),
+        ({"oauth_provider": "github"}, "lea@example.org", {"lea@example.org": "lea"}, ("lea", "login")),
+    ],
+)
+def test_on_a_server_with_logins_by_does_not_count(
+    monkeypatch: pytest.MonkeyPatch, config: dict[str, Any], user: str | None, logins: Any, expected: Any
+) -> None:
+    from hexdag_lab.widgets.deciding import Voter
+
+    settings = SimpleNamespace(**{"basic_auth": None, "oauth_provider": None, **config})
+    panel = SimpleNamespace(config=settings, state=SimpleNamespace(user=user))
+    monkeypatch.setattr("hexdag_lab.views.web.logins.pn", panel)
+    assert Voter("dana", logins).identity(served=True, owner="dana") == expected
+
+
+def test_a_closed_page_leaves_no_thread_and_no_screen(widgets: Any, lab: hx.Lab, run: hx.Run) -> None:
+    import panel as pn
+
+    before = set(threading.enumerate())
+    pages = [Page(each) for each in (widgets.Waves(run), widgets.Approvals(lab), pn.panel(run))]
+    until(lambda: all("run" in page.parts for page in pages))
+    benches = [page.widget._renderings[page.model.id].bench for page in pages]
+    for page in pages:
+        page.close()
+    until(
+        lambda: not any(each.name in ("hexdag-view", "hexdag-observer") for each in set(threading.enumerate()) - before)
+    )
+    assert (benches[0]._screen, benches[1]._run, benches[2]._run) == (None, None, None)
+
+
+def test_a_widget_stretches_unless_it_has_a_width(widgets: Any, run: hx.Run) -> None:
+    assert widgets.Waves(run, height=300).sizing_mode == "stretch_width"
+    assert widgets.Waves(run, width=300).sizing_mode is None
+
+
+def test_a_widget_says_what_it_takes(widgets: Any, lab: hx.Lab, run: hx.Run) -> None:
+    with pytest.raises(TypeError, match="Waves shows a Run, not Lab"):
+        widgets.Waves(lab)
+    with pytest.raises(TypeError, match="Approvals shows a Lab, not Run"):
+        widgets.Approvals(run)
+    assert widgets.NodeResult(run, fit).node == "fit"
