@@ -5,7 +5,8 @@ Example:
     >>> pn.Column(waves, widgets.NodeResult(run, waves.param.selected), widgets.Approvals(lab, by="dana")).servable()
 """
 
+from .board import StudyBoard
 from .deciding import Approvals, RunPanel
 from .showing import NodeResult, VersionDiff, Waves
 
-__all__ = ["Approvals", "NodeResult", "RunPanel", "VersionDiff", "Waves"]
+__all__ = ["Approvals", "NodeResult", "RunPanel", "StudyBoard", "VersionDiff", "Waves"]

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from ..lab import Run
+from ..lab import Run, Study
 from ..views.component import Component
+from .board import StudyPanel
 from .deciding import RunPanel
 
 
-def panel_of(value: Run) -> Component:
-    """Return the component of a run."""
-    return RunPanel(value)
+def panel_of(value: Run | Study) -> Component:
+    """Return the component of a run or a study."""
+    return StudyPanel(value) if isinstance(value, Study) else RunPanel(value)

@@ -23,6 +23,11 @@ def fit(load: int, depth: int = 1) -> int:
     return load + depth
 
 
+@hx.node(best="min")
+def score(fit: int) -> float:
+    return float(fit)
+
+
 class Page:
     """One rendering of a widget."""
 
@@ -70,7 +75,7 @@ def lab() -> Iterator[hx.Lab]:
 
 @pytest.fixture
 def run(lab: hx.Lab) -> hx.Run:
-    run = lab.start(hx.Dag.of(load, fit))
+    run = lab.start(hx.Dag.of(load, fit, score))
     run.wait(30)
     return run
 
@@ -92,7 +97,7 @@ def test_a_selection_reaches_python_other_pages_and_references(widgets: Any, run
     result.say(t="go", node="load")
     assert result.widget.node == "load"
     waves.selected = "fti"
-    until(lambda: "has no node 'fti'. It has fit, load." in result.parts["notice"])
+    until(lambda: "has no node 'fti'. It has fit, load, score." in result.parts["notice"])
 
 
 def test_a_diff_appears_when_its_version_does(widgets: Any, run: hx.Run, show: Any) -> None:
@@ -151,6 +156,22 @@ def test_a_closed_page_leaves_no_thread_and_no_screen(widgets: Any, lab: hx.Lab,
         lambda: not any(each.name in ("hexdag-view", "hexdag-observer") for each in set(threading.enumerate()) - before)
     )
     assert (benches[0]._screen, benches[1]._run, benches[2]._run) == (None, None, None)
+
+
+def test_a_board_shows_the_selected_experiment_and_only_a_name_can_stop_its_study(
+    widgets: Any, run: hx.Run, show: Any
+) -> None:
+    import panel as pn
+
+    study = run.improve("score", may_change=["fit"])
+    assert isinstance(pn.panel(study), widgets.StudyBoard)
+    page = show(widgets.StudyBoard(study, selected="baseline"))
+    until(lambda: page.parts.get("place") == {"experiment": "baseline"})
+    page.say(t="go", experiment="e1")
+    assert page.widget.selected == "e1"
+    assert "not signed in" in page.act(act="stop_study", study=study.id)
+    assert show(widgets.StudyBoard(study, by="dana")).act(act="stop_study", study=study.id) == ""
+    assert not study.open
 
 
 def test_a_widget_stretches_unless_it_has_a_width(widgets: Any, run: hx.Run) -> None:

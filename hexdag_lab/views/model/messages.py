@@ -43,6 +43,7 @@ class GoMessage(TypedDict):
     past: NotRequired[float | None]
     compared: NotRequired[tuple[int, int]]
     sides: NotRequired[tuple[str, str]]
+    experiment: NotRequired[str]
     proposal: NotRequired[str]
     study: NotRequired[str]
 

@@ -27,6 +27,8 @@ type Props = {
   study?: string;
   /** Opens other pages, if the host has them. */
   go?: Go;
+  /** The experiment that the host selects; "" for the best. */
+  shown?: string | undefined;
   /** Called when the user selects an experiment. */
   selects?: ((id: string) => void) | undefined;
 };
@@ -56,10 +58,11 @@ function useLedger(channel: BoardChannel, study: string | undefined): Ledger {
   return ledger;
 }
 
-export function Board({ channel, study, go, selects }: Props) {
+export function Board({ channel, study, go, shown, selects }: Props) {
   const { head, rows, selected: details, error } = useLedger(channel, study);
   const entries = useMemo(() => entriesOf(rows, head?.best ?? ""), [rows, head?.best]);
   const [chosen, choose] = useState("");
+  useEffect(() => choose(shown ?? ""), [shown]);
   const [tab, turn] = useState<Tab>("parent");
   const { said, busy, send } = useAction((action) => channel.acts(action));
   const selected = chosen || (head?.best ?? ""); // it follows the best until the user chooses

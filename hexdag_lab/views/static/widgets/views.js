@@ -46,7 +46,10 @@ function VersionDiff({ bench, parts }) {
 }
 
 /** @param {Props} props */
-const StudyBoard = ({ bench }) => html`<${Board} channel=${bench} />`;
+function StudyBoard({ bench, parts }) {
+  const selects = (/** @type {string} */ experiment) => bench.go({ experiment });
+  return html`<${Board} channel=${bench} shown=${parts.place?.experiment} selects=${selects} />`;
+}
 
 /** @type {Record<string, (props: Props) => unknown>} */
 export const VIEWS = { Waves, NodeResult, VersionDiff, StudyBoard };

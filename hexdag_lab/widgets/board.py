@@ -1,0 +1,64 @@
+"""The board of a study as a widget."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, ClassVar
+
+import param
+
+from ..agents import Agent
+from ..lab import Study
+from ..lab.lab import lab_of
+from ..views.component import Component
+from ..views.model.messages import GoMessage
+from ..views.session.bench import Bench
+from ..views.session.board import BoardSession
+from ..views.session.user_session import UserSession, study_named
+from ..views.session.workbench import SendToPage
+from .base import check_type
+from .deciding import Voter
+
+
+class StudyBoard(Component):
+    """A live study: its limits, the best so far, its experiments, and the selected one with its diff and output.
+
+    Without `by` or a login, nobody can stop the study or propose an experiment from it.
+
+    Args:
+        study: The study to show.
+        by: Who acts, as in `Approvals`.
+        logins: The agent of each login, as in `Approvals`.
+        **params: `selected`, and Panel's parameters.
+    """
+
+    selected = param.String(None, allow_None=True, doc='The id of the selected experiment, as "e3"; None for the best.')
+
+    _constants: ClassVar = {"kind": "StudyBoard"}
+    _selection = ("selected",)
+    _owner_acts_in_cells: ClassVar = False
+
+    def __init__(
+        self, study: Study, *, by: Agent | str | None = None, logins: Mapping[str, str] | None = None, **params: Any
+    ) -> None:
+        check_type(self, study, Study, "run.improve(…) or run.studies")
+        self._lab, self._study = lab_of(study), study.id  # a handle would keep the study in memory
+        self._voter = Voter(by, logins)
+        super().__init__(**params)
+
+    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+        owner = self._lab.owner.id if self._owner_acts_in_cells else None
+        user = UserSession(self._lab, self._voter.identity(served=served, owner=owner))
+        return BoardSession(user, study_named(self._lab, self._study), send)
+
+    def _asked(self) -> GoMessage:
+        return {"t": "go", "experiment": self.selected or ""}
+
+    def _chosen(self, message: GoMessage) -> dict[str, Any]:
+        return {"selected": message["experiment"] or None} if "experiment" in message else {}
+
+
+class StudyPanel(StudyBoard):
+    """The board that `pn.panel(study)` returns. In a notebook it acts as the lab's owner."""
+
+    _owner_acts_in_cells: ClassVar = True
