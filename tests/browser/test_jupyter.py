@@ -383,3 +383,16 @@ def test_open_cards_stand_above_own_edits_also_in_a_reopened_tab(open_notebook: 
     card.wait_for(state="detached")
     page.locator(".jp-DirListing-item", has_text="live.ipynb").dblclick()
     card.wait_for(timeout=60_000)
+
+
+@pytest.mark.slow
+def test_widgets_are_live_alone_in_a_cell_and_in_a_panel_layout(open_notebook: Any) -> None:
+    alone = EDITS.removesuffix("run\n") + "from hexdag_lab import widgets\nwaves = widgets.Waves(run)\nwaves"
+    layout = "import panel as pn\npn.extension(inline=True)\npn.Row(widgets.NodeResult(run, waves.param.selected))"
+    page = open_notebook(alone, layout)
+    run_cell(page, 0)
+    page.get_by_role("list", name="Waves").wait_for(timeout=60_000)
+    run_cell(page, 1)
+    page.get_by_text("Select a node to see its result.").wait_for(timeout=60_000)
+    page.get_by_role("button", name="Succeeded one").click()
+    page.get_by_role("region", name="Node one").wait_for()
