@@ -64,6 +64,7 @@ export interface GoMessage {
    * @maxItems 2
    */
   sides?: [string, string];
+  experiment?: string;
   proposal?: string;
   study?: string;
 }
