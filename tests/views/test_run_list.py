@@ -64,8 +64,8 @@ def test_a_study_names_the_objective_and_is_listed_until_it_ends(lab: hx.Lab) ->
 def test_a_proposal_is_marked_only_for_those_who_are_needed(lab: hx.Lab) -> None:
     lab.add_agent(hx.Agent("critic"))
     finished(lab, model, evaluate).set_params("model", {"depth": 3}, by="critic")
-    assert waits(lab) == [("1 proposal · needs you", "warn")]
-    assert waits(lab, "") == [("1 proposal", "")]
+    assert waits(lab) == [("1 proposal waits for you", "warn")]
+    assert waits(lab, "") == [("1 proposal waits for dana", "")]
 
 
 def test_stale_nodes_are_counted_and_marked_among_the_results(lab: hx.Lab) -> None:

@@ -12,7 +12,8 @@ from ...core.runs.run import NodeState
 from ...core.votes.study import StudyTerms
 from ...lab.study.study import Study
 from ...runtime.publish.run_view import RunView
-from . import tally, wording
+from . import wording
+from .needed import needed_for
 from .page_data import RunFacts, RunObjective, RunWaits
 
 
@@ -51,8 +52,14 @@ def _score(view: RunView, terms: StudyTerms) -> float | None:
 
 def _decisions(state: RunState, viewer: str) -> Iterator[RunWaits]:
     if proposals := list(state.open_proposals()):
-        yours = any("you" in tally.needed(state, proposal, viewer) for proposal in proposals)
-        text = _counted(len(proposals), "proposal") + (" · needs you" if yours else "")
+        needed = [needed_for(state, proposal, viewer) for proposal in proposals]
+        yours = [voters for voters in needed if viewer in voters.names]
+        who = {voters.words(viewer) for voters in yours or needed}
+        text = _counted(len(proposals), "proposal")
+        if len(who) == 1 and (words := who.pop()):
+            count = len(yours or needed)
+            some = "" if count == len(proposals) else f", {count}"
+            text += f"{some} wait{'s' * (count == 1)} for {words}"
         yield {"kind": "proposal", "text": text, "tone": "warn" if yours else ""}
     if count := sum(1 for _ in state.open_questions()):
         yield {"kind": "question", "text": _counted(count, "question"), "tone": "warn"}
