@@ -25,7 +25,7 @@ from .node import Node, NodeSpec, name_of, part_of, spec_of, variant, with_parts
 from .structure.edit import GraphEdit
 from .structure.entry import Edge, Entry, NodePlace, Specs, downs_of, unbound_params, unknown_node
 from .structure.levels import levels_and_downs, reached
-from .structure.waves import WaveMoves, Waves, moved, waves_of
+from .structure.waves import NodeWaves, WaveMoves, moved, waves_of
 from .text import dag_text
 from .wiring import Wire, check_models, check_wires, rewire, shared, wire
 
@@ -73,7 +73,7 @@ class Dag:
     version: int
     _places: Overlay[NodePlace]
     _ancestry: Ancestry | None
-    _waves: Waves | WaveMoves | None  # computed; those of an older version with the moves since; not computed
+    _waves: NodeWaves | WaveMoves | None  # computed; those of an older version with the moves since; not computed
     _edges: frozenset[Edge] | None
 
     @classmethod
@@ -133,7 +133,7 @@ class Dag:
         return cls._make((MerkleMap(entries), Overlay(places)), version, None, None)
 
     @classmethod
-    def _make(cls, maps: Maps, version: int, ancestry: Ancestry | None, waves: Waves | WaveMoves | None) -> Dag:
+    def _make(cls, maps: Maps, version: int, ancestry: Ancestry | None, waves: NodeWaves | WaveMoves | None) -> Dag:
         new, put = cls.__new__(cls), object.__setattr__
         put(new, "entries", maps[0])
         put(new, "_places", maps[1])
@@ -223,7 +223,7 @@ class Dag:
         return reached(nodes, self.dependencies)
 
     @property
-    def waves(self) -> Waves:
+    def waves(self) -> NodeWaves:
         """The nodes by level, each wave sorted: topological generations."""
         found = self._waves
         if found is None:
@@ -235,7 +235,7 @@ class Dag:
         object.__setattr__(self, "_waves", found)
         return found
 
-    def waves_after(self, finished: Iterable[Any]) -> Waves:
+    def waves_after(self, finished: Iterable[Any]) -> NodeWaves:
         """Return the waves of the nodes that remain once the nodes in `finished` are done."""
         done = {name_of(node) for node in finished}
         for name in done:

@@ -24,14 +24,14 @@ BATCH_WINDOW = 0.005  #: seconds for which messages that are not urgent are coll
 RATE = 50_000.0  #: the rate limit: notes per second of one lab in one process
 BURST = 25_000.0  #: notes that may be sent at once before the rate limit applies
 
-Send = Callable[[list[tuple[str, bytes]]], None]
+SendReports = Callable[[list[tuple[str, bytes]]], None]
 _log = logging.getLogger(__name__)
 
 
 class Outbox:
     """One for each lab in a process. `send` takes rows of (run, message); `later(seconds, flush)` is a timer."""
 
-    def __init__(self, send: Send, later: Callable[[float, Callable[[], None]], None]) -> None:
+    def __init__(self, send: SendReports, later: Callable[[float, Callable[[], None]], None]) -> None:
         self._send, self._later = send, later
         self._out: list[tuple[str, Any]] = []
         self._left_out: dict[AttemptId, int] = {}

@@ -10,12 +10,12 @@ from bisect import bisect_left
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-Waves = tuple[tuple[str, ...], ...]
+NodeWaves = tuple[tuple[str, ...], ...]
 WaveMove = tuple[str, int | None, int | None]
 """A node, its level before and its level now; None where it is absent."""
 
 
-def waves_of(levels: Iterable[tuple[str, int]]) -> Waves:
+def waves_of(levels: Iterable[tuple[str, int]]) -> NodeWaves:
     """The waves of nodes with their levels."""
     grouped: dict[int, list[str]] = {}
     for name, level in levels:
@@ -29,11 +29,11 @@ def waves_of(levels: Iterable[tuple[str, int]]) -> Waves:
 class WaveMoves(NamedTuple):
     """The waves of an older version, and the moves since then, the last ones first: (moves, (moves, ... None))."""
 
-    known: Waves
+    known: NodeWaves
     number: int = 0  # of moves
     steps: Any = None
 
-    def waves(self) -> Waves:
+    def waves(self) -> NodeWaves:
         """The waves after all moves: O(moves + waves that they touch)."""
         before: dict[str, int | None] = {}
         after: dict[str, int | None] = {}
@@ -53,7 +53,7 @@ class WaveMoves(NamedTuple):
         return tuple(waves)
 
 
-def moved(waves: Waves | WaveMoves | None, moves: tuple[WaveMove, ...], limit: int) -> WaveMoves | None:
+def moved(waves: NodeWaves | WaveMoves | None, moves: tuple[WaveMove, ...], limit: int) -> WaveMoves | None:
     """The known waves with more moves. None after more than `limit` moves: then computing all waves is cheaper."""
     if waves is None:
         return None
