@@ -20,7 +20,6 @@ from ..lab.study.experiment import Experiment
 from ..lab.study.study import Study
 from ..worker.failures import last_own_line, shortened
 from ..worker.results.preview import Preview, parts_of
-from ..worker.results.preview_tables import COLUMNS
 from .assistant_view import pictures_in
 from .pages import WHOLE
 
@@ -91,13 +90,17 @@ def value_text(shown: Preview, *, rows: bool) -> str:
     types = groupby(columns, key=lambda column: column["type"])
     heads = "; ".join(f"{', '.join(str(column['name']) for column in group)}: {kind}" for kind, group in types)
     size = shown.text.partition(f": {columns[0]['name']}")[0] if columns else shown.text  # it names some columns
+    length, width = [*shown.data["shape"], 0, 0][:2]
+    if width > len(columns):
+        heads += f"; {width - len(columns):,} more columns, which `inspect` can show"
     if not rows:
-        return f"{size}\n{heads}" + "; `inspect` shows any further columns" * (len(columns) == COLUMNS)
+        return f"{size}\n{heads}"
     cells, index = shown.data["rows"], shown.data.get("index")
     if index:
         heads = f"index {', '.join(filter(None, index['names']))}".rstrip() + f"; {heads}"
         cells = [[*labels, *row] for labels, row in zip(index["rows"], cells, strict=True)]
-    return "\n".join([size, heads, *(", ".join(map(_cell, row)) for row in cells)])
+    more = ["…"] if width and length > len(cells) else []
+    return "\n".join([size, heads, *(", ".join(map(_cell, row)) for row in cells), *more])
 
 
 def _cell(value: Any) -> str:

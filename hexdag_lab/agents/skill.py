@@ -53,7 +53,8 @@ class SkillEdit(NamedTuple):
             elif not self.adds and _is_unchanged(self.path):
                 self.path.unlink()
                 with suppress(OSError):  # the folder has other files
-                    self.path.parent.rmdir()
+                    for folder in self.path.parents[:3]:
+                        folder.rmdir()
         except OSError as error:
             warnings.warn(f"the skill {self.path} stays as it is: {error}", stacklevel=4)
 

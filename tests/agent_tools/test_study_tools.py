@@ -94,6 +94,8 @@ def test_inspect_shows_rows_prints_and_figures_without_rows_in_the_invitation(la
     seen = claude("inspect", code=series)
     assert '"a", 1.0\n"b", 2.0' in seen["result"]
     assert "hi" in seen["output"]
+    wide = "def look():\n    import pandas\n    return pandas.DataFrame([range(105)]).add_prefix('c')"
+    assert "c99: int64; 5 more columns" in claude("inspect", code=wide)["result"]
     picture = (
         f"import base64\nclass P:\n    def _repr_png_(self): return base64.b64decode({PNG!r})\ndef look(): return P()"
     )

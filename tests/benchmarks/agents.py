@@ -12,6 +12,7 @@ import argparse
 import asyncio
 import json
 import math
+import os
 import shutil
 import sys
 from collections import Counter
@@ -74,6 +75,7 @@ def measured(folder: Path, first: int | None) -> tuple[int, Counter[str]]:
 
 
 def table(journeys: Path, first: int | None) -> str:
+    os.environ["OMP_NUM_THREADS"] = "1"  # as the script does; on a busy machine, threads wait for each other
     count, counts = apart(measured, (journeys / "housing").resolve(), first)
     sizes = [counts[key] for key in ("listed", "read", "sent")]
     tokens = " | ".join(f"{size / 4:,.0f}" for size in (*sizes, sum(sizes)))

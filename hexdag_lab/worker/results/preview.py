@@ -181,7 +181,7 @@ _SHORT.maxstring = _SHORT.maxother = CELL
 def show_more() -> None:
     """Make all further previews of this process longer, for a reader who gets nothing but the preview."""
     global TEXT
-    TEXT, preview_tables.ROWS = 4000, 100
+    TEXT, preview_tables.ROWS, preview_tables.COLUMNS = 4000, 100, 100
     _SHORT.maxdict = _SHORT.maxlist = _SHORT.maxtuple = _SHORT.maxset = 100
 
 
