@@ -3,6 +3,9 @@
 `python docs/make_screenshots.py diff` draws only that of a difference, and needs nothing. Else it also starts
 `hexdag-lab demo --serve` in a temporary directory, looks at the dashboard as a person would when a costly proposal
 waits, approves it there, and looks around when the search has ended.
+
+`python docs/make_screenshots.py study FOLDER` takes those of *Review* and *Studies*, from the lab in a folder where the
+proposal of a study is open.
 """
 
 from __future__ import annotations
@@ -12,6 +15,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -21,28 +25,38 @@ SIZE = {"width": 1280, "height": 800}
 
 def main() -> None:
     IMAGES.mkdir(exist_ok=True)
-    draw_difference()
-    if sys.argv[1:] == ["diff"]:
-        return
+    match sys.argv[1:]:
+        case ["study", folder]:
+            visit(["serve", "--port", "0"], folder, shoot_study)
+        case ["diff"]:
+            draw_difference()
+        case _:
+            draw_difference()
+            with tempfile.TemporaryDirectory() as home:
+                visit(["demo", "--serve", "--owner", "marie"], home, shoot)
+
+
+def visit(command: list[str], home: str, look: Callable[[Any, str], None]) -> None:
+    """Start a command that serves a dashboard, and call `look` with a page and the dashboard's address."""
     from playwright.sync_api import sync_playwright
 
     chromium = shutil.which("chromium")
     if chromium is None:
         sys.exit("there is no chromium here (Debian: apt-get install chromium)")
-    with tempfile.TemporaryDirectory() as home, sync_playwright() as playwright:
-        demo = subprocess.Popen(
-            [sys.executable, "-m", "hexdag_lab", "demo", "--serve", "--owner", "marie"],
+    with sync_playwright() as playwright:
+        server = subprocess.Popen(
+            [sys.executable, "-m", "hexdag_lab", *command],
             cwd=home, stdout=subprocess.PIPE, stdin=subprocess.DEVNULL, text=True,
         )  # fmt: skip
-        assert demo.stdout is not None
-        address = next(found.group() for line in demo.stdout if (found := re.search(r"http://\S+token=\S+", line)))
+        assert server.stdout is not None
+        address = next(found.group() for line in server.stdout if (found := re.search(r"http://\S+token=\S+", line)))
         browser = playwright.chromium.launch(executable_path=chromium, args=["--no-sandbox", "--disable-gpu"])
         try:
-            shoot(browser.new_page(viewport=SIZE), address)
+            look(browser.new_page(viewport=SIZE), address)
         finally:
             browser.close()
-            demo.terminate()
-            demo.wait(20)
+            server.terminate()
+            server.wait(20)
 
 
 def draw_difference() -> None:
@@ -78,6 +92,17 @@ def shoot(page: Any, address: str) -> None:
     page.screenshot(path=IMAGES / "run.png")
     turn(page, "Compare")
     page.screenshot(path=IMAGES / "compare.png")
+
+
+def shoot_study(page: Any, address: str) -> None:
+    page.goto(f"{address}&page=Decide")
+    page.get_by_role("button", name="Review", exact=True).click()
+    page.locator(".review .py-keyword").first.wait_for()
+    page.screenshot(path=IMAGES / "review.png")
+    page.get_by_role("button", name="All experiments").click()
+    page.locator(".experiment .diff-row").first.wait_for()
+    page.wait_for_timeout(500)
+    page.screenshot(path=IMAGES / "study.png")
 
 
 def turn(page: Any, name: str) -> None:

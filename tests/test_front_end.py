@@ -28,7 +28,15 @@ def test_the_lock_has_a_version_and_a_hash_for_each_package_and_no_address() -> 
     assert [name for name, entry in fetched.items() if not {"version", "integrity"} <= entry.keys()] == []
 
 
-@pytest.mark.parametrize(("name", "words"), [("preact", "Jason Miller"), ("htm", "Apache License")])
+@pytest.mark.parametrize(
+    ("name", "words"),
+    [
+        ("preact", "Jason Miller"),
+        ("htm", "Apache License"),
+        ("diff", "Kevin Decker"),
+        ("highlight.js", "Ivan Sagalaev"),
+    ],
+)
 def test_the_package_and_the_extension_ship_the_locked_version_and_the_licence(name: str, words: str) -> None:
     locked = LOCK[f"node_modules/{name}"]
     credit = f"{name} {locked['version']} ({locked['license']})"

@@ -69,6 +69,11 @@ FIRST = """(() => { const has = (root) => [...root.querySelectorAll('*')].some(
   const look = () => requestAnimationFrame(() => { if (!has(document)) return look();
     requestAnimationFrame(() => { window.firstCard = performance.now(); }); });
   look(); })()"""
+REVIEWED = """(() => { const look = () => requestAnimationFrame(() => {
+    const roots = [...document.querySelectorAll('body > div')].map((e) => e.shadowRoot);
+    if (!roots.some((root) => root?.querySelector('.review .py-keyword'))) return look();
+    requestAnimationFrame(() => { window.reviewed = performance.now(); }); });
+  look(); })()"""
 
 
 class Bench:
@@ -176,6 +181,33 @@ def first_card(bench: Bench) -> float:
     return median(found)
 
 
+def long_review(bench: Bench, lines: int = 2000) -> float:
+    """Seconds from navigation to the frame in which *Review* has a diff of so many changed lines, the first of them
+    highlighted; median of three. The browser has nothing cached."""
+
+    def source(factor: int) -> str:
+        body = "".join(f"    x{n} = max({n} * {factor}, len('row {n}'))\n" for n in range(lines // 2))
+        return f"def long():\n{body}    return x0\n"
+
+    found = []
+    with hx.Lab(pool="inline") as lab:
+        lab.add_agent(hx.Agent("critic"))
+        run = lab.start(hx.Dag.of(hx.NodeSpec("first", work, params={"seconds": 0.0})))
+        run.rewrite("long", source(2)).wait(60)
+        p = run.rewrite("long", source(3), by="critic")
+        with process("hexdag_lab", "serve", "--port", "0") as (_, address):
+            for _ in range(3):
+                page = bench.page()
+                page.add_init_script(REVIEWED)
+                page.goto(f"{address}&page=Review&proposal={p.id}", wait_until="commit")
+                page.wait_for_function("window.reviewed")
+                found.append(page.evaluate("window.reviewed") / 1000)
+                assert page.locator(".diff-line:is(.added, .removed)").count() >= lines
+                page.context.close()
+        p.withdraw()
+    return median(found)
+
+
 def _p95(values: list[float]) -> float:
     return quantiles(values, n=20)[-1] if len(values) > 1 else float("nan")
 
@@ -277,7 +309,7 @@ def _heap(session: Any) -> float:
 
 def table(bench: Bench, seconds: float, nodes: int, hours: float) -> list[str]:
     """The rows, in Markdown. `nodes`: of the largest graph; `hours`: of changes for the growth of memory."""
-    opened = first_card(bench)
+    opened, reviewed = first_card(bench), long_review(bench)
     small, large, huge = (first_render(bench, count) for count in (100, 5000, nodes))
     fps, most, late, cost = frames(bench, 5000, 2000, seconds)
     slow, ceiling, _, _ = frames(bench, nodes, 2000, seconds)
@@ -285,6 +317,7 @@ def table(bench: Bench, seconds: float, nodes: int, hours: float) -> list[str]:
     server, heap, again = growth(bench, hours)
     rows = [
         ("a cold start to the first card on *Decide*", f"{opened:.2f} s", "1.5 s"),
+        ("navigation to *Review* with a diff of 2,000 changed lines", f"{reviewed:.2f} s", "1 s"),
         (
             f"first render after navigation, 100 / 5,000 / {nodes:,} nodes",
             f"{small:.2f} / {large:.2f} / {huge:.2f} s", "1.5 / 2 / 4 s",

@@ -1,0 +1,132 @@
+"""A study in a browser: its board, and its proposal from Decide to the approval."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from playwright.sync_api import expect
+
+import hexdag_lab as hx
+from hexdag_lab.views.model import board
+from hexdag_lab.views.render.module import workbench_module
+from tests.lab.study.conftest import DAG, improved, slope
+
+from .conftest import PHONE, Pages, Serving
+from .test_accessible import axe, faults, settled  # noqa: F401  # a fixture
+
+pytestmark = pytest.mark.timeout(120)
+MARKUP = "<img src=x onerror=alert(1)>"
+LONG = "def features(rows):\n" + "".join(f"    x{n} = {n}  # {MARKUP}\n" for n in range(100)) + "    return rows\n"
+
+
+@pytest.fixture(scope="module")
+def served() -> Iterator[tuple[hx.Lab, str]]:
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        serving = Serving(lab, {"t": "dana"})
+        yield lab, f"{serving.address}?token=t"
+        serving.close()
+
+
+def opened(lab: hx.Lab) -> tuple[hx.Run, hx.Study]:
+    run = lab.start(DAG)
+    run.wait(30)
+    return run, improved(run, sandbox=False)
+
+
+def no_faults(page: Any, script: str) -> None:
+    page.evaluate(script)
+    assert faults(page) == []
+    page.emulate_media(color_scheme="dark")
+    assert settled(lambda: faults(page, runOnly=["color-contrast"])) == []
+
+
+def test_a_study_is_read_and_approved_in_two_taps_and_no_button_covers_its_diff(
+    served: tuple[hx.Lab, str],
+    pages: Pages,
+    axe: str,  # noqa: F811
+) -> None:
+    lab, address = served
+    _, study = opened(lab)
+    study.submit(code={"features": LONG}, **slope(3.0), reason=MARKUP).wait(30)
+    p = study.propose()
+    page = pages.open(address, **PHONE)
+    expect(page.get_by_role("group", name="Evidence")).to_contain_text("Better", timeout=30_000)
+    approve = page.get_by_role("button", name="Approve")
+    assert approve.count() == 0, "Decide shows no diff of it"
+    page.get_by_role("button", name="Review").tap()
+    page.wait_for_url(re.compile("page=Review.*proposal="))
+    expect(page.locator(".diff-line.added").last).to_be_attached()
+    wanted = [line for line in p.diff.splitlines() if not line.startswith(("--- ", "+++ ", "@@"))]
+    assert page.locator(".diff-line").all_text_contents() == wanted
+    reading, buttons = (page.locator(part).bounding_box() for part in (".reading", ".review > footer"))
+    assert reading["y"] + reading["height"] <= buttons["y"] < PHONE["viewport"]["height"] - buttons["height"]
+    page.keyboard.press("a")  # it scrolls instead
+    expect(page.locator(".py-keyword").first).to_be_in_viewport()
+    assert (p.state, page.locator("img").count()) == ("OPEN", 0)
+    no_faults(page, axe)
+    approve.tap()
+    page.get_by_text("Applied by dana as v2").wait_for()
+    assert (p.state, pages.errors, pages.foreign()) == ("APPLIED", [], [])
+
+
+def test_a_board_is_live_shows_text_as_text_and_proposes(
+    served: tuple[hx.Lab, str],
+    pages: Pages,
+    axe: str,  # noqa: F811
+) -> None:
+    lab, address = served
+    _, study = opened(lab)
+    page = pages.open(f"{address}&page=Studies&study={study.id}")
+    page.get_by_text("No experiment yet.").wait_for(timeout=30_000)
+    study.submit(**slope(3.0), reason=MARKUP)
+    study.submit(code={"predict": f"def predict(features):\n    print('{MARKUP}')\n    return 1 / 0\n"}).wait(30)
+    page.get_by_role("row", name=re.compile("e2 Failed")).click()
+    selected = page.get_by_role("region", name="Experiment e2")
+    expect(selected).to_contain_text("ZeroDivisionError")
+    selected.get_by_role("button", name="Output").click()
+    expect(selected.locator(".outputs")).to_contain_text(MARKUP)
+    no_faults(page, axe)
+    page.get_by_role("button", name="Propose best (e1)").click()
+    page.get_by_role("button", name="End the study and propose e1?").click()
+    page.get_by_role("button", name=re.compile("^Review ")).wait_for(timeout=30_000)
+    assert (page.locator("img").count(), pages.errors) == (0, [])
+    study.proposal.withdraw()
+
+
+MOUNT = """async ([code, head]) => {
+  const { board, diff } = await import(URL.createObjectURL(new Blob([code], { type: "text/javascript" })));
+  const root = document.body.attachShadow({ mode: "open" });
+  const rows = Array.from({ length: 1001 }, (_, n) => ({ id: n ? `e${n}` : "baseline", number: n, by: "bot", error: "",
+    parent: n ? "baseline" : "", reason: "", state: "succeeded", score: (n * 37) % 1001, seconds: 1 }));
+  window.said = [];
+  window.parts = [board(root, (message) => said.push(message.t)), diff(root), diff(root)];
+  parts[0].receive({ t: "ledger", study: head.id, seq: 0, error: "", head, rows });
+  const source = ["--- a/x", "+++ b/x", "@@ -1 +1 @@", "-x = 1", "+x = 2"];
+  for (const one of parts.slice(1)) one.update({ source, unseen: [] });
+}"""
+
+
+def test_components_stand_in_any_element_and_a_long_ledger_draws_only_rows_in_sight(
+    served: tuple[hx.Lab, str], pages: Pages
+) -> None:
+    run, study = opened(served[0])
+    page = pages.open("about:blank")
+    page.evaluate(MOUNT, [workbench_module(), board.head(run.feed.state, study.feed.state, study.id)])
+    page.locator(".diff-row").last.scroll_into_view_if_needed()
+    expect(page.locator(".diff-line.added mark")).to_have_text(["2", "2"])
+    rows = page.locator("tbody tr[aria-rowindex]")
+    expect(rows.first).to_contain_text("e1000")
+    page.get_by_role("button", name="Score").click()
+    expect(rows.first.locator(".of-score")).to_have_text("1")
+    page.locator(".ledger-rows").evaluate("(box) => box.scrollTo(0, box.scrollHeight)")
+    expect(rows.last.locator(".of-score")).to_have_text("1,000")
+    assert rows.count() < 40
+    assert page.evaluate(
+        "parts.forEach((one) => one.dispose()), [document.body.shadowRoot.innerHTML, said.at(-1)]"
+    ) == [
+        "",
+        "bye",
+    ]

@@ -1,0 +1,138 @@
+"""The page Review, and what cards say about studies and about who is needed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.core.votes.policy import Opinion, Verdict
+from hexdag_lab.core.votes.study import UNCONFINED
+from hexdag_lab.views.model.decision import decision
+from hexdag_lab.views.model.needed import Needed, progress
+from tests.lab.study.conftest import DAG, improved, slope
+from tests.runtime.kit import until
+from tests.views.protocol import only_declared_messages
+from tests.views.screens import Screen
+
+CODE = "def report(loss):\n    return 'fine'\n"
+
+
+@pytest.fixture
+def lab() -> Iterator[hx.Lab]:
+    with only_declared_messages(), hx.Lab(pool="inline", store="memory://", owner="dana") as made:
+        made.add_agent(hx.Agent("claude", role="executor"))
+        made.add_agent(hx.HumanAgent("lea", trust=0.5))
+        made.add_agent(hx.HumanAgent("sam"))
+        yield made
+
+
+def started(lab: hx.Lab, policy: Any = "solo") -> hx.Run:
+    run = lab.start(DAG, run_id="fit", policy=policy)
+    run.wait(30)
+    return run
+
+
+def card(run: hx.Run, p: hx.ProposalHandle, viewer: str = "dana") -> dict[str, Any]:
+    return decision(run.view.state, run.view.state.proposals[p.id], p.at, viewer)
+
+
+def review(lab: hx.Lab, id_: str) -> dict[str, Any]:
+    screen = Screen(lab, page="Review", proposal=id_)
+    try:
+        return until(lambda: screen.parts.get("review"))
+    finally:
+        screen.bench.stop()
+
+
+@pytest.mark.parametrize(
+    ("policy", "waits", "needs_sam"),
+    [
+        ("solo", "Waits for you", False),
+        ("pair", "Waits for you or lea or sam", True),
+        (hx.Owners({"report": "lea"}), "Waits for lea", False),
+        (hx.Owners({"report": "lea"}) & hx.OwnerDecides(), "Waits for you and lea", False),
+        (hx.Owners({"report": ["lea", "sam"]}) & hx.OwnerDecides(), "Waits for you, and lea or sam", True),
+    ],
+)
+def test_a_card_waits_only_for_those_whose_yes_counts(lab: hx.Lab, policy: Any, waits: str, needs_sam: bool) -> None:
+    run = started(lab, policy)
+    p = run.rewrite("report", CODE, by="claude")
+    shown = card(run, p)
+    assert (shown["waits"], shown["progress"]) == (waits, "report: high risk")
+    assert ("sam" in shown["tally"], card(run, p, "sam")["needs_you"]) == (needs_sam, needs_sam)
+
+
+def test_a_long_list_of_voters_is_shortened_and_a_policys_own_words_stay() -> None:
+    assert Needed(some=tuple("abcdef")).words("e") == "you or a or b or 3 others"
+    assert progress(Opinion(Verdict.PENDING, "0.61 of 0.66, needs a.b or a", ("a", "a.b"))) == "0.61 of 0.66"
+    assert progress(Opinion(Verdict.PENDING, "needs a second look", ("a",))) == "needs a second look"
+
+
+def test_an_opening_says_what_it_allows_and_approve_all_does_not_cover_it(lab: hx.Lab) -> None:
+    run = started(lab, "pair")
+    study = improved(run, agents=["claude"], sandbox=False)
+    shown = card(run, study.opening, "lea")
+    assert sorted([*shown["terms"]["allows"], *shown["terms"]["doubts"]]) == sorted(study.terms.lines())
+    assert UNCONFINED in shown["terms"]["doubts"]
+    assert (shown["risk"], shown["routine"]) == ("high", False)
+    screen = Screen(lab, "lea", page="Decide")
+    assert "read its card" in screen.act("vote_all", proposals=[[shown["id"], shown["seen"]]])
+    assert not study.open
+    screen.bench.stop()
+
+
+def test_a_review_has_the_evidence_the_steps_the_votes_and_the_whole_diff(lab: hx.Lab) -> None:
+    run = started(lab, hx.Majority() & hx.OwnerDecides())
+    study = improved(run, agents=["claude"], sandbox=False)
+    for voter in ("lea", "sam"):
+        study.opening.vote(voter, "approve")
+    for value in (2.0, 9.0, 3.0):
+        study.submit(**slope(value), by="claude", reason=f"try\x1b {value}").wait(30)
+    p = study.propose()
+    p.vote("lea", "approve", "it holds")
+    page = review(lab, p.id)
+    shown, evidence = page["card"], page["card"]["evidence"]
+    assert "\n".join(shown["source"]) + "\n" == p.diff
+    assert (evidence["verdict"], evidence["tried"], evidence["holdout_uses"]) == ("better", 3, 3)
+    assert evidence["objective"] == {"name": "mean of loss", "before": p.evidence.before, "after": 0.0}
+    assert evidence["holdout"] == {"name": "final", "before": p.evidence.holdout_before, "after": 0.0}
+    assert (evidence["interval"], evidence["doubts"]) == (p.evidence.interval, [UNCONFINED])
+    assert [(step["experiment"], step["reason"]) for step in page["steps"]] == [("e1", "try 2.0"), ("e3", "try 3.0")]
+    assert [(one["voter"], one["trust"], one["reason"]) for one in shown["ballots"]] == [("lea", 0.5, "it holds")]
+    assert not shown["editable"]
+    screen = Screen(lab, page="Decide")
+    assert "read its card" in screen.act("vote_all", proposals=[[p.id, shown["seen"]]])
+    screen.bench.stop()
+
+
+def test_a_card_says_that_its_evidence_is_outdated(lab: hx.Lab) -> None:
+    run = started(lab)
+    study = improved(run, sandbox=False)
+    study.submit(**slope(3.0)).wait(30)
+    p = study.propose()
+    run.set_params("valid", {"rows_count": 20}).wait(30)
+    assert card(run, p)["evidence"]["doubts"][0].startswith("Outdated: since the study was opened")
+
+
+def test_a_review_has_its_thread_and_rivals_and_leads_to_the_next_revision(lab: hx.Lab) -> None:
+    run = started(lab)
+    first = run.rewrite("report", CODE, by="claude", reason="shorter")
+    first.vote("dana", "request_changes", "keep the number")
+    second = run.rewrite("report", CODE.replace("'fine'", "sum(loss)"), by="claude", in_reply_to=first)
+    rival = run.rewrite("report", CODE.replace("fine", "good"), by="lea")
+    page = review(lab, second.id)
+    assert [(one["by"], one["text"]) for one in page["thread"]] == [("claude", "shorter"), ("dana", "keep the number")]
+    assert "+    return sum(loss)" in page["card"]["since"]
+    assert page["card"]["rivals"] == [rival.id]
+    assert review(lab, first.id)["next"] == second.id
+
+
+@pytest.mark.parametrize(("id_", "why"), [("", "names no proposal"), ("fit/p9", "no proposal fit/p9"), ("x/p1", "x")])
+def test_an_address_without_a_proposal_says_so(lab: hx.Lab, id_: str, why: str) -> None:
+    started(lab)
+    page = review(lab, id_)
+    assert page["card"] is None
+    assert why in page["error"]
