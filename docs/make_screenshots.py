@@ -4,7 +4,7 @@
 `hexdag-lab demo --serve` in a temporary directory, looks at the dashboard as a person would when a costly proposal
 waits, approves it there, and looks around when the search has ended.
 
-`python docs/make_screenshots.py study FOLDER` takes those of *Review* and *Studies*, from the lab in a folder where the
+`python docs/make_screenshots.py study FOLDER` takes those of *Review* and *Studies*, from a running lab in which the
 proposal of a study is open.
 """
 
@@ -95,10 +95,13 @@ def shoot(page: Any, address: str) -> None:
 
 
 def shoot_study(page: Any, address: str) -> None:
+    page.set_viewport_size({**SIZE, "height": 1000})
     page.goto(f"{address}&page=Decide")
     page.get_by_role("button", name="Review", exact=True).click()
-    page.locator(".review .py-keyword").first.wait_for()
+    page.locator(".review .diff-row").first.wait_for()
+    page.wait_for_timeout(500)
     page.screenshot(path=IMAGES / "review.png")
+    page.set_viewport_size(SIZE)
     page.get_by_role("button", name="All experiments").click()
     page.locator(".experiment .diff-row").first.wait_for()
     page.wait_for_timeout(500)

@@ -185,16 +185,16 @@ def long_review(bench: Bench, lines: int = 2000) -> float:
     """Seconds from navigation to the frame in which *Review* has a diff of so many changed lines, the first of them
     highlighted; median of three. The browser has nothing cached."""
 
-    def source(factor: int) -> str:
-        body = "".join(f"    x{n} = max({n} * {factor}, len('row {n}'))\n" for n in range(lines // 2))
-        return f"def long():\n{body}    return x0\n"
+    def code(factor: int) -> dict[str, str]:
+        body = "".join(f"    x{n} = max({n} * {factor}, len('row {n}'))\n" for n in range(lines // 8))
+        return {name: f"def {name}():\n{body.replace('row', name)}    return x0\n" for name in "abcd"}
 
     found = []
     with hx.Lab(pool="inline") as lab:
         lab.add_agent(hx.Agent("critic"))
         run = lab.start(hx.Dag.of(hx.NodeSpec("first", work, params={"seconds": 0.0})))
-        run.rewrite("long", source(2)).wait(60)
-        p = run.rewrite("long", source(3), by="critic")
+        run.edit(code=code(2)).wait(60)
+        p = run.edit(code=code(3), by="critic")
         with process("hexdag_lab", "serve", "--port", "0") as (_, address):
             for _ in range(3):
                 page = bench.page()
@@ -204,7 +204,7 @@ def long_review(bench: Bench, lines: int = 2000) -> float:
                 found.append(page.evaluate("window.reviewed") / 1000)
                 assert page.locator(".diff-line:is(.added, .removed)").count() >= lines
                 page.context.close()
-        p.withdraw()
+        p.vote(lab.owner, "reject")
     return median(found)
 
 

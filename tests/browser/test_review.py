@@ -19,7 +19,7 @@ from .test_accessible import axe, faults, settled  # noqa: F401  # a fixture
 
 pytestmark = pytest.mark.timeout(120)
 MARKUP = "<img src=x onerror=alert(1)>"
-LONG = "def features(rows):\n" + "".join(f"    x{n} = {n}  # {MARKUP}\n" for n in range(100)) + "    return rows\n"
+LONG = "def features(rows):\n" + "".join(f"    x{n} = {n}  # {MARKUP}\n" for n in range(25)) + "    return rows\n"
 
 
 @pytest.fixture(scope="module")

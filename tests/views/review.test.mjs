@@ -39,7 +39,9 @@ test("a split view has every line once, and similar lines side by side with thei
 
 test("tokens keep their places after markup characters, and a string spans lines", () => {
   const hunk = hunkOf(`+x = "<b>&😀" if y else '''a`, "+b'''  # c");
-  const named = hunk.lines.map((line) => tokensOf(line, hunk).map(({ span, kind }) => [kind, line.text.slice(...span)]));
+  const named = hunk.lines.map((line) =>
+    tokensOf(line, hunk).map(({ span, kind }) => [kind, line.text.slice(...span)]),
+  );
   const of = (k, wanted) => named[k].flatMap(([kind, text]) => (kind === wanted ? text : [])).join("");
   deepEqual([of(0, "string"), of(0, "keyword")], [`"<b>&😀"'''a`, "ifelse"]);
   deepEqual([of(1, "string"), of(1, "comment")], ["b'''", "# c"]);

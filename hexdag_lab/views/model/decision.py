@@ -34,7 +34,9 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
     votes, needed = proposal.tally(state.policy, now, viewer), needed_for(state, proposal, viewer)
     evidence, open_ = evidence_now(state, proposal), not proposal.terminal
     data: CardData = {
-        **review(state, proposal).diff.as_data(),
+        "source": shown.source,
+        "source_key": review(state, proposal).diff.key,
+        "unseen": shown.unseen,
         "id": shown.id,
         "run": state.run,
         "title": shown.title,

@@ -1,9 +1,11 @@
 """The content of the lab's pages, as the messages in messages.py carry it. Every text is plain text."""
 
 # No `from __future__ import annotations`: TypedDict does not see `NotRequired` in a string.
-from typing import Any, Literal, NotRequired
+from typing import Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
+
+from .review_data import DiffData
 
 Tone = Literal["", "ok", "warn", "bad", "dim"]
 
@@ -117,7 +119,7 @@ class ConflictChoice(TypedDict):
     """A way to settle a conflict, with the diff of the node that it puts into the draft, if that differs."""
 
     label: str
-    diff: dict[str, Any] | None
+    diff: DiffData | None
 
 
 class DraftConflict(TypedDict):

@@ -502,9 +502,17 @@ export interface ConflictSide {
  */
 export interface ConflictChoice {
   label: string;
-  diff: {
-    [k: string]: unknown;
-  } | null;
+  diff: DiffData | null;
+}
+/**
+ * The lines of a unified diff, and a sentence for each part that it cannot show.
+ *
+ * `source` is null if the page has already received the lines under `source_key`.
+ */
+export interface DiffData {
+  source: string[] | null;
+  source_key: string;
+  unseen: string[];
 }
 /**
  * A draft that cannot be read.
@@ -780,16 +788,6 @@ export interface ExperimentData {
   traceback: string;
   diff: DiffData;
   outputs: OutputData[];
-}
-/**
- * The lines of a unified diff, and a sentence for each part that it cannot show.
- *
- * `source` is null if the page has already received the lines under `source_key`.
- */
-export interface DiffData {
-  source: string[] | null;
-  source_key: string;
-  unseen: string[];
 }
 /**
  * A text or an image of a node. `image` is a data URL, and `text` then describes it.

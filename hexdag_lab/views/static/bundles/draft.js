@@ -534,6 +534,10 @@ https://github.com/highlightjs/highlight.js/issues/2277`),languageName=codeOrLan
     grid-template: "what" auto "facts" auto "deciding" auto "body" auto / minmax(0, 1fr);
   }
 
+  .hx-part .compact.leads-on {
+    grid-template: "what" auto "body" auto "deciding" auto "facts" auto / minmax(0, 1fr);
+  }
+
   .hx-part .deciding {
     text-align: left;
   }
@@ -744,7 +748,7 @@ https://github.com/highlightjs/highlight.js/issues/2277`),languageName=codeOrLan
 .hx-part .fields button {
   justify-self: start;
 }
-`;var diff_default=`/* A diff. Lines wrap, blanks included; only the first row of a line has a number. */
+`;var diff_default=`/* A diff. Lines wrap, blanks included, and each further row of a line has an arrow in place of its number. */
 .diff-bar {
   display: flex;
   flex-wrap: wrap;
@@ -812,6 +816,15 @@ https://github.com/highlightjs/highlight.js/issues/2277`),languageName=codeOrLan
   white-space: nowrap;
 }
 
+.diff-line > code::after {
+  content: "";
+  position: absolute;
+  inset: 18px auto 0 -32px;
+  width: 16px;
+  background: url("data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' width='16' height='18'%3E%3Cpath d='M4 4v6h8m-3-3 3 3-3 3' fill='none' stroke='%23888' stroke-width='1.3'/%3E%3C/svg%3E")
+    repeat-y;
+}
+
 .diff-line > i {
   position: absolute;
   left: 40px;
@@ -819,6 +832,7 @@ https://github.com/highlightjs/highlight.js/issues/2277`),languageName=codeOrLan
 }
 
 .diff .diff-line > code {
+  position: relative;
   display: block;
   padding-left: var(--indent);
   text-indent: calc(-1 * var(--indent));

@@ -89,7 +89,7 @@ function Compact({ card, deciding, open }: FormProps) {
   const leadsOn = Boolean(card.evidence && open);
   return (
     <article {...named(card)}>
-      <div class="compact">
+      <div class={leadsOn ? "compact leads-on" : "compact"}>
         <div class="what">
           <h3>{card.heading}</h3>
           <p class="dim">

@@ -185,7 +185,7 @@ function Steps({ steps, evidence, to }: { steps: StepData[]; evidence: EvidenceD
           <li key={experiment}>
             <span class="dim">{experiment}</span>
             <span>
-              {reason} <span class="dim">· {by}</span>
+              {reason} <span class="dim">·&nbsp;{by}</span>
             </span>
             <span class="gain">
               {gain !== null && (
