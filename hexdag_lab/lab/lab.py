@@ -54,6 +54,7 @@ from .connection.discovery import Announcement
 from .connection.launch import Launch
 from .connection.paths import address_of, key_of, login
 from .drafts.draft import SharedDraft
+from .file_check import check_files
 from .inputs import check_start
 from .kernel import current_shell, in_kernel
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, shell_here, stop_following
@@ -485,6 +486,8 @@ class Lab:
                 with nullcontext() if row.led else suppress(HexdagError):  # an old run that is damaged hides no other
                     run = self.open_run(row.id)
                     state = run.state
+                    if any(p.evidence is not None for p in state.open_proposals()):
+                        check_files(self._connection, run.id)  # a changed file outdates the evidence
                     found += [run.proposal(p.id) for p in state.open_proposals() if undecided(state, p, now)]
                     found += [run.question(q.id) for q in state.open_questions() if q.due is None or q.due > now]
         return sorted(found, key=lambda p: (-p.priority, p.at))

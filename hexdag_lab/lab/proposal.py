@@ -17,14 +17,17 @@ from ..core.machine.explain.diffs import proposal_diff
 from ..core.machine.proposals.other_results import set_in_name_of
 from ..core.machine.proposals.renewal import renewal_id
 from ..core.machine.state import RunState
+from ..core.machine.studies.opening import evidence_now
 from ..core.votes.ballot import ChoiceLike, ceiling, choice_of, which_counts
 from ..core.votes.budget import Budget
+from ..core.votes.evidence import Evidence
 from ..core.votes.proposal import Proposal, ProposalState, Request
 from ..core.votes.steer import Steer
 from ..runtime.publish.receipts import receipt
 from ..runtime.publish.results_shown import Receipt
 from ..runtime.publish.run_view import ProposalView, RunView
 from .connection.connection import Connection, Waits
+from .file_check import checked_state
 from .plumbing import public_names
 from .run_index import unknown_id
 from .source_change import stored_functions
@@ -96,10 +99,12 @@ class ProposalHandle(ProposalView):
 
     @property
     def run_state(self) -> RunState:
-        """The current state of its run.
+        """The current state of its run. A changed file outdates the evidence of a study, so files are checked for it.
 
         :meta private:"""
-        return self._state
+        proposal = self._proposal
+        waits = proposal.evidence is not None and not proposal.terminal
+        return checked_state(self._connection, self._run_id) if waits else self._state
 
     @property
     def why(self) -> str:
@@ -112,6 +117,11 @@ class ProposalHandle(ProposalView):
         """The unified diff of code, parameters and values against the version that it was made on. It never changes."""
         state = self._state
         return proposal_diff(state, state.proposals[self._id], earlier=stored_functions(self._connection.shipping)).text
+
+    @property
+    def evidence(self) -> Evidence | None:
+        """What a study has measured about the change. While it is open, this compares the run's files with the disk."""
+        return evidence_now(self.run_state, self._proposal)
 
     @property
     def priority(self) -> int:

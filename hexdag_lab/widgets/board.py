@@ -17,7 +17,7 @@ from ..views.session.board import BoardSession
 from ..views.session.user_session import UserSession, study_named
 from ..views.session.workbench import SendToPage
 from .base import check_type
-from .deciding import Voter
+from .deciding import WidgetVoter
 
 
 class StudyBoard(Component):
@@ -43,7 +43,7 @@ class StudyBoard(Component):
     ) -> None:
         check_type(self, study, Study, "run.improve(…) or run.studies")
         self._lab, self._study = lab_of(study), study.id  # a handle would keep the study in memory
-        self._voter = Voter(by, logins)
+        self._voter = WidgetVoter(by, logins)
         super().__init__(**params)
 
     def _open(self, send: SendToPage, *, served: bool) -> Bench:

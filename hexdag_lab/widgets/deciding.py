@@ -20,7 +20,7 @@ from .base import RunComponent, check_type
 DECIDING = Scope(pages=("Decide", "Review"), actions=("vote", "vote_all", "try", "answer", "edit", "again"))
 
 
-class Voter:
+class WidgetVoter:
     """Decides in whose name a widget acts. `by` and `logins` are no parameters, because a browser can set those."""
 
     def __init__(self, by: Agent | str | None, logins: Mapping[str, str] | None) -> None:
@@ -57,7 +57,7 @@ class Approvals(Component):
         self, lab: Lab, *, by: Agent | str | None = None, logins: Mapping[str, str] | None = None, **params: Any
     ) -> None:
         check_type(self, lab, Lab, "hx.Lab()")
-        self._lab, self._voter = lab, Voter(by, logins)
+        self._lab, self._voter = lab, WidgetVoter(by, logins)
         super().__init__(**params)
 
     def _open(self, send: SendToPage, *, served: bool) -> Bench:
@@ -85,7 +85,7 @@ class RunPanel(RunComponent):
     def __init__(
         self, run: Run, *, by: Agent | str | None = None, logins: Mapping[str, str] | None = None, **params: Any
     ) -> None:
-        self._voter = Voter(by, logins)
+        self._voter = WidgetVoter(by, logins)
         super().__init__(run, **params)
 
     def _open(self, send: SendToPage, *, served: bool) -> Bench:

@@ -10,7 +10,7 @@ from ..core.dag.node import Node, NodeSpec, name_of
 from ..lab import Run
 from ..views.model.messages import GoMessage
 from ..views.session.bench import Bench
-from ..views.session.run_parts import DiffPart, NodePart, WavesPart
+from ..views.session.run_parts import DiffPart, NodeResultPart, WavesPart
 from ..views.session.workbench import SendToPage
 from .base import RunComponent
 
@@ -61,7 +61,7 @@ class NodeResult(RunComponent):
         super().__init__(run, node=name_of(node) if is_node else node, **params)
 
     def _open(self, send: SendToPage, *, served: bool) -> Bench:
-        return NodePart(self._lab, self._run(), send)
+        return NodeResultPart(self._lab, self._run(), send)
 
     def _asked(self) -> GoMessage:
         return {"t": "go", "node": self.node or ""}

@@ -10,7 +10,7 @@ from ..base.safe_text import safe_line
 from ..runs.metrics import Direction
 from .study import UNCONFINED, number
 
-Finding = Literal["better", "worse", "unclear", "unchecked"]
+HoldoutVerdict = Literal["better", "worse", "unclear", "unchecked"]
 
 
 @record
@@ -56,7 +56,7 @@ class Evidence:
         why: Why the verdict is "unchecked", or "unclear" although the interval excludes 0.
         isolated: Whether the objective got only plain data from changed code. This says nothing about leaks.
         confined: Whether the experiments ran in a sandbox.
-        cuts: What is not isolated, and the cut that would fix it.
+        cuts: How changed code could reach the score or its labels, each with the fix.
         outdated: How the run has changed since the study was opened, if that touches what was measured.
     """
 
@@ -74,7 +74,7 @@ class Evidence:
     holdout_after: float | None = None
     holdout_uses: int = 0
     interval: tuple[float, float] | None = None
-    verdict: Finding = "unchecked"
+    verdict: HoldoutVerdict = "unchecked"
     why: str = ""
     isolated: bool = False
     confined: bool = True
@@ -86,6 +86,11 @@ class Evidence:
         """Whether the objective did not get worse, and the holdout does not show that it did."""
         worse = self.after > self.before if self.best == "min" else self.after < self.before
         return not worse and self.verdict != "worse"
+
+    @property
+    def authors(self) -> tuple[str, ...]:
+        """The authors of the steps."""
+        return tuple(dict.fromkeys(step.by for step in self.steps))
 
     def lines(self, *, steps: bool = True) -> tuple[str, ...]:
         """Return the evidence as lines of text.
@@ -99,7 +104,7 @@ class Evidence:
         if self.holdout_before is not None and self.holdout_after is not None:
             times = "once" if self.holdout_uses == 1 else f"{self.holdout_uses} times"
             change = _change(self.holdout_before, self.holdout_after)
-            said.append(f"Holdout {self.holdout}: {change}; computed {times} so far")
+            said.append(f"Holdout {self.holdout}: {change}; computed {times} so far, by the run and its studies")
         if self.interval is None:
             said.append(f"Verdict: {self.verdict}. {self.why}")
         else:

@@ -66,6 +66,7 @@ class Electorate:
         risky: Its nodes of high risk, unless a person proposed them. They need a person's vote under any policy.
         wakes: Whether an agent would wake a resting run with it. This also needs a person's vote.
         measured: Whether it comes from a study. It then needs a person's vote, and has no deadline.
+        authors: The people who have written a part of it in a study, and whose vote is therefore not that one.
     """
 
     seats: tuple[Seat, ...]
@@ -79,6 +80,7 @@ class Electorate:
     risky: tuple[str, ...] = ()
     wakes: bool = False
     measured: bool = False
+    authors: tuple[str, ...] = ()
 
 
 Ballots = dict[str, Ballot]

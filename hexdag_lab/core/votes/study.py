@@ -52,7 +52,7 @@ class StudyTerms:
     basis      the nodes that experiments run or take results from
     sandbox    None: experiments are not confined
     plain      the nodes that must hand over plain data, because they do so in the baseline
-    cuts       what is not isolated or does not count, each with the cut that would fix it
+    cuts       how changed code can reach the score or its labels, each with the fix
     warnings   what else the approver should know
     names      the owner's functions, imports and constants at the opening;  modules  her modules, for `Confined`
     """

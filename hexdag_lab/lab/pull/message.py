@@ -20,7 +20,7 @@ def commit_message(state: RunState, numbers: Sequence[int]) -> str:
     subject = safe_line(versions[0].reason) if len(versions) == 1 else ""
     if not subject or len(subject) > SUBJECT:
         subject = f"Pull {len(versions)} {'change' if len(versions) == 1 else 'changes'} from run {state.run}"
-    proposers = dict.fromkeys(f"Proposed-by: {safe_line(version.by)}" for version in versions)
+    proposers = dict.fromkeys(f"Proposed-by: {safe_line(name)}" for one in versions for name in _authors(state, one))
     approvers = dict.fromkeys(f"Approved-by: {name}" for version in versions for name in _approvers(state, version))
     paragraphs = ["\n".join(_paragraph(state, version)) for version in versions]
     return "\n\n".join([subject, *paragraphs, "\n".join([*proposers, *approvers])]) + "\n"
@@ -32,10 +32,17 @@ def _paragraph(state: RunState, version: Version) -> list[str]:
     what = f"{proposal.action} ({proposal.id})" if proposal else f"the graph of run {state.run}"
     approvers = ", ".join(_approvers(state, version))
     lines = [f"v{version.number}: {what}", f"Reason: {version.reason}" if version.reason else ""]
-    lines.append(f"Proposed by {version.by}" + (f", approved by {approvers}" if approvers else ""))
+    lines.append(
+        f"Proposed by {', '.join(_authors(state, version))}" + (f", approved by {approvers}" if approvers else "")
+    )
     if proposal is not None and (evidence := evidence_now(state, proposal)) is not None:
         lines += [f"Evidence of study {evidence.study}:", *evidence.lines()]
     return [safe_line(line) for line in lines if line]
+
+
+def _authors(state: RunState, version: Version) -> tuple[str, ...]:
+    proposal = state.proposals.get(version.proposal or "")
+    return (version.by,) if proposal is None or proposal.evidence is None else proposal.evidence.authors
 
 
 def _approvers(state: RunState, version: Version) -> list[str]:

@@ -41,6 +41,9 @@ def change_for(
             fix = f"change only {listed(study.terms.may_change)}, or add nodes that they take"
             raise Refused(f"this study may not change {name}", rule="may-change", fix=fix)
     before = state.dag.apply(study.experiments[parent].change)
+    for name in sorted(params.keys() - {*before, *code}):
+        fix = f'give params by node: {{"{study.terms.may_change[-1]}": {{"{name}": …}}}}'
+        raise Refused(f"there is no node {name!r}", rule="unfit-code", fix=fix)
     base = _without_dropped_values(before, code)
     editor = TextEditor(state, shipping, offered_names(shipping, study.terms.names), by_owner=False, dag=base)
     step = editor.edited(code, params=params, remove=gone)

@@ -19,10 +19,11 @@ from ...core.dag.source.capture import SECRET
 from ...core.dag.source.definitions import Definition, NodeSource, SourceTable
 from ...core.machine.execution.attempts import capable
 from ...core.machine.state import RunState
-from ...core.machine.studies.ending import NOT_ISOLATED, unchecked
+from ...core.machine.studies.ending import unchecked
 from ...core.machine.studies.opening import basis_of, openings, unready
 from ...core.machine.studies.progress import NEVER
 from ...core.machine.studies.scope import chain, unfit_graph
+from ...core.runs.files import Files
 from ...core.runs.metrics import Direction, direction_of
 from ...core.runs.sandbox import Measure, Sandbox
 from ...core.runs.value import Kept
@@ -89,7 +90,12 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
         modules=_stored(connection, _modules(definitions)),
     )
     terms = _with_cuts(view, terms)
-    return replace(terms, warnings=tuple(_warnings(connection, view, terms)))
+    known = holdout and state.nodes[holdout].result is not None
+    remarks = [unchecked(state, terms, _score(view, holdout, metric) if known else None)]
+    if asked.best is None and not (spec.metric == metric and spec.metric):
+        way, other = ("Lower", "max") if terms.best == "min" else ("Higher", "min")
+        remarks.append(f'{way} counts as better, going by the name {metric or objective}. If not, pass best="{other}".')
+    return replace(terms, warnings=(*filter(None, remarks), *_warnings(connection, view, terms)))
 
 
 def _check_limits(asked: StudyRequest) -> None:
@@ -157,7 +163,7 @@ def _score(view: RunView, node: str, metric: str) -> Measure:
 
 
 def _with_cuts(view: RunView, terms: StudyTerms) -> StudyTerms:
-    """Find out whether the objective is isolated, and whether the holdout can give a verdict."""
+    """Find out whether the objective is isolated, and whether changed code can read the files of the labels."""
     state, cuts, plain = view.state, list[str](), set[str]()
     for judge in filter(None, (terms.objective, terms.holdout)):
         changed = chain(state.dag, terms.may_change, judge)
@@ -167,12 +173,30 @@ def _with_cuts(view: RunView, terms: StudyTerms) -> StudyTerms:
         if objects and judge == terms.objective:
             got = listed([f"{name} ({why})" for name, why in objects.items()])
             cuts.append(
-                f"{NOT_ISOLATED}{judge} gets an object from {got}, so changed code runs where the score is made. "
+                f"Not isolated: {judge} gets an object from {got}, so changed code runs where the score is made. "
                 f"Let a node return the predictions as an array, and let {judge} take only those and the labels."
             )
-    known = terms.holdout and state.nodes[terms.holdout].result is not None
-    why = unchecked(state, terms, _score(view, terms.holdout, terms.metric) if known else None)
-    return replace(terms, isolated=not cuts, plain=tuple(sorted(plain)), cuts=(*cuts, *filter(None, [why])))
+    return replace(terms, isolated=not cuts, plain=tuple(sorted(plain)), cuts=(*cuts, *_open_labels(state, terms)))
+
+
+def _open_labels(state: RunState, terms: StudyTerms) -> Iterator[str]:
+    """Warn if the sandbox allows a file from which the judges get what changed code is not given."""
+    dag, judges = state.dag, tuple(filter(None, (terms.objective, terms.holdout)))
+    reached = dag.above(*terms.may_change) | dag.below(*terms.may_change) | {*terms.may_change}
+    apart = {up for judge in judges for up in dag.dependencies(judge)} - reached
+    readers = (state.nodes[name].files for name in sorted({*judges, *apart, *dag.above(*apart)}))
+    paths = [path for files in readers if files is not None for path in files.paths if _allows(terms, files, path)]
+    if paths:
+        yield (
+            f"Changed code can read {listed(list(dict.fromkeys(paths))[:3])}, and with it the labels, so a score may "
+            "be a leak. Leave it out of hx.Sandbox(read=…)."
+        )
+
+
+def _allows(terms: StudyTerms, files: Files, path: str) -> bool:
+    """Whether `Sandbox.read` covers one of a node's files."""
+    allowed = (Path(terms.directory, Path(one).expanduser()) for one in (terms.sandbox.read if terms.sandbox else ()))
+    return any(map(Path(files.folder, path).is_relative_to, allowed))
 
 
 def _not_plain(view: RunView, name: str) -> str:
@@ -221,8 +245,7 @@ def _lacking(view: RunView, terms: StudyTerms, name: str) -> Iterator[str]:
     if "gpu" in spec.requires and not sandbox.gpu:
         yield f"{name} needs a GPU, which the sandbox does not allow: hx.Sandbox(gpu=True)."
     if files is not None and files.stamps and _meets_changed_code(view, terms, name):
-        allowed = [Path(terms.directory, path).expanduser() for path in sandbox.read]
-        closed = [path for path in files.paths if not any(map(Path(files.folder, path).is_relative_to, allowed))]
+        closed = [path for path in files.paths if not _allows(terms, files, path)]
         if closed:
             yield f"{name} reads {listed(closed[:3])}, which changed code may not: hx.Sandbox(read={closed[:3]})."
     if spec.source and (

@@ -22,6 +22,7 @@ from ...core.votes.policies.people import deadline_of, opinion_of
 from ...core.votes.policies.weights import ORCHESTRATORS, voting_weight
 from ...core.votes.policy import Opinion, Policy, Verdict
 from ...core.votes.proposal import ENVELOPE, MEANING, Effect, Proposal, ProposalState, covered
+from ...core.votes.study import listed
 from . import wording
 from .needed import needed_for, progress
 from .review_data import BallotData
@@ -90,14 +91,15 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
     tally = proposal.tally(state.policy, now, viewer)
     effect, reviewed = proposal.effect, review(state, proposal)
     left, settles = _deadline(state, proposal, now)
+    estimated = effect is not None and (proposal.evidence is None or effect.cost > 0)  # a study has done the work
     passed = {**PASSED, "frozen": "discards only the work named here"} if effect and effect.losses else PASSED
     return Card(
         proposal.id,
         title(proposal),
         wording.clean(proposal.reason, LONGEST_REASON),
         changes(proposal.changeset, state.dag),
-        effect_text(effect) if effect else f"the run may use {proposal.raises} more" if proposal.raises else "",
-        _estimate(state, proposal) if effect else "",
+        _effect(proposal),
+        _estimate(state, proposal) if estimated else "",
         tuple(
             (check.ok, passed.get(check.rule, check.message) if check.ok else str(check)[4:])
             for check in proposal.checks
@@ -108,7 +110,7 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
         left,
         settles,
         proposal.kind,
-        _outlook(effect) if effect else "",
+        _outlook(effect) if effect and estimated else "",
         standing(state, proposal, viewer),
         reviewed.diff.lines,
         reviewed.diff.unseen,
@@ -240,7 +242,8 @@ def _revalidated(state: RunState, proposal: Proposal) -> str:
     made = plan(state.dag, rebased.target, rebased, state.nodes.get, state.cleanups)
     if made.refusals:
         return f"would be rejected now: {made.refusals[0].message}"
-    if not set(made.losses) <= set(proposal.effect.losses):
+    named = proposal.evidence is not None and proposal.effect.verbs().keys() >= {name for name, _ in made.losses}
+    if not (named or set(made.losses) <= set(proposal.effect.losses)):
         return "would now discard more work than it says here; if approved, it needs a new vote"
     return f"revalidated at v{state.version}: {_SAME}" if state.version != proposal.checked else ""
 
@@ -280,6 +283,15 @@ def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES) -> tuple[s
 def _short(value: Any) -> str:
     text = f"{value:.4g}" if isinstance(value, float) else full_repr(value)
     return text if len(text) <= 24 else text[:23] + "…"
+
+
+def _effect(proposal: Proposal) -> str:
+    effect = proposal.effect
+    if effect is None:
+        return f"the run may use {proposal.raises} more" if proposal.raises else ""
+    if proposal.evidence is None or effect.restart or effect.cancel:
+        return effect_text(effect)
+    return f"keeps {effect.keep} done or running · new results for {listed(sorted(effect.verbs()))}"
 
 
 def effect_text(effect: Effect) -> str:

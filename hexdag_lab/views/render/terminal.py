@@ -216,6 +216,7 @@ def card(
         table.add_row("now", Text(safe_line(line)))
     if proposal.opens is None:
         table.add_row("effect", Text(c.effect))
+    if proposal.opens is None and (c.estimate or proposal.evidence is None):
         table.add_row("estimate", Text(c.estimate))
     if c.outlook and width >= NARROW:
         table.add_row("outlook", Text(c.outlook))

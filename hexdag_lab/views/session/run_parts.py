@@ -110,7 +110,7 @@ class WavesPart(RunPart):
         return {**screen.wave_parts(), "place": {"node": self._asked.get("node", "")}}
 
 
-class NodePart(RunPart):
+class NodeResultPart(RunPart):
     """One node. It may be one that a later version adds."""
 
     def _parts(self, screen: RunScreen) -> ShownParts:

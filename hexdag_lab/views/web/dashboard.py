@@ -64,7 +64,7 @@ def session(lab: Lab, tokens: Mapping[str, str], logins: Mapping[str, str] | Non
         return Dashboard(lab, None, START)
     access, user = Access(tokens, logins, bool(pn.config.oauth_provider)), pn.state.user
     if access.identity(arguments, None) is None and (refusal := _refusal(document, user)):
-        return Refusal(refusal)
+        return RefusedPane(refusal)
     given = {key: values[0].decode("utf-8", "replace") for key, values in arguments.items() if values}
     place = PageAddress(**{key: given[key] for key in PageAddress._fields if key in given})
     return Dashboard(lab, access.identity(arguments, user), place)
@@ -90,7 +90,7 @@ class Dashboard(Component):
         return _whole_page(document, self._lab, self._identity, self._place).server_doc(document, title, location)
 
 
-class Refusal(pn.pane.Markdown):
+class RefusedPane(pn.pane.Markdown):
     """Says why a visitor may not see the lab. Served by itself, it is a page without scripts."""
 
     def server_doc(self, doc: Document | None = None, title: str | None = None, location: Any = True) -> Document:

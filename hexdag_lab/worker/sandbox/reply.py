@@ -23,8 +23,8 @@ from .job import SIZES
 
 MOST_REPORT = 1_000_000  #: bytes
 _ALLOW = (
-    "the code runs in a sandbox, where it can write only to tempfile.gettempdir(); the owner can allow files with "
-    "hx.Sandbox(read=[...]), and the network with hx.Sandbox(network=True)"
+    "the code runs in a sandbox: get data as inputs of the node, and write only to tempfile.gettempdir(); the owner "
+    "can allow files with hx.Sandbox(read=[...]), and the network with hx.Sandbox(network=True)"
 )
 _FULL = "the disk is full; free some space for the lab's blobs and the worker's temporary folder"
 #: by words of the operating system, which libraries repeat in errors of their own

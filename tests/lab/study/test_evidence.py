@@ -275,3 +275,36 @@ def test_a_lucky_seed_is_not_better(lab, change, verdict):
     evidence = study.propose().evidence
     assert (evidence.verdict, evidence.interval[1] < 0) == (verdict, True)
     assert ("Only a seed differs" in str(evidence)) is (verdict == "unclear")
+
+
+def test_nobody_approves_her_own_experiment_alone_if_she_could_not_propose_it_alone(lab):
+    lab.add_agent(hx.HumanAgent("marie"))
+    run = lab.start(DAG, policy="pair")
+    run.wait(30)
+    study = improved(run)
+    study.opening.vote("marie", "approve")
+    study.submit(**slope(3.0)).wait(30)
+    p = study.propose()
+    p.vote("dana", "approve")
+    assert (p.state, p.tally.needs) == ("OPEN", ("marie",))
+    p.vote("marie", "approve")
+    assert p.state == "APPLIED"
+
+
+def test_the_evidence_says_when_the_file_of_the_labels_is_readable_or_has_changed(lab, tmp_path):
+    file = tmp_path / "labels.txt"
+    file.write_text("0")
+
+    @hx.node(files=[str(file)])
+    def zeros():
+        return [0.0] * 4
+
+    run = lab.start(hx.Dag.of(noisy, zeros, off))
+    run.wait(30)
+    study = run.improve("off", best="min", may_change=["noisy"], sandbox=hx.Sandbox(read=[tmp_path]))
+    study.submit(params={"noisy": {"scale": 0}}).wait(30)
+    p = study.propose()
+    assert "labels.txt, and with it the labels" in str(p.evidence)
+    assert not p.evidence.outdated
+    file.write_text("12")
+    assert "labels.txt changed" in p.evidence.outdated

@@ -67,7 +67,7 @@ def objective_note(state: RunState, proposal: Proposal) -> ObjectiveNote | None:
         return ObjectiveNote(text, warns=True)
     touched = {*change.nodes, *(down for _, down in change.edges), *set_by_hand(change)}
     touched |= readers(dag, state.inputs, change).keys()
-    metric = objective.metric
+    metric = objective.metric if objective_of(dag) or objective.metric != "value" else _names(objective.nodes)
     if by_hand := objective.nodes.intersection(set_by_hand(change)):
         return ObjectiveNote(f"Sets the objective by hand: the {metric} of {_names(by_hand)} is not measured.", True)
     incomparable = "Scores before and after may not be comparable."

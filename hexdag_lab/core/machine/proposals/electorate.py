@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from fractions import Fraction
 
 from ...dag.catalog import HIGH, operation_of
 from ...dag.code_text import is_text
 from ...votes.agent import Role
-from ...votes.policy import Electorate
+from ...votes.policy import Electorate, Verdict
 from ...votes.proposal import Proposal
 from ...votes.steer import Move
 from ...votes.trust import Earned
@@ -33,10 +34,23 @@ def electorate_of(state: RunState, proposal: Proposal) -> Electorate:
     additive = new.issuperset(changeset.nodes) and all(down in new for _, down in changeset.edges)
     additive = additive and not changeset.results and not changeset.inputs
     cost = effect.cost if effect is not None else Fraction(0)
-    return Electorate(
+    electorate = Electorate(
         seats, proposal.by, state.owner, proposal.at, cost, additive, changeset.touches, earned,
         _risky(state, proposal), measured=proposal.evidence is not None,
     )  # fmt: skip
+    return electorate if proposal.evidence is None else _with_authors(state, electorate, proposal.evidence.authors)
+
+
+def _with_authors(state: RunState, electorate: Electorate, authors: tuple[str, ...]) -> Electorate:
+    """A person who could not change the run alone cannot do so through a study, if there is another person to ask."""
+    people = {seat.id for seat in electorate.seats if seat.human}
+
+    def decides_alone(name: str) -> bool:
+        own = replace(electorate, proposer=name, risky=(), measured=False)
+        return state.policy.evaluate({}, own, own.opened_at).verdict in (Verdict.YES, Verdict.NONE)
+
+    found = tuple(name for name in authors if name in people and not decides_alone(name))
+    return replace(electorate, authors=found) if people.difference(found) else electorate
 
 
 def _agents_of_study(state: RunState, proposal: Proposal) -> list[str]:

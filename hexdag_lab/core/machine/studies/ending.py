@@ -12,7 +12,7 @@ from ...runs.experiment import BASELINE, Evaluation, ExperimentRecord
 from ...runs.run import Failure, NodeState, RunStatus
 from ...runs.sandbox import Measure
 from ...votes.agent import Role
-from ...votes.evidence import Evidence, Finding, Gain
+from ...votes.evidence import Evidence, Gain, HoldoutVerdict
 from ...votes.study import MARK, StudyTerms, number, parent_of, span
 from .. import effects as ef
 from .. import events as ev
@@ -182,11 +182,8 @@ def _evidence(state: RunState, chosen: ExperimentRecord, holdout: _Holdout) -> E
         why=why or ("" if interval else "The holdout gave no interval."),
         isolated=terms.isolated,
         confined=terms.sandbox is not None,
-        cuts=tuple(cut for cut in terms.cuts if cut.startswith(NOT_ISOLATED)),
+        cuts=terms.cuts,
     )
-
-
-NOT_ISOLATED = "Not isolated: "
 
 
 def _interval(holdout: _Holdout) -> tuple[float, float] | None:
@@ -210,7 +207,7 @@ def unchecked(state: RunState, terms: StudyTerms, baseline: Measure | None) -> s
     return ""
 
 
-def verdict_of(terms: StudyTerms, interval: tuple[float, float] | None) -> Finding:
+def verdict_of(terms: StudyTerms, interval: tuple[float, float] | None) -> HoldoutVerdict:
     """Return what an interval of after minus before shows."""
     if interval is None:
         return "unchecked"

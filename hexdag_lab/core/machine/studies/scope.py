@@ -84,9 +84,9 @@ def _oversteps(
             yield _outside(name, change, only)
     takes = readable(base, terms.may_change)
     given = {key for name in terms.may_change for key in taken(base.entries[name], inputs)}
-    choices = f"take only {listed(sorted(takes | given))}"
     for name in sorted(own.intersection(dag)):
-        entry = dag.entries[name]
+        entry, others = dag.entries[name], sorted((takes | given) - {name} - dag.below(name))
+        choices = f"take only {listed(others)}" if others else "take no inputs"
         for up in sorted({*dag.dependencies(name), *taken(entry, inputs)} - takes - own - given):
             yield "may-take", f"{name} may not take {up}", choices
         for param in unbound_params(entry):

@@ -100,14 +100,16 @@ class PersonForRisk(Policy):
         opinion = self.policy.evaluate(ballots, electorate, now)
         if not _needs_person(electorate) or opinion.verdict is Verdict.NO:
             return opinion
-        person = _one_of(ballots, tuple(s.id for s in electorate.seats if s.human and s.id != electorate.proposer))
+        authors = (electorate.proposer, *electorate.authors)
+        person = _one_of(ballots, tuple(s.id for s in electorate.seats if s.human and s.id not in authors))
         why = f"{', '.join(electorate.risky)}: high risk" if electorate.risky else "an agent wants to wake this run"
         risk = f"{'it comes from a study' if electorate.measured else why}, {person.text}"
         if person.verdict is Verdict.YES:
             return joined(opinion.verdict, [opinion, person])
         if person.verdict is Verdict.PENDING and any(d.fired(electorate, now) for d in _deadlines(self.policy)):
             return Opinion(Verdict.NO, f"the deadline passed; {risk}", expired=True)
-        pending = [opinion] if opinion.verdict is Verdict.PENDING else []
+        repeats = electorate.measured and opinion.text == person.text
+        pending = [opinion] if opinion.verdict is Verdict.PENDING and not repeats else []
         return joined(person.verdict, [*pending, person._replace(text=risk)])
 
     def deadline(self, electorate: Electorate, after: float = -inf) -> float | None:
