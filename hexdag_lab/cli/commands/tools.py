@@ -7,6 +7,7 @@ import asyncio
 import base64
 import json
 import os
+import re
 import sys
 import tempfile
 from collections.abc import Mapping
@@ -60,7 +61,7 @@ def _add_flags(name: str, parser: argparse.ArgumentParser) -> None:
         flag = f"--{key.replace('_', '-')}"
         parser.add_argument(flag, dest=f"tool_{key}", metavar=key.upper(), action=action, help=_help(tool, key))
     if "run" in tool.schema["properties"]:
-        parser.add_argument("run", nargs="?", help="the same as --run")
+        parser.add_argument("run", nargs="?", help="the same as --run; or as --experiment, for an id such as e3")
     parser.add_argument("--agent", help="the agent that calls it; default: the only invited one")
     parser.add_argument("--directory", metavar="DIR", help="the directory of the lab; default: the current one")
     parser.add_argument("--json", action="store_true", help="print the answer as JSON")
@@ -108,7 +109,10 @@ def _only_guest(lab: Lab) -> str:
 
 def _arguments(options: argparse.Namespace) -> dict[str, Any]:
     """The flags as a tool's arguments. The tool itself converts numbers and checks them."""
-    found: dict[str, Any] = {"run": options.run} if getattr(options, "run", None) else {}
+    found: dict[str, Any] = {}
+    if word := getattr(options, "run", None):
+        is_experiment = "experiment" in options.tool.schema["properties"] and re.fullmatch(r"e\d+", word)
+        found["experiment" if is_experiment else "run"] = word
     for key, schema in options.tool.schema["properties"].items():
         words = getattr(options, f"tool_{key}")
         if key in _CODE and schema.get("type") == "string":

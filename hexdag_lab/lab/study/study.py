@@ -143,7 +143,11 @@ class Study:
         if state is None or not state.proposed:
             return None
         id_, feed = state.proposed[-1][1], self._connection.feed(self._run)
-        feed.wait(lambda run: id_ in run.proposals or run.finished, 30)  # a follower reads the two journals apart
+
+        def is_checked(run: RunState) -> bool:
+            return run.proposals[id_].state is not ProposalState.CHECKING if id_ in run.proposals else run.finished
+
+        feed.wait(is_checked, 30)  # a follower reads the two journals apart, and event by event
         return ProposalHandle(self._connection, self._run, id_) if id_ in feed.state.proposals else None
 
     @property
