@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import ast
 import json
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from functools import lru_cache
+from textwrap import dedent
 from typing import Any
 
-from ...core.base.errors import Refused, SchemaError
+from ...core.base.errors import HexdagError, Refused, SchemaError
 from ...core.base.limits import check_params
 from ...core.dag.changeset import Changeset, NodeChange
 from ...core.dag.code_text import own_params
@@ -20,7 +23,7 @@ from ...core.machine.studies.evolve_studies import study_of
 from ...core.runs.value import Kept
 from ...core.votes.study import listed
 from ...runtime.artifacts.shipping import Shipping
-from ..source_change import TextEditor
+from ..source_change import TextEditor, source_of
 
 
 def change_for(
@@ -44,7 +47,7 @@ def change_for(
     for name in sorted(params.keys() - {*before, *code}):
         fix = f'give params by node: {{"{study.terms.may_change[-1]}": {{"{name}": …}}}}'
         raise Refused(f"there is no node {name!r}", rule="unfit-code", fix=fix)
-    base = _without_dropped_values(before, code)
+    base = _without_dropped_values(before, code, shipping)
     editor = TextEditor(state, shipping, offered_names(shipping, study.terms.names), by_owner=False, dag=base)
     step = editor.edited(code, params=params, remove=gone)
     dag = base.apply(Changeset(step.base, _shipped(shipping, step), step.edges))
@@ -66,18 +69,33 @@ def _shipped(shipping: Shipping, change: Changeset) -> dict[str, NodeChange]:
     return found
 
 
-def _without_dropped_values(dag: Dag, code: Mapping[str, str]) -> Dag:
-    """New code starts from the values of the old code, as far as it still has those parameters."""
+def _without_dropped_values(dag: Dag, code: Mapping[str, str], shipping: Shipping) -> Dag:
+    """New code starts from the values of the old code, unless it lacks their parameter or gives it a new default."""
     nodes = {}
     for name in code.keys() & set(dag):
         spec, function = dag.nodes[name], _functions(code[name]).get(name)
-        if function is not None and function.args.kwarg is None:
-            args = function.args
-            dropped = own_params(spec).keys() - {arg.arg for arg in (*args.posonlyargs, *args.args, *args.kwonlyargs)}
-            if dropped:
-                kept = {key: value for key, value in spec.params.items() if key not in dropped}
-                nodes[name] = NodeChange(spec.digest, spec.but(params=kept))
+        if function is None or not own_params(spec):
+            continue
+        old, new = dict[str, str](), _defaults(function)
+        with suppress(HexdagError, SyntaxError, KeyError):  # its text is not known
+            old = _defaults(_functions(dedent(source_of(spec, shipping)))[name])
+        lacking = set() if function.args.kwarg else own_params(spec).keys() - new.keys()
+        dropped = lacking | {
+            key for key in own_params(spec) if old.get(key) and new.get(key) not in (None, "", old[key])
+        }
+        if dropped:
+            kept = {key: value for key, value in spec.params.items() if key not in dropped}
+            nodes[name] = NodeChange(spec.digest, spec.but(params=kept))
     return dag.apply(Changeset(dag.digest, nodes)) if nodes else dag
+
+
+def _defaults(function: Function) -> dict[str, str]:
+    """The default of each parameter as text; empty for one without."""
+    args = function.args
+    plain = [*args.posonlyargs, *args.args]
+    defaults = [*[None] * (len(plain) - len(args.defaults)), *args.defaults, *args.kw_defaults]
+    pairs = zip([*plain, *args.kwonlyargs], defaults, strict=True)
+    return {arg.arg: "" if default is None else ast.unparse(default) for arg, default in pairs}
 
 
 def look_in(source: str, dag: Dag) -> str:

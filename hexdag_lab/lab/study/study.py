@@ -209,7 +209,7 @@ class Study:
         Args:
             code: Python text by node: the node's function, and any helpers of its own. It can use the owner's
                 functions, imports and plain constants. A new name adds a node.
-            params: Parameter values by node. Other parameters keep those of `base`.
+            params: Parameter values by node. Others keep those of `base`, unless `code` gives them a new default.
             remove: The nodes to remove.
             base: What to change: "best", "baseline", or an experiment or its id.
             reason: The idea behind it, for reviewers and other agents.

@@ -186,3 +186,12 @@ def test_a_study_works_on_every_pool(pool, tmp_path):
         for value in (2.0, 3.0):
             study.submit(**slope(value))
         assert study.wait(60).evidence.verdict == "better"
+
+
+def test_new_code_keeps_a_parameter_s_value_unless_it_has_a_new_default(study):
+    text = "def predict(features, slope: float = {}):\n    return [x * slope for x in features]\n"
+    tuned = study.submit(**slope(2.0))
+    same = study.submit(code={"predict": text.format(1.0)}, base=tuned)
+    other = study.submit(code={"predict": text.format(3.0)}, base=same)
+    assert (same.params, other.params) == ({"predict": {"slope": 2.0}}, {})
+    assert other.wait(30).score == 0
