@@ -23,12 +23,15 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.execution.attempts import NOTHING
 from hexdag_lab.core.runs.run import Bookmark, Failure
+from hexdag_lab.core.runs.sandbox import Measure
 from hexdag_lab.core.runs.worker import WorkerState
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.calls import Call
+from hexdag_lab.core.votes.evidence import Evidence
 from hexdag_lab.core.votes.question import Ask
 from hexdag_lab.core.votes.steer import Move
+from hexdag_lab.core.votes.study import StudyTerms
 from hexdag_lab.runtime.journal.audit import audited
 from hexdag_lab.runtime.publish.node_output import Log
 from hexdag_lab.views.model.card_model import card
@@ -268,8 +271,16 @@ def messages(lab, run, proposal):
     """A valid message of each kind for a run whose node `held` runs, and whose node `asks` waits for an answer."""
     now, question, attempt = time.time(), f"{run.id}/asks.1", ("held", 1)
     change = lab.shipping.changeset(hx.Changeset.on(run.dag).add_node(hx.NodeSpec("two", lambda: 2)))
+    start = ms.StartRun(now, run.id, run.dag, FrozenDict(), lab.policy, (), "dana", "dana")
+    terms = StudyTerms(f"{run.id}~s1", "asks", "", "min", ("held",), Measure(1.0), 1, FrozenDict())
     return [
-        ms.StartRun(now, run.id, run.dag, FrozenDict(), lab.policy, (), "dana", "dana"),
+        start,
+        ms.StartStudy(now, start, terms, proposal),
+        ms.SubmitExperiment(now, "dana", change, "baseline"),
+        ms.EndStudy(now, "dana"),
+        ms.ExperimenterAbsent(now, "other", "why"),
+        ms.ExperimenterDone(now, "other"),
+        ms.ProposeFinding(now, f"{run.id}/s1", change, "other", Evidence(terms.id, "e1", "asks", "min", 1.0, 0.0, 1)),
         ms.Join(now, Seat("new")),
         ms.Leave(now, "other", "dana"),
         ms.Propose(now, "p", change, "dana"),

@@ -33,6 +33,7 @@ def test_markup_in_reasons_and_votes_stays_text() -> None:
             lab.add_agent(hx.Agent(name, trust=0.8))
         lab.add_agent(hx.Agent("author", role="executor"))
         run = lab.start(hx.Dag.of(hx.NodeSpec("a", render)))
+        run.wait(10)  # so the proposal always needs a person, too
         p = run.propose(hx.Changeset.on(run.dag).add_node(hx.NodeSpec("b", render)), by="author", reason=NASTY * 130)
         p.vote("critic", "approve", NASTY)
         state = run.feed.state

@@ -23,6 +23,7 @@ from .. import events as ev
 from .. import messages as ms
 from ..state import RunState
 from ..step import Step
+from ..studies.opening import opened as opened_studies
 from ..studies.opening import terms_of
 from . import signatures
 from .agent_suspension import suspend
@@ -80,7 +81,7 @@ def propose(step: Step, m: ms.Propose) -> None:
 def propose_finding(step: Step, m: ms.ProposeFinding) -> None:
     """Put the experiment that a study has chosen to the vote. The study's opening has allowed this."""
     state, evidence = step.state, m.evidence
-    if state.finished or m.id in state.proposals:
+    if state.finished or m.id in state.proposals or evidence.study not in opened_studies(state):
         return
     terms = terms_of(state, evidence.study)
     if evidence.holdout in state.nodes:
