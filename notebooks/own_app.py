@@ -16,7 +16,8 @@ def smooth(wave: list[float], width: int = 3) -> list[float]:
 
 
 def start() -> tuple[hx.Lab, hx.Run]:
-    lab = hx.Lab(pool="inline", store="memory://", owner="dana")
+    lab = hx.Lab(pool="inline", store="memory://", owner="dana", policy="pair")
+    lab.add_agent(hx.HumanAgent("marie"))  # she can vote too, on a server with logins
     lab.add_agent(hx.Agent("sam"))
     run = lab.start(hx.Dag.of(wave, smooth))
     run.wait()
@@ -24,7 +25,7 @@ def start() -> tuple[hx.Lab, hx.Run]:
     return lab, run
 
 
-def plot(node: str | None) -> figure:
+def plot(node: str | None, _result_id: str) -> figure:
     values = run.results().get(node, [])
     drawn = figure(title=node or "Select a node", height=240, sizing_mode="stretch_width")
     drawn.line(list(range(len(values))), values)
@@ -33,5 +34,6 @@ def plot(node: str | None) -> figure:
 
 lab, run = pn.state.as_cached("lab", start)  # one lab for all visitors
 waves = widgets.Waves(run, selected="wave")
-main = [waves, pn.bind(plot, waves.param.selected), widgets.Approvals(lab, by="dana"), widgets.VersionDiff(run)]
+mine = pn.bind(plot, waves.param.selected, waves.param.result_id)  # drawn again for each new result
+main = [waves, mine, widgets.Approvals(lab, by="dana"), widgets.VersionDiff(run)]
 pn.template.BootstrapTemplate(title="My lab", main=main).servable()

@@ -48,6 +48,7 @@ from ..core.votes.budget import Budget
 from ..core.votes.steer import GRACE, End, Move
 from ..runtime.publish.feed import Feed
 from ..runtime.publish.node_output import Line
+from ..runtime.publish.receipts import with_study_scores
 from ..runtime.publish.results_shown import Comparison, comparison, nodes_compared, refused
 from ..runtime.publish.run_view import NodeView, RunView, diff_in
 from ..runtime.publish.tracing import TracedSpans
@@ -1036,7 +1037,7 @@ class Run:
             return comparison(a.view, b.view, (a.id, b.id))
         if type(a) is int and type(b) is int:
             one, two = (self._view_of(self._in_version(self.state, number)) for number in (a, b))
-            return comparison(one, two, (f"v{a}", f"v{b}"))
+            return with_study_scores(comparison(one, two, (f"v{a}", f"v{b}")), one.state, two.state)
         if isinstance(a, int | Run | None) or isinstance(b, int | Run | None):
             raise refused((a, b))
         return nodes_compared(self.view, self.node(a).name, self.node(b).name)

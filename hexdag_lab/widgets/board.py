@@ -32,7 +32,7 @@ class StudyBoard(Component):
         **params: `selected`, and Panel's parameters.
     """
 
-    selected = param.String(None, allow_None=True, doc='The id of the selected experiment, as "e3"; None for the best.')
+    selected = param.String(None, allow_None=True, doc='The selected experiment, as "e3". It starts with the best.')
 
     _constants: ClassVar = {"kind": "StudyBoard"}
     _selection = ("selected",)
@@ -44,6 +44,7 @@ class StudyBoard(Component):
         check_type(self, study, Study, "run.improve(…) or run.studies")
         self._lab, self._study = lab_of(study), study.id  # a handle would keep the study in memory
         self._voter = WidgetVoter(by, logins)
+        self._followed: str | None = None  # the best experiment, while it is selected only for being the best
         super().__init__(**params)
 
     def _open(self, send: SendToPage, *, served: bool) -> Bench:
@@ -52,10 +53,18 @@ class StudyBoard(Component):
         return BoardSession(user, study_named(self._lab, self._study), send)
 
     def _asked(self) -> GoMessage:
-        return {"t": "go", "experiment": self.selected or ""}
+        if self.selected != self._followed:
+            self._followed = None
+        return {"t": "go", "experiment": "" if self._followed else self.selected or ""}
 
     def _chosen(self, message: GoMessage) -> dict[str, Any]:
-        return {"selected": message["experiment"] or None} if "experiment" in message else {}
+        if "experiment" in message:
+            self._followed = None
+            return {"selected": message["experiment"] or None}
+        if "best" in message and self.selected == self._followed:
+            self._followed = str(message["best"])
+            return {"selected": self._followed}
+        return {}
 
 
 class StudyPanel(StudyBoard):

@@ -15,7 +15,23 @@ from ..views.session.workbench import SendToPage
 from .base import RunComponent
 
 
-class Waves(RunComponent):
+class NodeComponent(RunComponent):
+    """A widget with a selected node. The page reports that node's new results, so callbacks run in its session."""
+
+    __abstract = True
+
+    result_id = param.String("", constant=True, doc="Changes with the node's result; empty while it has none.")
+
+    def _asked(self) -> GoMessage:
+        return {"t": "go", "node": getattr(self, self._selection[0]) or ""}
+
+    def _chosen(self, message: GoMessage) -> dict[str, Any]:
+        if "result_id" in message:
+            return {"result_id": str(message["result_id"])}
+        return {self._selection[0]: message["node"] or None} if "node" in message else {}
+
+
+class Waves(NodeComponent):
     """The live waves of a run, each with its name and progress, above its graph.
 
     Args:
@@ -24,7 +40,7 @@ class Waves(RunComponent):
 
     Example:
         >>> waves = widgets.Waves(run)
-        >>> pn.Row(waves, pn.bind(plot, waves.param.selected))
+        >>> pn.Row(waves, pn.bind(plot, waves.param.selected, waves.param.result_id))
     """
 
     selected = param.String(None, allow_None=True, doc="The name of the selected node, or None.")
@@ -35,14 +51,8 @@ class Waves(RunComponent):
     def _open(self, send: SendToPage, *, served: bool) -> Bench:
         return WavesPart(self._lab, self._run(), send)
 
-    def _asked(self) -> GoMessage:
-        return {"t": "go", "node": self.selected or ""}
 
-    def _chosen(self, message: GoMessage) -> dict[str, Any]:
-        return {"selected": message["node"] or None} if "node" in message else {}
-
-
-class NodeResult(RunComponent):
+class NodeResult(NodeComponent):
     """A node's live result, log, code, inputs and story.
 
     Args:
@@ -62,12 +72,6 @@ class NodeResult(RunComponent):
 
     def _open(self, send: SendToPage, *, served: bool) -> Bench:
         return NodeResultPart(self._lab, self._run(), send)
-
-    def _asked(self) -> GoMessage:
-        return {"t": "go", "node": self.node or ""}
-
-    def _chosen(self, message: GoMessage) -> dict[str, Any]:
-        return {"node": message["node"] or None} if "node" in message else {}
 
 
 class VersionDiff(RunComponent):

@@ -144,8 +144,9 @@ def test_open_proposals_for_one_node_name_each_other(run: hx.Run) -> None:
     apart = run.set_params("load", {"path": "b.csv"}, by="ranger")
     assert (one.rivals, two.rivals) == (((two.id, "ranger", ("fit",)),), ((one.id, "scout", ("fit",)),))
     assert apart.rivals == ()
-    assert (data_of(one)["standing"], data_of(one)["rivals"]) == (["competes with r/p2 by ranger for fit"], [two.id])
-    assert data_of(two)["standing"] == ["competes with r/p1 by scout for fit"]
+    assert data_of(one)["standing"] == ["competes with r/p2 (by ranger): both change fit"]
+    assert data_of(one)["rivals"] == [two.id]
+    assert data_of(two)["standing"] == ["competes with r/p1 (by scout): both change fit"]
     two.withdraw()
     assert one.rivals == two.rivals == ()
 

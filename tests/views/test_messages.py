@@ -40,7 +40,7 @@ def test_all_pages_and_panes_are_sent_as_declared_and_every_declared_part_is_sen
         finally:
             screen.bench.stop()
             gates.reset()
-    assert set(screen.parts) == set(get_type_hints(ShownParts)) - {"waves"}  # only the widget `Waves` has that part
+    assert set(screen.parts) == set(get_type_hints(ShownParts)) - {"waves", "result_id"}  # parts of widgets
 
 
 @pytest.mark.parametrize(

@@ -100,6 +100,29 @@ def test_a_selection_reaches_python_other_pages_and_references(widgets: Any, run
     until(lambda: "has no node 'fti'. It has fit, load, score." in result.parts["notice"])
 
 
+def test_result_id_changes_with_the_result_of_the_selected_node(widgets: Any, run: hx.Run, show: Any) -> None:
+    pages = show(widgets.Waves(run, selected="score")), show(widgets.NodeResult(run, "score"))
+    until(lambda: all(page.parts.get("result_id") for page in pages))
+    first = pages[0].parts["result_id"]
+    run.set_params("fit", {"depth": 5}).wait(30)
+    for page in pages:
+        until(lambda page=page: page.parts["result_id"] not in ("", first))
+        page.say(t="go", result_id=page.parts["result_id"])
+        assert page.widget.result_id == page.parts["result_id"]
+        with pytest.raises(TypeError, match="result_id"):
+            page.widget.result_id = "mine"
+
+
+def test_the_selection_of_a_board_follows_the_best_until_one_is_chosen(widgets: Any, run: hx.Run, show: Any) -> None:
+    page = show(widgets.StudyBoard(run.improve("score", may_change=["fit"])))
+    for best in ("baseline", "e1"):
+        page.say(t="go", best=best)
+        assert (page.widget.selected, page.widget._asked()["experiment"]) == (best, "")
+    page.say(t="go", experiment="e1")
+    page.say(t="go", best="e2")
+    assert page.widget.selected == "e1"
+
+
 def test_a_diff_appears_when_its_version_does(widgets: Any, run: hx.Run, show: Any) -> None:
     page = show(widgets.VersionDiff(run, 1, 2))
     until(lambda: page.parts.get("compare", {}).get("error"))
@@ -135,12 +158,12 @@ def test_approvals_vote_only_with_a_name_and_do_nothing_else(widgets: Any, lab: 
 def test_on_a_server_with_logins_by_does_not_count(
     monkeypatch: pytest.MonkeyPatch, config: dict[str, Any], user: str | None, logins: Any, expected: Any
 ) -> None:
-    from hexdag_lab.widgets.deciding import Voter
+    from hexdag_lab.widgets.deciding import WidgetVoter
 
     settings = SimpleNamespace(**{"basic_auth": None, "oauth_provider": None, **config})
     panel = SimpleNamespace(config=settings, state=SimpleNamespace(user=user))
     monkeypatch.setattr("hexdag_lab.views.web.logins.pn", panel)
-    assert Voter("dana", logins).identity(served=True, owner="dana") == expected
+    assert WidgetVoter("dana", logins).identity(served=True, owner="dana") == expected
 
 
 def test_a_closed_page_leaves_no_thread_and_no_screen(widgets: Any, lab: hx.Lab, run: hx.Run) -> None:

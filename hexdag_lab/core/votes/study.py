@@ -9,6 +9,10 @@ from ..runs.sandbox import Measure, Sandbox
 from ..runs.value import Kept
 
 MARK = "~"  #: between the id of a run and the number of its study; no run's own id has it
+PAUSES = (
+    "The study pauses when this kernel or script ends, and goes on after lab.attach(…). "
+    'With hx.Lab(controller="process") it goes on by itself.'
+)
 MEAN_OF = "mean of "  #: begins the name of a score that is the mean of a sequence
 
 

@@ -27,7 +27,7 @@ from ...core.runs.files import Files
 from ...core.runs.metrics import Direction, direction_of
 from ...core.runs.sandbox import Measure, Sandbox
 from ...core.runs.value import Kept
-from ...core.votes.study import Basis, StudyTerms, listed, study_id
+from ...core.votes.study import PAUSES, Basis, StudyTerms, listed, study_id
 from ...runtime.publish.run_view import RunView
 from ...worker.results import values
 from ..connection.connection import Connection
@@ -214,10 +214,7 @@ def _not_plain(view: RunView, name: str) -> str:
 def _warnings(connection: Connection, view: RunView, terms: StudyTerms) -> Iterator[str]:
     state = view.state
     if connection.leads or connection.shares:
-        yield (
-            "The study pauses when this kernel or script ends, and goes on after lab.attach(…). "
-            'With hx.Lab(controller="process") it goes on by itself.'
-        )
+        yield PAUSES
     for name in terms.agents:
         if name not in state.seats:
             yield f"{name} is not a member of this run yet: lab.invite({name!r}), or lab.add_agent(…)."

@@ -7,11 +7,13 @@ from typing import NamedTuple
 
 from ...core.machine.explain.objective import objective_in
 from ...core.machine.explain.work import affected_in, current_results, ended_in, records_in, started_in
+from ...core.machine.state import RunState
+from ...core.machine.studies.opening import terms_of
 from ...core.runs.metrics import Ranking, function_of, rankings
 from ...core.runs.run import NodeRecord
 from ...core.runs.value import Kept
 from ...core.votes.study import MEAN_OF
-from .results_shown import Receipt
+from .results_shown import Change, Comparison, Receipt
 from .run_view import RunView, preview_in
 
 
@@ -23,7 +25,7 @@ def receipt(view: RunView, number: int) -> Receipt:
     ran = started_in(state, number) & affected
     ended = ended_in(state, number, ran | (affected & objective.nodes) if objective else affected)
     cost = float(sum(dag.nodes[name].cost for name in ran))
-    seconds = sum(rec.seconds for name, rec in ended.records.items() if name in ran)
+    seconds = sum(rec.seconds for name, rec in ended.records.items() if name in ran and not rec.reuse.origin)
     evidence = state.proposals[state.versions[number - 1].proposal or ""].evidence
     if evidence is not None and evidence.objective.startswith(MEAN_OF):  # a sequence has no metric in its preview
         return Receipt(
@@ -49,6 +51,38 @@ def receipt(view: RunView, number: int) -> Receipt:
     label = f"best {ranking.metric}" if objective else _label(ranking, dag.nodes[min(made)].code.name)
     was = ranking._replace(nodes=frozenset(before)).top(before)
     return Receipt(ended.done, cost, seconds, ranking.metric, was, ranking.top(after), label)
+
+
+def with_study_scores(found: Comparison, old: RunState, new: RunState) -> Comparison:
+    """Add the means that studies have measured to a comparison of two versions, as a sequence has no metrics."""
+    told, added = {change.node for change in found.metrics}, []
+    for (node, name), means in _means(new).items():
+        results = (rec.result if (rec := state.nodes.get(node)) else None for state in (old, new))
+        before, after = (means.get(result.sha256) if result else None for result in results)
+        if node not in told and before is not None and after is not None and before != after:
+            added.append(Change(node, name, before, after))
+    return found._replace(metrics=(*added, *found.metrics))
+
+
+def _means(state: RunState) -> dict[tuple[str, str], dict[str, float]]:
+    """The scores in the evidence of applied proposals, by node and name, and by the hash of the result."""
+    means: dict[tuple[str, str], dict[str, float]] = {}
+    for version in state.versions:
+        proposal = state.proposals.get(version.proposal or "")
+        if proposal is None or (evidence := proposal.evidence) is None or not evidence.objective.startswith(MEAN_OF):
+            continue
+        terms, made = terms_of(state, evidence.study), {one.node: one.result for one in proposal.made}
+        baseline = state.versions[terms.version - 1].nodes
+        name = MEAN_OF + terms.metric if terms.metric else "mean"
+        scores = {
+            evidence.holdout: (evidence.holdout_before, evidence.holdout_after),
+            terms.objective: (evidence.before, evidence.after),
+        }
+        for node in sorted(scores.keys() & baseline.keys()):
+            for result, score in zip((baseline[node].result, made.get(node)), scores[node], strict=True):
+                if result is not None and score is not None:
+                    means.setdefault((node, name), {})[result.sha256] = score
+    return means
 
 
 def _label(ranking: Ranking, function: str) -> str:

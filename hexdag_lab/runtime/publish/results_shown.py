@@ -159,7 +159,7 @@ class Receipt(NamedTuple):
     Attributes:
         done: Whether all nodes that it started have ended, or were replaced by a later change.
         cost: The cost of these nodes.
-        seconds: The time that they took.
+        seconds: The time that they took. A result that was reused or taken over took none.
         metric: The run's objective. Without one, the metric that ranks the nodes of the function that it changed, if
             that has several nodes. Otherwise empty.
         before: The best value of that metric before the change.

@@ -54,7 +54,7 @@ def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
         "most_experiments": terms.experiments,
         "most_seconds": terms.seconds,
         "may_change": terms.may_change,
-        "terms": terms_data(terms),
+        "terms": terms_data(terms, ended=refused or (study is not None and not is_open)),
         "errors": [wording.clean(f"{name}: {why}", 300) for name, why in study.errors.items()] if study else [],
         "proposal": proposed.id if proposed else "",
         "proposal_state": proposed.state.value if proposed else "",

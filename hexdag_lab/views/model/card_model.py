@@ -159,7 +159,7 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
 def _rivals(state: RunState, proposal: Proposal) -> list[str]:
     found = rivals(state, proposal, MOST_RIVALS + 1)
     notes = [
-        f"competes with {rival.proposal} by {wording.clean(rival.by, 40)} for {', '.join(rival.nodes[:5])}"
+        f"competes with {rival.proposal} (by {wording.clean(rival.by, 40)}): both change {', '.join(rival.nodes[:5])}"
         for rival in found[:MOST_RIVALS]
     ]
     return [wording.clean(note, 300) for note in notes] + ["competes with further proposals"] * (

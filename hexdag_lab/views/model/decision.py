@@ -12,7 +12,7 @@ from typing import Any
 from ...core.dag.code_text import own_params
 from ...core.machine.explain.conversation import rivals
 from ...core.machine.state import RunState
-from ...core.machine.studies.opening import evidence_now, handover
+from ...core.machine.studies.opening import evidence_now, handover, taken_over
 from ...core.runs.run import NodeState
 from ...core.votes.policies.people import deadline_of
 from ...core.votes.proposal import Effect, Proposal, ProposalState
@@ -79,6 +79,7 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
         "since": shown.since,
         "rivals": [wording.clean(rival.proposal, 80) for rival in rivals(state, proposal, card_model.MOST_RIVALS)],
         "may_vote": electorate is not None and any(seat.id == viewer for seat in electorate.seats),
+        "barred": barred(state, viewer) if open_ else "",
         "needs_you": viewer in needed.names,
         "needs": tuple(as_seen_by(needed.names, viewer)),
         "decided_at": proposal.decided_at,
@@ -107,6 +108,15 @@ def expired(state: RunState, renewal: Proposal, viewer: str = "") -> dict[str, A
         "editable": False,
         "renewable": True,
     }
+
+
+def barred(state: RunState, viewer: str) -> str:
+    """Why somebody who is signed in cannot vote in a run; empty for its members."""
+    if not viewer or viewer in state.seats:
+        return ""
+    name = wording.clean(viewer, 40)
+    fix = f"Its owner can add you with lab.add_agent(hx.HumanAgent({name!r}))."
+    return f"You cannot vote, because {name} is not a member of run {state.run}. {fix}"
 
 
 def heading(proposal: Proposal) -> str:
@@ -151,10 +161,14 @@ def _undone(state: RunState, proposal: Proposal) -> str:
 
 def lost(state: RunState, proposal: Proposal) -> LostWork | None:
     """The work that it throws away: seconds of finished attempts, and since when others run, as theirs grow."""
-    if proposal.effect is None or not proposal.effect.losses:
+    if proposal.effect is None:
+        return None
+    replaced = set(taken_over(state, proposal)) - {*proposal.effect.restart}  # a study has done their work
+    losses = [(name, fence) for name, fence in proposal.effect.losses if name not in replaced]
+    if not losses:
         return None
     seconds, since = 0.0, []
-    for name, fence in proposal.effect.losses:
+    for name, fence in losses:
         rec = state.nodes.get(name)
         if rec is None or rec.fence != fence:
             continue
@@ -162,7 +176,7 @@ def lost(state: RunState, proposal: Proposal) -> LostWork | None:
             since.append(rec.began)
         else:
             seconds += rec.seconds
-    return {"seconds": seconds, "since": since, "nodes": [name for name, _ in proposal.effect.losses][:5]}
+    return {"seconds": seconds, "since": since, "nodes": [name for name, _ in losses][:5]}
 
 
 def added(proposal: Proposal) -> ParameterTable | None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...core.base.safe_text import safe_line
 from ...core.votes.evidence import Evidence
-from ...core.votes.study import UNCONFINED, StudyTerms
+from ...core.votes.study import PAUSES, UNCONFINED, StudyTerms
 from . import wording
 from .review_data import EvidenceData, StepData, TermsData
 
@@ -46,9 +46,10 @@ def steps_data(evidence: Evidence) -> list[StepData]:
     ]
 
 
-def terms_data(terms: StudyTerms) -> TermsData:
+def terms_data(terms: StudyTerms, *, ended: bool = False) -> TermsData:
     """Return the lines of a study's terms, with the warnings apart."""
-    doubts, lines = {UNCONFINED, *terms.cuts, *terms.warnings}, terms.lines()
+    doubts = {UNCONFINED, *terms.cuts, *terms.warnings}
+    lines = [line for line in terms.lines() if not (ended and line == PAUSES)]
     return {
         "study": terms.id,
         "allows": [safe_line(line) for line in lines if line not in doubts],

@@ -44,6 +44,8 @@ class GoMessage(TypedDict):
     compared: NotRequired[tuple[int, int]]
     sides: NotRequired[tuple[str, str]]
     experiment: NotRequired[str]
+    best: NotRequired[str]  # the experiment that a board shows while none is chosen
+    result_id: NotRequired[str]  # of the result that a widget shows
     proposal: NotRequired[str]
     study: NotRequired[str]
 
@@ -298,6 +300,7 @@ class ShownParts(TypedDict, total=False):
     group: dict[str, Any] | None
     pane: dict[str, Any]
     waves: dict[str, Any]
+    result_id: str
     # the other pages
     decide: dict[str, Any]
     runs: RunsPage

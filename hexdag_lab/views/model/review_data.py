@@ -164,6 +164,7 @@ class CardData(DiffData):
     since: Sequence[str]
     rivals: Sequence[str]
     may_vote: bool
+    barred: str
     needs_you: bool
     needs: Sequence[str]
     decided_at: float | None

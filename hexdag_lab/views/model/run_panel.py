@@ -14,6 +14,7 @@ from ...core.machine.explain.story import seen_by, sentence
 from ...core.machine.state import RunState
 from ...core.runs.metrics import NodeMetrics, objective_of, rankings
 from ...core.runs.run import SETTLED, NodeState, RunStatus
+from ...core.votes.proposal import ProposalState
 from ...runtime.publish.node_output import Line
 from ...runtime.publish.receipts import Score
 from ...runtime.publish.results_shown import Receipt, told_apart
@@ -72,6 +73,9 @@ def _word(state: RunState, viewer: str) -> str:
     needed = (state.proposals[id_].tally(state.policy, state.at).needs for id_ in state.open)
     if viewer and any(viewer in names for names in needed):
         return "Waits for you"
+    voted_on = any(state.proposals[id_].state is ProposalState.OPEN for id_ in state.open)
+    if voted_on and state.status is RunStatus.RUNNING and not state.left:
+        return "Waits for a vote"
     return "Finished" if state.finished else WORDS[state.status]
 
 

@@ -62,7 +62,8 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
         "sets a result by hand": set_by_hand(change),
         "runs code that an agent wrote": electorate and set(electorate.risky).intersection(reviewed.new_code),
         "runs an operation of high risk": electorate and electorate.risky and not reviewed.new_code and change.added,
-        "discards work": (effect and effect.losses) or (isinstance(proposal.steers, Move) and proposal.steers.restart),
+        "scores worse than the run": proposal.evidence is not None and not proposal.evidence.good,
+        "discards work": _discards(proposal),
     }
     middle = {
         "lets agents run code in a sandbox": proposal.opens is not None,
@@ -79,6 +80,15 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
         Risk(tier, why) for tier, facts in ((HIGH, high), (MIDDLE, middle)) for why, holds in facts.items() if holds
     )
     return next(found, Risk(LOW, "only adds nodes"))
+
+
+def _discards(proposal: Proposal) -> bool:
+    """Whether work is lost. To replace finished results is the purpose of a study, so that is no loss."""
+    if isinstance(proposal.steers, Move) and proposal.steers.restart:
+        return True
+    if (effect := proposal.effect) is None:
+        return False
+    return any(proposal.evidence is None or name not in effect.rerun for name, _ in effect.losses)
 
 
 def is_routine(state: RunState, proposal: Proposal) -> bool:

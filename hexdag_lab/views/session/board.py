@@ -52,7 +52,7 @@ class BoardSession:
                 self._do(self._greet)
             case "experiment":
                 self._do(partial(self._select, str(message["id"]), bool(message.get("against_baseline"))))
-            case "go":  # the host of a widget selects an experiment
+            case "go" if "best" not in message:  # the host of a widget selects an experiment
                 place = {"experiment": str(message.get("experiment", ""))}
                 self._do(partial(self._send, {"t": "show", "parts": {"place": place}}))
             case "bye":

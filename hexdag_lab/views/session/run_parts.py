@@ -10,6 +10,7 @@ from typing import Any, cast
 
 from ...core.base.errors import HexdagError
 from ...core.machine.state import RunState
+from ...core.runs.run import NodeState
 from ...lab import Lab, Run
 from ...lab.run import reopener
 from ..model.messages import GoMessage, ShownParts, ToServer
@@ -107,7 +108,8 @@ class WavesPart(RunPart):
     has_graph = True
 
     def _parts(self, screen: RunScreen) -> ShownParts:
-        return {**screen.wave_parts(), "place": {"node": self._asked.get("node", "")}}
+        node = self._asked.get("node", "")
+        return {**screen.wave_parts(), "place": {"node": node}, "result_id": _result_id(screen.run.feed.state, node)}
 
 
 class NodeResultPart(RunPart):
@@ -118,8 +120,9 @@ class NodeResultPart(RunPart):
         state = screen.run.feed.state
         if screen.node and screen.node not in state.nodes:
             names = ", ".join(sorted(state.nodes)[:8]) + (", …" if len(state.nodes) > 8 else "")
-            return {"node": None, "notice": f"Run {state.run} has no node {screen.node!r}. It has {names}."}
-        return screen.node_parts()
+            notice = f"Run {state.run} has no node {screen.node!r}. It has {names}."
+            return {"node": None, "notice": notice, "result_id": ""}
+        return {**screen.node_parts(), "result_id": _result_id(state, screen.node)}
 
 
 class DiffPart(RunPart):
@@ -131,3 +134,11 @@ class DiffPart(RunPart):
             **screen.parts(whole=False),
             "compare": LabPages(UserSession(self._lab, None)).compare(screen.run, old, new),
         }
+
+
+def _result_id(state: RunState, node: str) -> str:
+    """Return a text that differs for each result of a node; empty while it has none."""
+    rec = state.nodes.get(node)
+    if rec is None or rec.state is not NodeState.SUCCEEDED or rec.result is None:
+        return ""
+    return f"{node}-{rec.fence}-{rec.result.sha256[:12]}"

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple, Unpack, cast
 
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.machine.state import RunState
+from ...core.votes.signed import LIFETIME
 from ...lab import Lab, Run
 from ...lab.run import reopener
 from ...lab.run_index import RunRow
@@ -33,8 +34,8 @@ REVIEW = "Review"  #: the page of one proposal, which the navigation does not li
 #: the pages of earlier releases, whose addresses people have kept
 FORMER = {"Inbox": "Decide", "Proposals": "Run", "Versions": "Run", "Events": "Run"}
 ORPHANED = (
-    "Run {0} has no leader, so its nodes do not run. Votes are saved and count when it continues. "
-    "To continue it: hexdag-lab attach {0}"
+    "Run {0} has no leader, so its nodes do not run. A vote is saved, and counts if the run continues within "
+    f"{LIFETIME // 60} minutes. To continue it: hexdag-lab attach {{0}}"
 )
 
 AWAY = "The store does not answer: {}. This page continues when it does."

@@ -65,6 +65,8 @@ export interface GoMessage {
    */
   sides?: [string, string];
   experiment?: string;
+  best?: string;
+  result_id?: string;
   proposal?: string;
   study?: string;
 }
@@ -356,6 +358,7 @@ export interface ShownParts {
   waves?: {
     [k: string]: unknown;
   };
+  result_id?: string;
   decide?: {
     [k: string]: unknown;
   };
@@ -584,6 +587,7 @@ export interface CardData {
   since: string[];
   rivals: string[];
   may_vote: boolean;
+  barred: string;
   needs_you: boolean;
   needs: string[];
   decided_at: number | null;

@@ -176,11 +176,27 @@ def take_over(step: Step, proposal: Proposal) -> None:
 def handover(state: RunState, proposal: Proposal) -> str:
     """Say which results an approval takes over from a study, and which nodes then run. Empty for other proposals, and
     for those that are decided."""
-    if proposal.evidence is None or proposal.effect is None or proposal.terminal:
+    if (found := _handover(state, proposal)) is None:
         return ""
+    taken, running = found
+    takes = f"the study's results of {listed(taken)}" if taken else "no result of the study"
+    runs = f"{listed(running)} will run, outside of the sandbox" if running else "No node has to run"
+    return f"An approval takes over {takes}. {runs}."
+
+
+def taken_over(state: RunState, proposal: Proposal) -> list[str]:
+    """Return the nodes whose results the approval of an open proposal takes over from a study."""
+    found = _handover(state, proposal)
+    return [] if found is None else found[0]
+
+
+def _handover(state: RunState, proposal: Proposal) -> tuple[list[str], list[str]] | None:
+    """The nodes that get a study's results, and those that run."""
+    if proposal.evidence is None or proposal.effect is None or proposal.terminal:
+        return None
     rebased = proposal.changeset.rebase(state.dag)
     if isinstance(rebased, Conflict) or rebased.target is None:
-        return ""
+        return None
     dag, effect, terms = rebased.target, proposal.effect, terms_of(state, proposal.evidence.study)
     affected = {*effect.start, *effect.restart, *effect.rerun} & dag.nodes.keys()
     made, taken, running = {one.node: one for one in proposal.made}, dict[str, str](), list[str]()
@@ -192,9 +208,7 @@ def handover(state: RunState, proposal: Proposal) -> str:
             taken[name] = one.result.sha256
         else:
             running.append(name)
-    takes = f"the study's results of {listed(list(taken))}" if taken else "no result of the study"
-    runs = f"{listed(running)} will run, outside of the sandbox" if running else "No node has to run"
-    return f"An approval takes over {takes}. {runs}."
+    return list(taken), running
 
 
 def _digest(state: RunState, terms: StudyTerms, name: str) -> str:

@@ -1368,7 +1368,7 @@ https://github.com/highlightjs/highlight.js/issues/2277`),languageName=codeOrLan
 }
 
 .board .ledger .of-outcome {
-  width: 88px;
+  width: 96px;
 }
 
 .board .ledger .of-by {
@@ -1479,10 +1479,6 @@ https://github.com/highlightjs/highlight.js/issues/2277`),languageName=codeOrLan
   .board .ledger .of-number {
     width: 56px;
     padding-left: 12px;
-  }
-
-  .board .ledger .of-outcome {
-    width: 80px;
   }
 }
 `;var workbench_default=`/* The workbench. One size for text, one for titles, one for the number that matters. Colour only where attention is needed. */

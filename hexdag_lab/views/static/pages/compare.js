@@ -111,13 +111,20 @@ export function Compare({ data, run, nav, go }) {
   const pickOne = (side) => go({ sides: [side, two] });
   /** @param {string} side */
   const pickTwo = (side) => go({ sides: [one, side] });
+  const isAlone = versions.length === 1 && one === two;
+  const found = isAlone
+    ? html`<${Empty}>This run has only one version. Each applied change makes another.<//>`
+    : html`<${Found} data=${data} />`;
   return html`<main class="page">
     <header>
       <h2>Compare</h2>
-      <${Side} label="Compare" value=${one} ...${options} pick=${pickOne} />
-      <span class="dim">with</span>
-      <${Side} label="with" value=${two} ...${options} pick=${pickTwo} />
+      ${
+        (!isAlone || nav.runs.length > 1) &&
+        html`<${Side} label="Compare" value=${one} ...${options} pick=${pickOne} />
+          <span class="dim">with</span>
+          <${Side} label="with" value=${two} ...${options} pick=${pickTwo} />`
+      }
     </header>
-    ${error ? html`<p class="bad">${error}</p>` : html`<${Found} data=${data} />`}
+    ${error ? html`<p class="bad">${error}</p>` : found}
   </main>`;
 }

@@ -31,7 +31,21 @@ export function useDeciding(card: CardData, acts: Acts) {
     const kept = (card.added?.rows ?? []).map(({ node }) => node).filter((node) => !left.includes(node));
     return action.send({ act: "edit", proposal: card.id, reason, kept, values });
   };
-  return { ...action, reason, setReason, limit, setLimit, left, setLeft, values, setValues, decide, proposeEdit };
+  const barred = card.barred ? { busy: true, said: card.barred } : {};
+  return {
+    ...action,
+    ...barred,
+    reason,
+    setReason,
+    limit,
+    setLimit,
+    left,
+    setLeft,
+    values,
+    setValues,
+    decide,
+    proposeEdit,
+  };
 }
 
 /** A button that says yes needs the diff. */

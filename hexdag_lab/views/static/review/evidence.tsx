@@ -28,7 +28,7 @@ export function Evidence({ of }: { of: EvidenceData }) {
             </Badge>
           </p>
           {of.holdout ? <Change of={of.holdout} tone={of.interval ? tone : "dim"} /> : <p class="change dim">none</p>}
-          {of.holdout && <p class="dim">Computed {times} so far</p>}
+          {of.holdout && <p class="dim">Computed {times} so far, by the run and its studies</p>}
         </div>
         {of.interval && <Interval interval={of.interval} of={of.holdout?.after ?? 0} tone={tone} />}
         <div>

@@ -31,6 +31,8 @@ type Props = {
   shown?: string | undefined;
   /** Called when the user selects an experiment. */
   selects?: ((id: string) => void) | undefined;
+  /** Called with each best experiment while none is chosen. */
+  follows?: (id: string) => void;
 };
 
 const STATUS = {
@@ -58,7 +60,7 @@ function useLedger(channel: BoardChannel, study: string | undefined): Ledger {
   return ledger;
 }
 
-export function Board({ channel, study, go, shown, selects }: Props) {
+export function Board({ channel, study, go, shown, selects, follows }: Props) {
   const { head, rows, selected: details, error } = useLedger(channel, study);
   const entries = useMemo(() => entriesOf(rows, head?.best ?? ""), [rows, head?.best]);
   const [chosen, choose] = useState("");
@@ -66,6 +68,9 @@ export function Board({ channel, study, go, shown, selects }: Props) {
   const [tab, turn] = useState<Tab>("parent");
   const { said, busy, send } = useAction((action) => channel.acts(action));
   const selected = chosen || (head?.best ?? ""); // it follows the best until the user chooses
+  useEffect(() => {
+    if (head && !chosen && !shown) follows?.(head.best);
+  }, [head?.best, chosen, shown]);
   const entry = entries.find(({ id }) => id === selected);
   useEffect(() => {
     if (entry) channel.say({ t: "experiment", id: selected, against_baseline: tab === "baseline" });

@@ -1,7 +1,7 @@
 // The widgets that show one part of a run. Their data comes from views/session/run_parts.py.
 
 import { html } from "htm/preact";
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { Compare } from "../pages/compare.js";
 import { WaveList } from "../run/waves.js";
 import { Board } from "../study/board.tsx";
@@ -15,8 +15,19 @@ import { Graph, Header } from "../workbench/workbench.js";
  * @typedef {{ bench: Bench, parts: import("../messages.js").ShownParts }} Props
  */
 
+/**
+ * Sets the widget's parameter `result_id`.
+ * @param {Props} props
+ */
+function useResultId({ bench, parts: { result_id } }) {
+  useEffect(() => {
+    if (result_id !== undefined) bench.go({ result_id });
+  }, [result_id]);
+}
+
 /** @param {Props} props */
 function Waves({ bench, parts }) {
+  useResultId({ bench, parts });
   const { run, waves, place, me } = parts;
   if (!run || !waves) return null;
   const selected = place?.node ?? "";
@@ -29,6 +40,7 @@ function Waves({ bench, parts }) {
 
 /** @param {Props} props */
 function NodeResult({ bench, parts }) {
+  useResultId({ bench, parts });
   const [tab, setTab] = useState("Result");
   if (!parts.node) return parts.notice ? null : html`<${Empty}>Select a node to see its result.<//>`;
   /** @type {Bench["go"]} */
@@ -48,7 +60,8 @@ function VersionDiff({ bench, parts }) {
 /** @param {Props} props */
 function StudyBoard({ bench, parts }) {
   const selects = (/** @type {string} */ experiment) => bench.go({ experiment });
-  return html`<${Board} channel=${bench} shown=${parts.place?.experiment} selects=${selects} />`;
+  const follows = (/** @type {string} */ best) => bench.go({ best });
+  return html`<${Board} channel=${bench} shown=${parts.place?.experiment} selects=${selects} follows=${follows} />`;
 }
 
 /** @type {Record<string, (props: Props) => unknown>} */

@@ -176,7 +176,7 @@ function App({ bench, View }) {
       aria-label=${page === "Decide" && nav?.waiting > 0 ? `${page}, ${nav.waiting} waiting` : page} onClick=${() => go({ page })}>
       <${Icon} name=${page} size=${20} />${page}${page === "Decide" && nav?.waiting > 0 && html`<b class="badge">${nav.waiting}</b>`}</button>`)}
       <small class="dim" title=${`Saved data survives ${me.survives}.`}>${me.who}</small></nav>
-    <div class="shown">${note}${place.page === "Run" ? html`<${Run} bench=${bench} parts=${parts} />` : data?.none === true ? html`<main class="page"><h2>${place.page}</h2><${NoRuns} /></main>` : data ? shown[place.page]() : loading}</div>`;
+    <div class="shown">${note}${me.pages && html`<p class="dim signed-in">${me.who}</p>`}${place.page === "Run" ? html`<${Run} bench=${bench} parts=${parts} />` : data?.none === true ? html`<main class="page"><h2>${place.page}</h2><${NoRuns} /></main>` : data ? shown[place.page]() : loading}</div>`;
 }
 
 // -- keys: each presses a button that is there, so they allow nothing else
