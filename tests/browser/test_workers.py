@@ -32,7 +32,7 @@ def cells(page: Any, node: str, head: str) -> Any:
     """What a column says of the worker that runs a node now."""
     row = page.get_by_role("row").filter(has=page.locator("td[data-head='running']", has_text=node))
     row = row.filter(has=page.locator("td[data-head='state']"))  # the table below has the run's nodes, and no states
-    return row.locator(f"td[data-head='{head}']")
+    return row.get_by_role("rowheader") if head == "worker" else row.locator(f"td[data-head='{head}']")
 
 
 def test_a_worker_is_drained_by_two_presses_on_a_page_of_another_process_and_no_node_runs_twice(
