@@ -123,7 +123,9 @@ class _ForkServer:
             elif not kill_group(pid) or time.monotonic() - forked.killed > PATIENCE:
                 del self._children[pid]
                 with forked.control:
-                    _tell(forked.control, [forked.limit, forked.code])
+                    heard = _tell(forked.control, [forked.limit, forked.code])
+                if not heard:  # the attempt was withdrawn before its worker knew the folder
+                    remove_tree(self._folder / str(pid))
 
     def _kill(self, pid: int) -> None:
         forked = self._children[pid]
@@ -133,6 +135,10 @@ class _ForkServer:
             self._selector.unregister(forked.control)
 
 
-def _tell(control: socket.socket, answer: object) -> None:
-    with suppress(OSError):  # the worker has gone
+def _tell(control: socket.socket, answer: object) -> bool:
+    """Send the worker a line. Returns False if it no longer listens."""
+    try:
         control.sendall(json.dumps(answer).encode() + b"\n")
+    except OSError:
+        return False
+    return True

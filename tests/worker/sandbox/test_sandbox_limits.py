@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -11,6 +12,7 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +21,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.worker.sandbox import limits
-from hexdag_lab.worker.sandbox.servers import warm_server
+from hexdag_lab.worker.sandbox.servers import DESCRIPTORS, warm_server
 from tests.worker.attempts import Blobs
 from tests.worker.sandbox.confined import MARKS, confined, is_gone
 
@@ -97,6 +99,16 @@ def test_the_failure_says_what_has_happened(fn: Any, words: str) -> None:
     server = warm_server((), os.environ)
     assert psutil.Process(server.process.pid).children() == []
     assert not [entry for entry in server.folder.iterdir() if entry.name.isdigit()]
+
+
+def test_the_server_removes_the_folder_of_an_attempt_whose_worker_has_stopped_listening() -> None:
+    server = warm_server((), os.environ)
+    with ExitStack() as stack:
+        pairs = [tuple(map(stack.enter_context, socket.socketpair())) for _ in range(DESCRIPTORS)]
+        server.request(None, 10**9, (), [theirs.fileno() for _, theirs in pairs])
+        folder = server.folder / str(int(pairs[0][0].recv(100)))
+        folder.mkdir()
+    until(lambda: not folder.exists())
 
 
 def test_a_loop_is_stopped_and_its_output_is_kept() -> None:
