@@ -156,6 +156,7 @@ def test_a_page_that_departs_from_the_declared_messages_fails(copy: Copy) -> Non
         '"go" has no field tabs',
         'no message has t: "here"',
         "a screen has no part notice",
+        "error TS2551: Property 'notice' does not exist on type 'ShownParts'. Did you mean 'note'? ",
         "no message has the field parts",
     }
 
@@ -168,7 +169,7 @@ def test_bundles_and_message_types_are_out_of_date_until_they_are_built_again(co
     copy.replace("hexdag_lab/views/model/messages.py", "    to: int\n", "    to: str\n")
     copy.write(f"{STATIC}/bundles/old.js", "")
     outdated = {line.split()[0].removeprefix(f"{STATIC}/") for line in copy.problems("bundles", "--check")}
-    assert outdated == {"bundles/workbench.js", "bundles/first.js", "bundles/old.js", "messages.d.ts"}
+    assert outdated == {*(f"bundles/{name}.js" for name in ("workbench", "first", "report", "old")), "messages.d.ts"}
     assert copy.problems("bundles") == copy.problems("bundles", "--check") == []
 
 

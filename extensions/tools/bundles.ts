@@ -22,6 +22,7 @@ async function bundle(source: string, format: Format): Promise<{ code: string; p
     absWorkingDir: ROOT,
     entryPoints: [`${STATIC}/${source}`],
     nodePaths: [path.join(ROOT, "extensions/node_modules")],
+    preserveSymlinks: true, // the path of a CommonJS module is part of the bundle
     tsconfigRaw: { compilerOptions: { strict: true } }, // not a tsconfig.json that happens to be above the clone
     jsx: "automatic",
     jsxImportSource: "preact",
