@@ -412,6 +412,10 @@ https://github.com/highlightjs/highlight.js/issues/2277`),languageName=codeOrLan
   border-left-color: var(--accent);
 }
 
+.hx-part.card .about b {
+  display: inline-block;
+}
+
 .hx-part.card footer {
   position: sticky;
   bottom: var(--sticky-bottom, 0);

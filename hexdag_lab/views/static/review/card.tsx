@@ -52,7 +52,7 @@ function Whole({ card, deciding, open }: FormProps) {
       <div class="under">
         <p class="dim about">
           {card.by} · {ago(card.at)}
-          {countdown(card) && <b class="warn"> · {countdown(card)}</b>}
+          {countdown(card) && [" · ", <b class="warn">{countdown(card)}</b>]}
           {card.renewable && " · expired"}
           {open && [" · ", <Link act={open}>Review</Link>]}
         </p>
