@@ -113,7 +113,7 @@ class Serving:
             self.server = dashboard.serve(lab, tokens, **options)
             self.server.start()
             self.loop = self.server.io_loop.asyncio_loop
-            ready.set()
+            self.server.io_loop.add_callback(ready.set)  # after the warm-up, which adds loggers while pytest lists them
             self.server.io_loop.start()
 
         self.thread = threading.Thread(target=serve, daemon=True)

@@ -153,7 +153,8 @@ def test_a_scheduler_that_dies_takes_no_finished_node_along(lab: hx.Lab, witness
         node(after, witness, gate).after("array", "held"),
     )  # fmt: skip
     run = lab.start(dag)
-    until(lambda: executions(witness)["held"] and run.nodes["array"].state == "SUCCEEDED")
+    # Dask starts `held` before the report of `small` has arrived.
+    until(lambda: executions(witness)["held"] and {run.nodes[n].state for n in ("small", "array")} == {"SUCCEEDED"})
     old = cluster(lab).pids()
     kill(old["scheduler"])
     until(lambda: executions(witness)["held"] == 2)

@@ -33,7 +33,7 @@ def scout(study):
 lab = hx.Lab(pool="inline", store=sys.argv[1], controller="process", owner="dana")
 run = lab.start(DAG, run_id="fit")
 run.wait(60)
-study = improved(run, experiments=2, agents=[hx.Agent("scout", experiment=scout)])
+study = improved(run, best="min", experiments=2, agents=[hx.Agent("scout", experiment=scout)])
 study.feed.wait(lambda state: state.study.best == "e1", 60)
 print("ready", study.terms.warnings, flush=True)
 sys.stdin.read()
