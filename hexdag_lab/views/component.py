@@ -1,6 +1,6 @@
 """The base of all Panel components: it connects each rendering of a component to a `Bench` of its own.
 
-Panel serves a bundle only from below the folder of its class, so this module stands beside static/.
+This module must stay next to static/, because Panel serves only bundles below a component's own folder.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from typing import Any, ClassVar
 
 import panel as pn
 from bokeh.document import Document
+from bokeh.events import Event
 from panel.custom import JSComponent
 from panel.io.notebook import push
 from panel.io.state import set_curdoc
@@ -92,9 +93,10 @@ class Component(JSComponent):
         self._renderings[model.id] = _Rendering((root or model).ref["id"], doc, send)
         return model
 
-    def _process_event(self, event: Any) -> None:
-        rendering = self._renderings.get(event.model.id)
-        if rendering is None or not isinstance(event, DataEvent):
+    def _process_event(self, event: Event) -> None:
+        if not isinstance(event, DataEvent) or event.model is None:
+            return
+        if (rendering := self._renderings.get(event.model.id)) is None:
             return
         if rendering.bench is None:
             with set_curdoc(rendering.document):

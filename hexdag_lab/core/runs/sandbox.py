@@ -23,7 +23,7 @@ class _PathLike(Protocol):
 
 @record
 class Sandbox:
-    """What the code of a study may reach, beside the Python installation and a temporary folder.
+    """The permissions of experiments. They can always read the Python installation and use a temporary folder.
 
     Args:
         read: Files and folders that it may read, relative to the working directory. The lab's own files stay

@@ -66,7 +66,7 @@ class Experimenters:
     def _watch(self) -> None:
         while self._connection.open:
             time.sleep(POLL_INTERVAL)
-            with _lock, suppress(HexdagError, OSError, RuntimeError):  # the store is away, or the lab has just closed
+            with _lock, suppress(HexdagError, OSError, RuntimeError):  # the store is down, or the lab is closed
                 self.check()
         with _lock:
             del _running[self._connection]

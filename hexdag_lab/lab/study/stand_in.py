@@ -25,7 +25,7 @@ class StandIn:
 
     Args:
         store: The URL of the service's store.
-        owner: The person for whom the service runs.
+        owner: The name of the lab's owner.
         states: Returns the states of the runs and studies that the service leads.
     """
 

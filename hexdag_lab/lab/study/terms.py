@@ -232,7 +232,7 @@ def _warnings(connection: Connection, view: RunView, terms: StudyTerms) -> Itera
 
 
 def _lacking(view: RunView, terms: StudyTerms, name: str) -> Iterator[str]:
-    """What a node has in the run, and would lack or give away in an experiment."""
+    """Warn if a node needs a worker, GPU or file that experiments lack, or if it exposes a secret to them."""
     state = view.state
     spec, files, sandbox = state.dag.nodes[name], state.nodes[name].files, terms.sandbox
     if not capable(state, spec.requires):

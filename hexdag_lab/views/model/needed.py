@@ -1,7 +1,7 @@
 """Whose yes a proposal still waits for.
 
-A combined policy names everybody whom one of its parts would accept. Under "solo", an agent's code needs the owner and
-any person, so it names all people, although only the owner's yes counts. This module asks the policy whose yes does.
+A combined policy lists the voters of all its parts. Under "solo" it lists every person, although only the owner's
+approval counts. This module tries approvals on the policy to find out whose are really needed.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ MOST_NAMED = 4
 
 
 class Needed(NamedTuple):
-    """The voters who must all approve, and those of whom one or more must approve as well."""
+    """The missing approvals: from everybody in `each`, and from at least one of `some`."""
 
     each: tuple[str, ...] = ()
     some: tuple[str, ...] = ()

@@ -1,4 +1,4 @@
-"""What a host, such as a notebook's widget or a Panel component, needs of the server's side of a screen."""
+"""The interface through which a notebook widget or Panel component talks to a screen's session."""
 
 from __future__ import annotations
 
