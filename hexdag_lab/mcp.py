@@ -57,7 +57,7 @@ def server_of(toolbox: Toolbox, *, tools: Mapping[str, Tool] = TOOLS, about: str
     base: Any = import_module("mcp.server.mcpserver").MCPServer if new else import_module("mcp.server.fastmcp").FastMCP
     types = import_module("mcp_types" if new else "mcp.types")
 
-    class Server(base):  # type: ignore[misc]
+    class Server(base):  # type: ignore[misc]  # the base depends on the installed release of mcp
         async def list_tools(self) -> list[Any]:
             short = focused and await asyncio.to_thread(_is_in_study, toolbox)
             listed = _listed_in_study(tools) if short else map(_listed, tools.values())

@@ -163,7 +163,7 @@ def take_shortcuts() -> None:
     if has(SHORTCUTS):
         from distributed.worker_state_machine import TaskState
 
-        TaskState.__hash__ = object.__hash__  # type: ignore[method-assign]
+        TaskState.__hash__ = object.__hash__  # type: ignore[method-assign]  # replacing it is the shortcut
         _core.iscoroutinefunction = lru_cache(maxsize=256)(_core.iscoroutinefunction)
 
 
