@@ -70,10 +70,16 @@ def dask() -> Iterator[str]:
 
     cluster = OwnCluster(workers=2)
     cluster.start()
-    with Client(cluster.address, timeout=60, set_as_default=False) as client:
-        client.wait_for_workers(2, timeout=60)
-    yield cluster.address
-    cluster.stop()
+    try:
+        with Client(cluster.address, timeout=60, set_as_default=False) as client:
+            client.wait_for_workers(2, timeout=60)
+    except OSError as error:
+        error.add_note(f"processes: {cluster.pids()}; the end of their log:\n{cluster.log_tail()}")
+        raise
+    else:
+        yield cluster.address
+    finally:
+        cluster.stop()
 
 
 @pytest.fixture(scope="session", params=["inline", pytest.param("dask", marks=pytest.mark.dask)])

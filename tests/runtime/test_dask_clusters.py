@@ -20,6 +20,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from random import Random
 from typing import Any
+from unittest.mock import Mock
 
 import numpy as np
 import psutil
@@ -302,6 +303,19 @@ def test_results_of_classes_that_a_script_defines_come_back_as_those(tmp_path: P
     assert (tmp_path / "times").read_text() == "x"
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems cannot reserve a port")
+def test_the_schedulers_port_is_reserved_before_it_listens(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("hexdag_lab.runtime.pools.local.cluster.Processes", Mock())
+    cluster = OwnCluster(1)
+    cluster.start()
+    address = ("127.0.0.1", int(cluster.address.rpartition(":")[2]))
+    with socket.socket() as other:
+        with pytest.raises(OSError, match="in use"):
+            other.bind(address)
+        cluster.stop()
+        other.bind(address)
+
+
 # -- another one's
 
 
@@ -425,7 +439,7 @@ def test_a_scheduler_that_goes_and_comes_back_at_its_address_is_found_again(
         cluster.stop()
         until(lambda: run.why("holds") == "there are no workers yet")
         again = OwnCluster(1)
-        monkeypatch.setattr("hexdag_lab.runtime.pools.local.cluster._free_port", lambda: port)
+        monkeypatch.setattr("hexdag_lab.runtime.pools.local.cluster._free_port", lambda _: port)
         again.start()
         try:
             until(lambda: executions(witness)["holds"] == 2)

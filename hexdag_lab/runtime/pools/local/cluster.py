@@ -11,10 +11,12 @@ from __future__ import annotations
 
 import os
 import socket
+import sys
 import tempfile
 import threading
 import time
 from collections.abc import Iterable
+from contextlib import ExitStack
 from pathlib import Path
 
 from ....worker.dask.resources import offered
@@ -48,6 +50,7 @@ class OwnCluster:
         self._not_before = 0.0
         self._directory: Path | None = None
         self._echo: Echo | None = None
+        self._reservation = ExitStack()
         self._lock = threading.Lock()  # one thread may restart a worker while another one stops the cluster
 
     def start(self) -> None:
@@ -56,9 +59,10 @@ class OwnCluster:
         with self._lock:
             self._directory = owned(tempfile.mkdtemp(prefix="hexdag-cluster-"))
             self._processes = processes = Processes(self._directory)  # from now on, `stop` removes the folder
-            self.address = f"tcp://127.0.0.1:{_free_port()}"
+            port = _free_port(self._reservation)
+            self.address = f"tcp://127.0.0.1:{port}"
             self._echo = Echo(self._directory)
-            self._scheduler = processes.begin("scheduler", {"port": int(self.address.rpartition(":")[2])})
+            self._scheduler = processes.begin("scheduler", {"port": port})
             for number in range(self.count):
                 self._start_worker(processes, standby=number >= self.count - self.standby)
 
@@ -154,6 +158,7 @@ class OwnCluster:
             for child in children:
                 processes.reap(child)
             processes.close()
+            self._reservation.close()
             self._processes, self._workers, self._scheduler = None, {}, None
             if self._echo is not None:
                 self._echo.end()
@@ -166,8 +171,12 @@ def _cores() -> int:
     return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 
 
-def _free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port: int = probe.getsockname()[1]
-        return port
+def _free_port(reservation: ExitStack) -> int:
+    """A port for the scheduler. On Linux it is reserved, or a worker that starts faster could be given the same."""
+    probe = reservation.enter_context(socket.socket())
+    probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # lets the scheduler listen there
+    probe.bind(("127.0.0.1", 0))
+    port: int = probe.getsockname()[1]
+    if sys.platform != "linux":  # other systems do not let two sockets share an address
+        probe.close()
+    return port
