@@ -25,7 +25,14 @@ def taken(entry: Entry, inputs: Mapping[str, Kept]) -> list[str]:
 
 def differing(old: Mapping[str, Kept], new: Mapping[str, Kept]) -> FrozenDict[Kept | None]:
     """Return the inputs that have another value in `new`; None for those that it lacks."""
-    return FrozenDict({name: new.get(name) for name in {*old, *new} if old.get(name) != new.get(name)})
+    return FrozenDict({name: new.get(name) for name in {*old, *new} if not _same(old.get(name), new.get(name))})
+
+
+def _same(one: Kept | None, other: Kept | None) -> bool:
+    """Whether two references are to one value. Earlier releases stored as one blob what now has several."""
+    if one is None or other is None or one.parts == other.parts:
+        return one == other
+    return (one.codec, one.sha256) == (other.codec, other.sha256)
 
 
 def inputs_after(inputs: FrozenDict[Kept], change: Changeset) -> FrozenDict[Kept]:

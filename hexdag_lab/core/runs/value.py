@@ -14,9 +14,10 @@ class Kept(NamedTuple):
 
     codec    "json", "plain" or "pickle";  size in bytes;  sha256 of the bytes, hexadecimal
     inline   the bytes themselves, if there are few
-    mac      HMAC of codec and hash with the lab's key, hexadecimal; a pickle without a valid one is never loaded
+    mac      HMAC of codec, hash and parts with the lab's key, hexadecimal; a pickle without a valid one is never loaded
     where    "inline", "blob" (stored under its hash) or "pool" (only in workers' memory, not saved yet)
     metrics  of a preview that is a blob: its metrics as JSON, so that the core can read the objective
+    parts    of a value that is stored as several blobs: their names. `sha256` then identifies it, but names no blob
     """
 
     codec: str
@@ -26,11 +27,17 @@ class Kept(NamedTuple):
     mac: str = ""
     where: str = "inline"
     metrics: bytes = b""
+    parts: tuple[str, ...] = ()
+
+    @property
+    def blobs(self) -> tuple[str, ...]:
+        """The names of all blobs that this value needs. Other values may need some of them too."""
+        return (self.parts or (self.sha256,)) if self.where == "blob" else ()
 
 
 def _to_data(kept: Kept) -> dict[str, Any]:
-    """Empty `metrics` are left out, because signatures cover the form that earlier releases wrote."""
-    return {"v": encode(tuple(kept) if kept.metrics else kept[:-1])}
+    """Empty `metrics` and `parts` are left out, because signatures cover the form that earlier releases wrote."""
+    return {"v": encode(tuple(kept) if kept.parts else kept[:-1] if kept.metrics else kept[:-2])}
 
 
 register(Kept, "Kept", _to_data, lambda data: Kept(*decode(data["v"])))

@@ -245,7 +245,7 @@ class Shipping:
     def has(self, kept: Kept, what: str = "this value") -> bool:
         """Whether a stored value still exists. Raises `NotAllowed` like `read`."""
         self._seal.check_value(kept, what)
-        return kept.inline is not None or (kept.where == "blob" and self.blobs.has(kept.sha256))
+        return kept.inline is not None or (kept.where == "blob" and all(map(self.blobs.has, kept.blobs)))
 
     def read(self, kept: Kept, what: str = "this value") -> Any:
         """Read a stored value. Raises `NotAllowed` if it is a pickle that is not signed with the lab's key."""

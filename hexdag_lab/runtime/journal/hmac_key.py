@@ -71,16 +71,20 @@ class Seal:
         """Sign a value if it is a pickle. A value that is only in the pool has no hash yet, and is not signed."""
         if kept.codec in DATA_CODECS or kept.where == "pool":
             return kept
-        return kept._replace(mac=self.mac("value", kept.codec + kept.sha256))
+        return kept._replace(mac=self.mac("value", _signed(kept)))
 
     def check_value(self, kept: Kept, what: str = "this value") -> None:
         """Raises `NotAllowed` if this value is a pickle that is not signed with this key."""
-        if kept.codec not in DATA_CODECS and not self.good(kept.mac, "value", kept.codec + kept.sha256):
+        if kept.codec not in DATA_CODECS and not self.good(kept.mac, "value", _signed(kept)):
             raise NotAllowed(
                 f"{what} is a pickle that is not signed with the lab's key, so it is not read",
                 rule="unsigned-value",
                 fix="attach the run from a process that can read the lab's key file, or run its node again",
             )
+
+
+def _signed(kept: Kept) -> str:
+    return "".join((kept.codec, kept.sha256, *kept.parts))
 
 
 def secret_of(path: Path, what: str) -> bytes:

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
+from ...core.base.codec import decode
 from ...core.base.errors import SchemaError, StoreUnavailable
 from ...core.base.serial import loads
 from ...core.machine.events import EvaluationsDropped
@@ -48,7 +49,7 @@ def missing_blobs(rows: Iterable[Row], blobs: Blobs, *, verify: bool = False) ->
             try:
                 for sha256, what in _references(json.loads(row.data), ""):
                     found.setdefault(sha256, Reference(sha256, what, row.seq))
-            except (ValueError, RecursionError):
+            except (ValueError, TypeError, RecursionError):
                 continue  # the audit reports damaged rows
     exists = partial(_is_whole, blobs) if verify else blobs.has
     return [reference for reference in found.values() if not exists(reference.sha256)]
@@ -81,8 +82,9 @@ def listed(missing: Sequence[Reference]) -> str:
 def _references(data: Any, owner: str) -> Iterator[tuple[str, str]]:
     """The name and a description of each blob in an encoded event. `owner` is the nearest node, input or agent."""
     match data:
-        case {"!": "Kept", "v": [_, _, str(sha256), _, _, "blob"]}:
-            yield sha256, f"a value of {owner!r}" if owner else "a value"
+        case {"!": "Kept", "v": [_, _, str(), _, _, "blob", *_]}:
+            for sha256 in decode(data).blobs:
+                yield sha256, f"a value of {owner!r}" if owner else "a value"
         case list():
             for item in data:
                 yield from _references(item, owner)

@@ -254,4 +254,4 @@ def _drop_losers(step: Step) -> None:
 def _blobs(evaluation: Evaluation) -> list[str]:
     """The blobs that only this study has: the sandbox marks their bytes with the study's id. Outputs always stay."""
     stored = (evaluation.result, evaluation.preview, evaluation.measure.values if evaluation.measure else None)
-    return [kept.sha256 for kept in stored if kept is not None and kept.where == "blob"]
+    return [name for kept in stored if kept is not None for name in kept.blobs]
