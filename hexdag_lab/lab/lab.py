@@ -675,6 +675,8 @@ class Lab:
         try:
             if wait and self._connection.open:
                 self._connection.keep_results(told_left(partial(print, "hexdag-lab:", file=sys.stderr), "Ctrl-C"))
+            if self._connection.open and not registry.ENDING.is_set():
+                self._connection.unread.load()
         finally:
             self._end()
 

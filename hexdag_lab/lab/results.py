@@ -8,6 +8,7 @@ import warnings
 from ast import literal_eval
 from collections.abc import Iterable
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from ..core.base.errors import HexdagError, NotFinished, RunFailed, StaleWarning, UnknownNode
@@ -16,13 +17,17 @@ from ..core.machine import messages as ms
 from ..core.machine.execution.lost_results import lost
 from ..core.machine.state import RunState
 from ..core.runs.run import SETTLED, Failure, NodeState, RunStatus
+from ..core.runs.value import Kept
+from ..runtime.artifacts.results import READ_TIMEOUT
 from ..runtime.publish.results_shown import missing_metric
 from ..runtime.publish.run_view import RunView
 from .connection.connection import Connection
+from .lazy_results import LazyResults, Unread
 from .tracebacks import caused_by
 from .waiting import people_only, wait
 
 STORED_WITHIN = 10.0  #: seconds that going back waits for results which are being stored
+LAZY = 2**20  #: bytes from which a result is loaded only when it is used
 _NAMED = 6  #: nodes that a warning names
 _PACKAGE = __name__.partition(".")[0]
 
@@ -30,24 +35,55 @@ _PACKAGE = __name__.partition(".")[0]
 warnings.filterwarnings("always", category=StaleWarning, append=True)
 
 
-def outcome(view: RunView) -> dict[str, Any]:
+def results_of(connection: Connection, view: RunView, *, readable: bool = False) -> dict[str, Any]:
+    """Return the results so far. With `readable`, those that are found to be unreadable are left out."""
+    found, state = {}, view.state
+    for name, rec in sorted(state.nodes.items()):
+        if rec.state is not NodeState.SUCCEEDED:
+            continue
+        if rec.result is not None and rec.result.size >= LAZY and _stays(connection, state, name, rec.result):
+            found[name] = connection.unread.promise(partial(_read, connection, view.id, name, rec.fence, rec.result))
+        else:
+            with suppress(*((HexdagError, OSError) if readable else ())):
+                found[name] = view.result(name)
+    return LazyResults(found) if Unread in map(type, found.values()) else found
+
+
+def _stays(connection: Connection, state: RunState, name: str, result: Kept) -> bool:
+    """Whether a result is stored or about to be, so that it can still be read after a change has replaced it."""
+    if result.where != "pool":
+        return True
+    return state.dag.nodes[name].durable is not False and name not in state.lost and connection.client.writes_results()
+
+
+def _read(connection: Connection, run_id: str, name: str, fence: int, result: Kept) -> Any:
+    read = partial(connection.client.reader(run_id), name, fence, result)
+    with suppress(NotFinished):
+        return read()
+
+    def written(state: RunState) -> bool:
+        return (name, fence) not in (item[:2] for item in state.unstored)
+
+    with suppress(TimeoutError):  # a change has replaced it, and its worker may still be writing it
+        connection.feed(run_id).wait(written, READ_TIMEOUT)
+    return read()
+
+
+def outcome(connection: Connection, view: RunView) -> dict[str, Any]:
     """Return the results of a resting run. Raises `RunFailed`, with the results that can be read."""
     if view.status is RunStatus.SUCCEEDED:
         for name in view.state.cleanups:
             if (node := view.node(name)).state == "FAILED":
                 _warn(f"run {view.id}: its clean-up {name} failed: {node.failure}", UserWarning)
-        results = view.results()
+        results = results_of(connection, view)
         warn_of_outdated(view, results)
         _warn_of_missing_metrics(view, results)
         return results
-    finished = {}
-    for name, node in view.nodes.items():
-        if node.state == "SUCCEEDED":
-            with suppress(HexdagError, OSError):
-                finished[name] = view.result(name)
+    finished = results_of(connection, view, readable=True)
     bad = [f"{name}: {node.failure}" for name, node in view.nodes.items() if node.state == "FAILED"]
     warn_of_outdated(view, finished)
-    error = RunFailed(f"run {view.id} is {view.status}" + (f" ({'; '.join(bad)})" if bad else ""), finished)
+    error = RunFailed(f"run {view.id} is {view.status}" + (f" ({'; '.join(bad)})" if bad else ""), {})
+    error.results = finished
     failed = [rec for _, rec in sorted(view.state.nodes.items()) if rec.state is NodeState.FAILED and rec.failure]
     first = min(failed, key=lambda rec: rec.excused, default=None)
     raise error if first is None or first.failure is None else caused_by(error, first.failure)

@@ -64,7 +64,7 @@ from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of
 from .plumbing import public_names
 from .proposal import ProposalHandle, ProposalOptions, submit
 from .question import QuestionHandle
-from .results import STORED_WITHIN, outcome, remake_lost, warn_of_outdated
+from .results import STORED_WITHIN, outcome, remake_lost, results_of, warn_of_outdated
 from .run_changes import changeset_of, state_after
 from .source_change import TextEditor, source_of, stored_functions, with_params
 from .study.opening import agents_for, open_study
@@ -259,7 +259,7 @@ class Run:
         """Return the results so far, by node. If some are outdated, a `StaleWarning` says why."""
         view = self.view
         warn_of_outdated(view, view.state.nodes)
-        return view.results()
+        return results_of(self._connection, view)
 
     def result_preview(self, name: NodeRef) -> Preview:
         """Return the preview of a node's result, without loading the result or waiting for the node.
@@ -293,7 +293,7 @@ class Run:
             timeout: The most seconds to wait.
 
         Returns:
-            The results by node. If some are outdated, a `StaleWarning` says why.
+            The results by node; a large one is loaded when it is used. If some are outdated, a `StaleWarning` says why.
 
         Raises:
             RunFailed: If a node has failed, or the run was cancelled.
@@ -309,7 +309,7 @@ class Run:
         if remake_lost(self._connection, state):
             wait(self.feed, _has_all, timeout, people_only)
         self._connection.surroundings.warn(self.id)
-        return outcome(self.view)
+        return outcome(self._connection, self.view)
 
     def __await__(self) -> Generator[Any, None, dict[str, Any]]:
         return self._awaited().__await__()
@@ -319,7 +319,7 @@ class Run:
         if await asyncio.to_thread(remake_lost, self._connection, state):
             await awaited(self.feed, _has_all, people_only)
         await asyncio.to_thread(self._connection.surroundings.warn, self.id)
-        return await asyncio.to_thread(outcome, self.view)
+        return await asyncio.to_thread(outcome, self._connection, self.view)
 
     # -- changing the graph
 

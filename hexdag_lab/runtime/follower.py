@@ -25,6 +25,7 @@ from ..core.runs.region import Region
 from ..core.runs.value import Kept
 from ..core.runs.worker import Worker
 from ..ports import CommitRefused, Store, StoreAway
+from ..worker.results.blobs import FileBlobs
 from .agents.agent_runner import Desk, Door, Functions
 from .artifacts.results import Tell, kept_by_now
 from .artifacts.shipping import Shipping
@@ -239,6 +240,10 @@ class Remote:
         found = kept_by_now(state, node, fence)
         assert found is not None
         return found
+
+    def writes_results(self) -> bool:
+        """Whether large results get stored without being asked for, as far as this process can tell."""
+        return isinstance(self._shipping.blobs, FileBlobs)
 
     def workers(self) -> list[Worker]:
         """The leader's workers, as it has last written them down; not on our own loop."""

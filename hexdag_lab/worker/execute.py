@@ -38,9 +38,10 @@ from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend, enter
 from .failures import failure_of
 from .files.watch import Watch
 from .metrics import Metrics
-from .results import values
+from .results import stored, values
 from .results.original import Handle, Original, original
 from .results.pickling import made_of
+from .results.recent import Recent
 from .safepoint import Answers, Displaced, SafePoints, driven
 from .ship import Loaded, load, parameters_of
 from .showing import SMALL_PREVIEW, Showing
@@ -75,6 +76,7 @@ class Services(NamedTuple):
     answers  the lab's answers to attempts at safe points; None: they always continue
     stray    called when a thread does not stop after its timeout; returns a sentence on what happens with it
     hold     takes the value that a node has returned into the pool
+    recent   keeps large stored results in memory; None: they are fetched for each reader
     """
 
     worker: str
@@ -85,6 +87,7 @@ class Services(NamedTuple):
     answers: Answers | None = None
     stray: Callable[[], str] = lambda: "it continues until it ends"
     hold: Callable[[Any], Original | Handle] = original
+    recent: Recent | None = None
 
 
 def execute(
@@ -186,7 +189,7 @@ def _value(wanted: Input, upstream: Mapping[str, AttemptOutcome], world: Service
     if wanted.kept is None:
         raise SchemaError(f"{what} is missing in the data of this attempt; retry the node")
     kept = wanted.kept
-    return _named_errors(what, lambda: read(kept, world.fetch))
+    return _named_errors(what, lambda: _read(kept, world))
 
 
 def _named_errors(what: str, reading: Callable[[], Any]) -> Any:
@@ -197,14 +200,19 @@ def _named_errors(what: str, reading: Callable[[], Any]) -> Any:
         raise SchemaError(f"cannot read {what}: {error}") from error
 
 
-def read(kept: Kept, fetch: Callable[[str], bytes]) -> Any:
-    """A stored value, fetched if it is not inline."""
-    return values.decode(kept, kept.inline if kept.inline is not None else fetch(kept.sha256))
+def _read(kept: Kept, world: Services) -> Any:
+    """A private copy of a stored value."""
+    if world.recent is None or kept.inline is not None:
+        return stored.read(kept, world.fetch)
+    if (known := world.recent.get(kept)) is not None:
+        return known.copy()
+    found = stored.fetched(kept, world.fetch)
+    return found.copy() if world.recent.add(kept, found) else found.itself()
 
 
 def _restored(task: Task, world: Services) -> Any:
     saved = task.saved
-    return None if saved is None else _named_errors("the state of checkpoint()", lambda: read(saved, world.fetch))
+    return saved and _named_errors("the state of checkpoint()", lambda: stored.read(saved, world.fetch))
 
 
 def _earlier_metrics(task: Task, world: Services) -> Metrics:
@@ -212,7 +220,7 @@ def _earlier_metrics(task: Task, world: Services) -> Metrics:
     kept = None if task.bookmark is None else task.bookmark.metrics
     if kept is not None and kept.codec == "json":
         with suppress(HexdagError, OSError):  # a lost curve must not fail the node
-            return Metrics(read(kept, world.fetch))
+            return Metrics(stored.read(kept, world.fetch))
     return Metrics()
 
 
@@ -296,7 +304,7 @@ def _finished(
     if made.size <= values.INLINE:
         report(made.kept())
     elif at_once:
-        report(_blob(made.kept(), world))
+        report(_written(made, world))
     else:
         report(values.in_pool(made.size))
         if task.durable is None and world.keep is not None:
@@ -306,19 +314,21 @@ def _finished(
 
 def _keep_later(task: Task, made: Original | Handle, say: Say, world: Services) -> None:
     try:
-        say(ms.ResultKept(time.time(), task.node, task.fence, _blob(made.kept(), world)))
+        say(ms.ResultKept(time.time(), task.node, task.fence, _written(made, world)))
     except Exception as error:  # the result stays in the pool, marked as not saved
         say(Note(time.time(), task.node, task.fence, f"could not save its result: {error}"))
 
 
-def _blob(kept: Kept, world: Services) -> Kept:
-    """Write a value to the blob store, and return a reference to it."""
+def _written(made: Original | Handle, world: Services) -> Kept:
+    """Write a result to the blob store, and return a reference to it."""
     if world.keep is None:
         raise SchemaError(
             "durable=True needs a blob store that all workers can reach, and this worker cannot; pass the lab blobs="
         )
-    world.keep(kept.inline or b"")
-    return kept._replace(inline=None, where="blob")
+    kept = stored.write(made, world.keep)
+    if world.recent is not None and isinstance(made, Original):
+        world.recent.add(kept, made)
+    return kept
 
 
 def _with_metrics(bookmark: Bookmark | None, metrics: Metrics, world: Services) -> Bookmark | None:
@@ -326,11 +336,12 @@ def _with_metrics(bookmark: Bookmark | None, metrics: Metrics, world: Services) 
     if not metrics.last:
         return bookmark
     kept = values.encode(metrics.snapshot())
-    large = kept.size > SMALL_PREVIEW and world.keep is not None
-    return replace(bookmark or Bookmark(), metrics=_blob(kept, world) if large else kept)
+    if kept.size > SMALL_PREVIEW and world.keep is not None:
+        kept = stored.as_blob(kept, world.keep)
+    return replace(bookmark or Bookmark(), metrics=kept)
 
 
 def _saved(state: Any, world: Services) -> Kept:
     """The saved state of a node; a large one goes to the blob store."""
     saved = values.encode(state)
-    return _blob(saved, world) if saved.size > values.INLINE and world.keep is not None else saved
+    return stored.as_blob(saved, world.keep) if saved.size > values.INLINE and world.keep is not None else saved

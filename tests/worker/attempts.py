@@ -13,8 +13,10 @@ from hexdag_lab.core.dag.wiring import MANY
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.worker.execute import AttemptOutcome, Services, execute
 from hexdag_lab.worker.results import values
+from hexdag_lab.worker.results.recent import Recent
 from hexdag_lab.worker.safepoint import Answers
 from hexdag_lab.worker.ship import pack
 
@@ -76,9 +78,12 @@ def attempt(
     blobs: bool = True,
     answers: Answers | None = None,
     hears: Callable[[Any], None] | None = None,
+    store: Blobs | None = None,
+    recent: Recent | None = None,
     **options: Any,
 ) -> Attempt:
-    """Run `fn` as the node "n". `ups`: parameter -> value from upstream; `many`: upstream -> value for the collector;
+    """Run `fn` as the node "n". `ups`: parameter -> value or `Kept` from upstream;
+    `many`: upstream -> value for the collector;
     `pool`: parameter -> what an earlier attempt left in the pool;
     `answers`: to it at its safe points; `hears`: who hears what it says.
 
@@ -86,10 +91,12 @@ def attempt(
     """
     fields = {name: options.pop(name) for name in list(options) if name in Task._fields and name not in _BOTH}
     spec = hx.NodeSpec("n", fn, **options)
-    inputs = [Input(param, param, 1, values.encode(value)) for param, value in (ups or {}).items()]
+    inputs = [
+        Input(param, param, 1, v if isinstance(v, Kept) else values.encode(v)) for param, v in (ups or {}).items()
+    ]
     inputs += [Input(MANY, up, 1, values.encode(value)) for up, value in (many or {}).items()]
     inputs += [Input(param, param, 1) for param in pool or {}]
-    code, said, store, later = pack(spec), list[Any](), Blobs(), list[Callable[[], None]]()
+    code, said, store, later = pack(spec), list[Any](), store or Blobs(), list[Callable[[], None]]()
     task = Task(
         run="run-1", node="n", fence=1, attempt=1, version=1, sees=1, code=f"{sha256(code).hexdigest()}.mac",
         params=FrozenDict(spec.params), inputs=tuple(inputs), timeout=spec.timeout, durable=spec.durable,
@@ -97,7 +104,7 @@ def attempt(
     )._replace(**fields)  # fmt: skip
     world = Services(
         "w0", store.get, store.put if blobs else None, lambda *_: dag or hx.Dag.of(), later.append, answers
-    )
+    )._replace(recent=recent)
 
     def say(message: Any) -> None:
         said.append(message)

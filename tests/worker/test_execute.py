@@ -20,7 +20,7 @@ from hexdag_lab.core.runs.attempt import Input
 from hexdag_lab.worker.context import Note
 from hexdag_lab.worker.execute import NOTHING, AttemptOutcome, Services, execute
 from hexdag_lab.worker.failures import with_sources
-from hexdag_lab.worker.results import values
+from hexdag_lab.worker.results import stored, values
 from tests.worker.attempts import attempt
 
 # -- what goes in
@@ -371,7 +371,7 @@ def test_a_large_result_is_there_at_once_and_kept_in_the_background(fn: Any) -> 
     work()
     (kept,) = made.of(ms.ResultKept)
     assert (kept.result.where, kept.result.inline) == ("blob", None)
-    assert len(values.decode(kept.result, made.blobs.kept[kept.result.sha256])) == BIG
+    assert len(stored.read(kept.result, made.blobs.get)) == BIG
     assert len(made.outcome.read()) == BIG
 
 
@@ -379,7 +379,7 @@ def test_a_large_result_is_there_at_once_and_kept_in_the_background(fn: Any) -> 
 def test_a_durable_result_is_kept_before_the_node_counts_as_finished(fn: Any) -> None:
     made = attempt(fn, durable=True)
     assert made.result.where == "blob"
-    assert made.result.sha256 in made.blobs.kept
+    assert set(made.result.blobs) == set(made.blobs.kept)
     assert not made.later
 
 

@@ -17,7 +17,7 @@ import scipy.sparse
 
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.worker.results import values
+from hexdag_lab.worker.results import stored, values
 from hexdag_lab.worker.results.original import _copied, original
 from tests.worker.attempts import attempt
 
@@ -92,7 +92,7 @@ def test_readers_and_the_store_get_what_was_returned_whatever_others_do_with_the
         kept = [message.result for message in made.of(ms.ResultKept)][-1] if made.later else made.result
         assert (kept.where == "pool") == (durable is False and kept.size > values.INLINE)
         if kept.where != "pool":
-            assert plain(values.decode(kept, kept.inline or made.blobs.get(kept.sha256))) == returned
+            assert plain(stored.read(kept, made.blobs.get)) == returned
 
 
 def keeps(count, wrap):

@@ -63,6 +63,9 @@ class LabClient(Protocol):
     async def look(self, run: str) -> None:
         """Show a run of the store as its journal has it now."""
 
+    def writes_results(self) -> bool:
+        """Whether large results get stored without being asked for."""
+
     async def keep_results(self, tell: Tell) -> None:
         """Wait until no result would be lost if this process ended."""
 

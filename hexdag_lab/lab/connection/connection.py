@@ -31,6 +31,7 @@ from ...runtime.publish.feed import Feed
 from ...runtime.thread import LoopThread
 from ...worker.sandbox.confine import obstacle
 from ..kernel import current_shell
+from ..lazy_results import UnreadResults
 from ..run_index import summary_of
 from ..waiting import answer
 from .client import LabClient
@@ -95,6 +96,7 @@ class Connection:
         self.agents: dict[str, Agent] = {}
         self.guests: dict[str, Agent] = {}
         self.held = HeldRuns(self.feed)
+        self.unread = UnreadResults()
         self.given: dict[str, Dag] = {}
         self.idle_agents: dict[tuple[str, str], int] = {}
         self.proposal_ids = ProposalIds()

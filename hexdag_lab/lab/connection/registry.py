@@ -19,6 +19,7 @@ from ...core.base.urls import without_secrets
 LOCK = threading.RLock()  #: held while a lab is looked up, opened and added, so that it is not opened twice
 _LIVE: dict[str, AbstractContextManager[object]] = {}
 _REGISTERED: list[bool] = []
+ENDING = threading.Event()  #: set when the end of the process closes the labs
 
 
 def live(store: str) -> object:
@@ -61,5 +62,6 @@ def _shown(name: str, value: object) -> str:
 
 
 def _close_all() -> None:
+    ENDING.set()
     for lab in list(_LIVE.values()):
         lab.__exit__(None, None, None)

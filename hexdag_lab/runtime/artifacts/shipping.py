@@ -28,11 +28,10 @@ from ...core.votes.policies.custom import named, own_parts
 from ...core.votes.policy import Policy
 from ...ports import Blobs
 from ...worker.agent_node import Given
-from ...worker.results import values
+from ...worker.results import stored
 from ...worker.ship import Loaded, classes_of, load, other_python, pack, pack_value, unpack
 from ..journal.hmac_key import Seal
 
-LARGE = values.INLINE
 CODE_CACHE = 64 * 2**20  #: bytes of code that are kept in memory
 FRESH = 3600.0  #: seconds after which code is stored again, because the collection of unused blobs may have removed it
 FUNCTIONS = 2000  #: functions whose stored code is remembered
@@ -231,12 +230,7 @@ class Shipping:
 
     def keep(self, value: Any) -> Kept:
         """Sign a value. A large one is written to the blob store."""
-        kept = values.encode(value)
-        if kept.size > LARGE:
-            assert kept.inline is not None
-            self.blobs.put(kept.inline)
-            kept = kept._replace(inline=None, where="blob")
-        return self._seal.value(kept)
+        return self._seal.value(stored.keep(value, self.blobs.put))
 
     def seal(self, kept: Kept) -> Kept:
         """Sign a value from one of the lab's workers."""
@@ -250,9 +244,8 @@ class Shipping:
     def read(self, kept: Kept, what: str = "this value") -> Any:
         """Read a stored value. Raises `NotAllowed` if it is a pickle that is not signed with the lab's key."""
         self._seal.check_value(kept, what)
-        data = kept.inline if kept.inline is not None else self.blobs.get(kept.sha256)
         try:
-            return values.decode(kept, data)
+            return stored.read(kept, self.blobs.get)
         except SchemaError as error:
             raise SchemaError(f"{what}: {error}") from error
 

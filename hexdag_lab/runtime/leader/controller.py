@@ -35,6 +35,7 @@ from ..journal import store_schema
 from ..journal.agent_keys import Keys
 from ..journal.compaction import Compaction, keep_compact
 from ..journal.journal import Journal
+from ..pools.writing import writes_results
 from ..publish.feed import Feed
 from ..publish.node_output import keep_logs
 from ..publish.run_view import RunView
@@ -239,6 +240,10 @@ class Controller:
     def reader(self, run: str) -> Callable[[str, int, Kept], Any]:
         """A function that reads results of a run. Call it from any thread but the controller's own."""
         return self._results.reader(run)
+
+    def writes_results(self) -> bool:
+        """Whether large results get stored without being asked for."""
+        return writes_results(self._pool)
 
     def workers(self) -> list[Worker]:
         """The pool's workers."""

@@ -13,10 +13,12 @@ import time
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import cache
 from typing import Any, NamedTuple
 
 from dask.sizeof import sizeof
 from distributed import Worker, WorkerPlugin, get_worker
+from distributed.system import MEMORY_LIMIT
 from distributed.utils import sync
 
 from ...core.base.errors import HexdagError, StoreUnavailable
@@ -28,6 +30,7 @@ from ...core.runs.attempt import Task
 from ..execute import NOTHING, AttemptOutcome, Services
 from ..failures import failure_of
 from ..results.blobs import FileBlobs
+from ..results.recent import SHARE, Recent
 from ..safepoint import Answers
 from ..versions import OVER, Versions, VersionWanted
 from . import internals
@@ -47,6 +50,7 @@ MAX_REPORTERS = 32  #: labs for which a worker process keeps a reporter
 ENDS = (Succeeded, Failed, Skipped, Suspended)
 
 answers = Answers()  #: the lab's answers to attempts of this process at their safe points
+_recent = cache(Recent)  #: one for all labs that use this process
 
 
 class Outcomes(NamedTuple):
@@ -185,6 +189,7 @@ class _Reporter:
             later=self._later,
             answers=answers,
             stray=self._stray,
+            recent=_recent(SHARE * (worker.memory_manager.memory_limit or MEMORY_LIMIT)),
         )
         self.runner = AttemptRunner(topic, worker, self.world)
         hold(topic, sync(worker.loop, worker.scheduler.get_metadata, keys=held_keys(topic), default=()))

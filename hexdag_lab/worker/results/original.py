@@ -2,6 +2,7 @@
 
 So a node may modify its inputs without affecting other nodes, retries or the stored result. The result is a pickle with
 its large buffers stored separately, so that arrays and frames are stored without a copy and copied fast.
+Most results have no such buffers, so the modules that need numpy are imported late.
 """
 
 from __future__ import annotations
@@ -9,22 +10,30 @@ from __future__ import annotations
 import sys
 from math import inf
 from pickle import PickleBuffer
-from typing import Any, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from ...core.base.errors import SchemaError
 from ...core.runs.value import Kept
 from . import values
 
+if TYPE_CHECKING:
+    from .parts import Layout
+
 
 class Original(NamedTuple):
-    """Codec and bytes of a value, as in `values.written`, and its large buffers."""
+    """Codec and bytes of a value, as in `values.written`, its large buffers, and how those are to be stored."""
 
     codec: str
     data: bytes
     buffers: tuple[Any, ...] = ()
+    layouts: tuple[Layout, ...] = ()
 
     def __reduce__(self) -> tuple[Any, ...]:  # Dask's scheduler uses an older pickle protocol, without buffers
-        return Original, (self.codec, self.data, tuple(map(_bytes_of, self.buffers)))
+        if not self.buffers:
+            return Original, (self.codec, self.data)
+        from .memory import bytes_of
+
+        return Original, (self.codec, self.data, tuple(map(bytes_of, self.buffers)), self.layouts)
 
     @property
     def size(self) -> int:
@@ -35,11 +44,23 @@ class Original(NamedTuple):
         """A copy of the value."""
         return values.loaded(self.codec, self.data, map(_copied, self.buffers))
 
+    def itself(self) -> Any:
+        """The value in the memory of the buffers. Whoever changes it changes this original."""
+        return values.loaded(self.codec, self.data, self.buffers)
+
+    def sealed(self) -> Original:
+        """The same with buffers that `copy` maps, where the system can do that. It is good for nothing else."""
+        if not self.buffers:
+            return self
+        from .memory import sealed
+
+        return self._replace(buffers=sealed(self.buffers))
+
     def kept(self) -> Kept:
         """The value in encoded form, as from `values.encode`."""
         if not self.buffers:
             return values.kept(self.codec, self.data)
-        return values.encode(values.loaded(self.codec, self.data, self.buffers))
+        return values.encode(self.itself())
 
     def apart(self) -> Original:
         """The same with copies of the buffers that other code still refers to: the node may have kept an array and
@@ -78,18 +99,17 @@ def original(value: Any) -> Original | Handle:
         if size is None or size <= values.INLINE:
             raise
         return Handle(value, size)
-    return Original(codec, data, tuple(beside))
+    if not beside:
+        return Original(codec, data)
+    from .parts import layout_of
 
-
-def _bytes_of(buffer: Any) -> Any:
-    """A buffer as a read-only array of bytes."""
-    import numpy as np  # only here: most results have no large buffers
-
-    return np.frombuffer(memoryview(buffer).toreadonly(), np.uint8)
+    return Original(codec, data, tuple(beside), tuple(map(layout_of, beside)))
 
 
 def _copied(buffer: Any) -> Any:
-    return _bytes_of(buffer).copy()  # unlike `bytearray`, numpy releases the GIL during the copy
+    from .memory import copied
+
+    return copied(buffer)
 
 
 def _is_alone(buffer: PickleBuffer) -> bool:
@@ -103,8 +123,11 @@ def _references(buffer: PickleBuffer) -> float:
     """The highest reference count among the pickled array and the arrays that it is a view of."""
     import numpy as np
 
+    from .memory import Block
+
     most = 0.0
     array: Any = memoryview(buffer).obj
     while isinstance(array, np.ndarray):
         most, array = max(most, sys.getrefcount(array)), array.base
-    return most if most and array is None else inf  # memory of something else, such as a file, which may be modified
+    own = array is None or isinstance(array, Block)  # other memory, such as that of a file, may be modified
+    return most if most and own else inf

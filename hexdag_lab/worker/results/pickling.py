@@ -14,11 +14,10 @@ import pickle
 import sys
 import threading
 from collections import ChainMap
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from enum import Enum
-from pickle import PickleBuffer
 from types import CodeType
 from typing import Any, ClassVar
 
@@ -33,10 +32,10 @@ _reading = threading.RLock()  #: so that no other thread uses a class before it 
 _classes: ContextVar[Classes | None] = ContextVar("hexdag_lab_classes", default=None)
 
 
-def dumps(value: Any, buffer_callback: Callable[[PickleBuffer], bool] | None = None) -> bytes:
-    """The pickle of a value. `buffer_callback` as for `pickle`: buffers for which it returns False are left out."""
+def dumps(value: Any) -> bytes:
+    """The pickle of a value."""
     file = io.BytesIO()
-    Pickler(file, protocol=5, buffer_callback=buffer_callback).dump(value)
+    Pickler(file, protocol=5).dump(value)
     return file.getvalue()
 
 

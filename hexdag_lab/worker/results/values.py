@@ -6,6 +6,7 @@ in a worker's memory. Results of a study may have a third codec, `plain`, which 
 
 from __future__ import annotations
 
+import io
 import json
 from collections.abc import Iterable
 from hashlib import sha256
@@ -18,7 +19,8 @@ from pydantic_core import from_json
 from ...core.base.errors import SchemaError
 from ...core.runs.value import Kept
 from ..cell.figures import figures_closed
-from .pickling import dumps, loads
+from .columns import LARGE, BufferPickler
+from .pickling import Pickler, loads
 
 INLINE = 64 * 1024  #: bytes; up to this size, a result is part of its report and stored in the journal
 _JSON = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
@@ -64,9 +66,14 @@ def loaded(codec: str, data: bytes, buffers: Iterable[Any] = ()) -> Any:
 
 def decode(kept: Kept, data: bytes) -> Any:
     """The value that was encoded. Raises `SchemaError` if the bytes are damaged, or cannot be read in this process."""
-    if kept.sha256 != sha256(data).hexdigest():
+    return loaded(kept.codec, checked(kept.sha256, data))
+
+
+def checked(digest: str, data: bytes) -> bytes:
+    """The same bytes. Raises `SchemaError` if they do not have this SHA-256."""
+    if sha256(data).hexdigest() != digest:
         raise SchemaError("a stored value is damaged: its bytes do not match their hash")
-    return loaded(kept.codec, data)
+    return data
 
 
 def in_pool(size: int) -> Kept:
@@ -127,16 +134,42 @@ def _faithful(value: Any) -> bool:
 
 def pickled(value: Any, buffers: list[PickleBuffer] | None = None) -> bytes:
     """A value as a pickle; `buffers` as for `written`. Raises `SchemaError`."""
+    file = io.BytesIO()
+    if buffers is None:
+        _dump(value, Pickler(file, protocol=5))
+        return file.getvalue()
 
     def is_part(buffer: PickleBuffer) -> bool:
-        if buffers is None or memoryview(buffer).nbytes <= INLINE:
+        if memoryview(buffer).nbytes <= LARGE:
             return True
         buffers.append(buffer)
         return False
 
+    _dump(value, BufferPickler(file, protocol=5, buffer_callback=is_part))
+    return file.getvalue()
+
+
+def measured(value: Any) -> tuple[int, str]:
+    """The size and the SHA-256 of `pickled(value)`, without the memory for it. Raises `SchemaError`."""
+    file = _Hashing()
+    _dump(value, Pickler(file, protocol=5))
+    return file.size, file.hash.hexdigest()
+
+
+class _Hashing:
+    def __init__(self) -> None:
+        self.size, self.hash = 0, sha256()
+
+    def write(self, data: bytes) -> None:
+        raw = PickleBuffer(data).raw()
+        self.size += raw.nbytes
+        self.hash.update(raw)
+
+
+def _dump(value: Any, pickler: Pickler) -> None:
     # Not `pickle`, which would import the user's script to find a class, and so run the script again.
     try:
-        return dumps(value, is_part)
+        pickler.dump(value)
     except Exception as error:  # pickling runs any class's own code
         raise SchemaError(
             f"cannot store a {type(value).__module__}.{type(value).__qualname__} ({error}); "

@@ -29,7 +29,7 @@ from ..context import CodeBlob, Say
 from ..execute import NOTHING, AttemptOutcome, Services
 from ..failures import MAX_MESSAGE, failure_of
 from ..measure import Numbers, measured
-from ..results import plain, values
+from ..results import plain, stored, values
 from ..surroundings import settings
 from .access import LAB_FOLDER
 from .confine import obstacle
@@ -147,10 +147,8 @@ class _ConfinedAttempt:
         )
 
     def _inline(self, kept: Kept | None, what: str) -> Kept | None:
-        if kept is None or kept.inline is not None:
-            return kept
         try:
-            return kept._replace(inline=self._world.fetch(kept.sha256))
+            return kept and stored.carried(kept, self._world.fetch)
         except (HexdagError, OSError) as error:
             raise SchemaError(f"cannot read {what}: {error}") from error
 

@@ -26,6 +26,7 @@ from ....core.machine.messages import (
     Lost,
     Message,
     PoolChanged,
+    ResultKept,
     Skipped,
     Started,
     Succeeded,
@@ -48,6 +49,7 @@ from .attempts import AttemptRecord, Attempts
 from .bundler import Bundler
 from .connection import DaskConnection
 from .graph_versions import GraphVersions
+from .holders import Holders
 from .surroundings import PoolSurroundings
 from .tasks import TaskBuilder, with_blobs
 from .worker_commands import WorkerCommands
@@ -79,6 +81,7 @@ class DaskPool:
         self._commands = WorkerCommands(self._connection, self._table, self._topic)
         self._up = False
         self._attempts = Attempts()
+        self._holders = Holders()
         self._offered: Offer | None = None
         self._versions = GraphVersions(self._topic, self._connection)
         self._watching: asyncio.Task[None] | None = None
@@ -90,6 +93,11 @@ class DaskPool:
     def address(self) -> str:
         """The scheduler's address."""
         return self._connection.address
+
+    @property
+    def reaches_blobs(self) -> bool:
+        """Whether all workers can write to the lab's blob store."""
+        return self._connection.blobs is not None
 
     # -- life
 
@@ -152,6 +160,9 @@ class DaskPool:
             for task in tasks:
                 self._attempts.wait(task, code)
             return
+        if tasks and (holder := self._holder(tasks[0])):  # only one, so that the others still spread
+            self._submit(tasks[:1], code, holder)
+            tasks = tasks[1:]
         # Dask takes requirements per graph, so consecutive tasks with the same requirements become one graph.
         batch: list[Task] = []
         for task in tasks:
@@ -163,7 +174,16 @@ class DaskPool:
             self._submit(batch, code)
         await self._connection.flush()
 
-    def _submit(self, tasks: Sequence[Task], code: ReadCode) -> None:
+    def _holder(self, task: Task) -> str:
+        """The address of the idle worker that should read a task's large input; empty: any."""
+        kept = self._holders.largest_input(task)
+        if kept is None:
+            return ""
+        busy = self._attempts.nodes()
+        idle = [row.id for row in self._table.workers.values() if row.state.works and row.id not in busy]
+        return self._table.address(self._holders.choose(kept, idle))
+
+    def _submit(self, tasks: Sequence[Task], code: ReadCode, preferred: str = "") -> None:
         places = self._table.places(tasks[0])
         keys: dict[AttemptId, str] = {}
         sent: dict[str, tuple[Task, ...]] = {}
@@ -181,7 +201,8 @@ class DaskPool:
         if not graph:
             return
         order = {key: self._priorities.place(group[0]) for key, group in sent.items()}
-        ahead = self._table.hosts if len(sent) == len(tasks) and self._bundler.all_short(tasks) else ()
+        short = len(sent) == len(tasks) and self._bundler.all_short(tasks)
+        ahead = (preferred,) if preferred else self._table.hosts if short else ()
         futures = self._connection.get(graph, needed(tasks[0].requires), tuple(places), order, ahead)
         for key, group in sent.items():
             self._attempts.add(key, group, futures[key], places.values())
@@ -285,6 +306,9 @@ class DaskPool:
                 self._put(run, notice)
         elif isinstance(message, VersionWanted):
             self._commands.begin(self._versions.show(run, message.version))
+        elif isinstance(message, ResultKept):
+            self._holders.note(message.result, self._attempts.had((run, message.node, message.fence)))
+            self._put(run, message)
         else:
             self._connection.echo()  # the node may have printed something
             self._put(run, message)
@@ -298,6 +322,7 @@ class DaskPool:
         if isinstance(message, Started):
             return self._attempts.began(attempt, message)
         if isinstance(message, Succeeded):
+            self._holders.note(message.result, message.worker)
             if kind := self._attempts.succeeded(attempt, message.worker):
                 self._bundler.measured(kind, message.seconds, message.result.size)
             return message

@@ -14,6 +14,7 @@ from ....core.runs.value import Kept
 from ....ports import ReadCode
 from ....worker.dask.tasks import run_bundle, run_task
 from ....worker.results.blobs import FileBlobs
+from ....worker.results.stored import carried
 from .connection import DaskConnection
 from .surroundings import PoolSurroundings
 
@@ -76,7 +77,7 @@ def with_blobs(tasks: Sequence[Task], url: str | None) -> list[Task]:
     def inline(kept: Kept | None) -> Kept | None:
         if kept is not None and kept.inline is None and url is not None:
             with suppress(HexdagError, OSError):  # the attempt fails, and names the input
-                return kept._replace(inline=FileBlobs(url).get(kept.sha256))
+                return carried(kept, FileBlobs(url).get)
         return kept
 
     def complete(task: Task) -> Task:

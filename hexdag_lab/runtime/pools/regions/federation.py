@@ -44,8 +44,9 @@ from ....core.runs.surroundings import Surroundings
 from ....core.runs.value import Kept
 from ....core.runs.worker import Worker
 from ....ports import NOT_CONFINING, Blobs, Confining, Pool, Put, ReadCode, Searching, Surrounding, Writing
-from ....worker.results import values
+from ....worker.results import stored, values
 from ...thread import cancelled
+from ..writing import writes_results
 from .load import Load
 from .region_pool import RegionPool, opened
 
@@ -90,6 +91,11 @@ class Federation:
         for member in self._members.values():
             if hasattr(member.pool, "blobs"):
                 member.pool.blobs = blobs
+
+    @property
+    def reaches_blobs(self) -> bool:
+        """Whether the workers of all regions can write to the lab's blob store."""
+        return all(writes_results(member.pool) for member in self._members.values())
 
     # -- life
 
@@ -322,11 +328,7 @@ class Federation:
         return ResultKept(time.time(), node, fence, await asyncio.to_thread(self._as_blob, value))
 
     def _as_blob(self, value: Any) -> Kept:
-        kept = values.encode(value)
-        if kept.size <= values.INLINE or self._blobs is None:
-            return kept
-        self._blobs.put(kept.inline or b"")
-        return kept._replace(inline=None, where="blob")
+        return values.encode(value) if self._blobs is None else stored.keep(value, self._blobs.put)
 
     # -- messages of regions
 

@@ -1,0 +1,162 @@
+"""Private copies of large buffers, as cheaply as the system allows.
+
+A `Sealed` buffer is a file in memory that nobody can change or cut (Linux only). Its copies are private mappings, which
+cost nothing until they are used, and hold no file descriptor. Blobs themselves are never mapped: a changed file would
+change its readers' data, and a cut one would kill them. All other buffers are copied.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import mmap
+import os
+import sys
+import threading
+import time
+import weakref
+from collections import deque
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from functools import cache, partial
+from queue import SimpleQueue
+from typing import Any, NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+Bytes = NDArray[np.uint8]
+
+MAPPED = 2**20  #: bytes from which a mapping is cheaper than a copy
+MOST_MAPPINGS = 20_000  #: Linux allows a process 65,530 of all kinds
+HUGE = 32 * 2**20  #: bytes from which new memory comes from the system, which first has to clear it
+MOST_THREADS = 4  #: that share the work on one huge copy
+SPARE_SECONDS = 1.0  #: for which the memory of a huge copy that has ended waits for the next one
+
+
+class Block:
+    """The memory of one private copy. `release` is called when the last array that uses it is gone."""
+
+    def __init__(self, address: int, size: int, release: Callable[[], object]) -> None:
+        self.__array_interface__ = {"version": 3, "typestr": "|u1", "shape": (size,), "data": (address, False)}
+        weakref.finalize(self, release).atexit = False
+
+
+class _File:
+    """A file descriptor that is closed with this object."""
+
+    def __init__(self, number: int) -> None:
+        self.number = number
+        weakref.finalize(self, os.close, number).atexit = False
+
+
+class Sealed(NamedTuple):
+    """A buffer in a sealed file."""
+
+    file: _File
+    offset: int
+    nbytes: int
+
+
+def bytes_of(buffer: Any) -> Bytes:
+    """Return a buffer as a read-only array of bytes."""
+    return np.frombuffer(memoryview(buffer).toreadonly(), np.uint8)
+
+
+def copied(buffer: Any) -> Bytes:
+    """Return a private, writable copy of a buffer, which may be `Sealed`."""
+    if isinstance(buffer, Sealed):
+        return _mapped(buffer)
+    source = bytes_of(buffer)
+    if source.nbytes < HUGE:
+        return source.copy()  # unlike `bytearray`, numpy releases the GIL during the copy
+    copy, count = _spares().take(source.nbytes), min(MOST_THREADS, os.cpu_count() or 1)
+    own, *others = zip(np.array_split(copy, count), np.array_split(source, count), strict=True)
+    threads = [threading.Thread(target=np.copyto, args=share, name="hexdag-copy") for share in others]
+    for thread in threads:
+        thread.start()
+    np.copyto(*own)
+    for thread in threads:
+        thread.join()
+    return copy
+
+
+def sealed(buffers: Sequence[Any]) -> tuple[Any, ...]:
+    """Return buffers as `Sealed` ones in one file, or as they are if the system cannot make that file."""
+    if sys.platform != "linux" or not hasattr(os, "memfd_create"):
+        return tuple(buffers)
+    import fcntl
+
+    try:
+        file, made, end = _File(os.memfd_create("hexdag-result", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)), [], 0
+        for source in map(bytes_of, buffers):
+            made.append(Sealed(file, end + -end % mmap.PAGESIZE, source.nbytes))
+            end = made[-1].offset
+            while source.nbytes:
+                count = os.pwrite(file.number, source.data, end)
+                source, end = source[count:], end + count
+        fcntl.fcntl(file.number, fcntl.F_ADD_SEALS, fcntl.F_SEAL_WRITE | fcntl.F_SEAL_SHRINK | fcntl.F_SEAL_GROW)
+    except OSError:  # no descriptor or memory is left, or a sandbox forbids the call
+        return tuple(buffers)
+    return tuple(made)
+
+
+_mappings: weakref.WeakSet[Block] = weakref.WeakSet()
+
+
+def _mapped(buffer: Sealed) -> Bytes:
+    file, offset, size = buffer
+    if size >= MAPPED and len(_mappings) < MOST_MAPPINGS:
+        libc = _libc()
+        address = libc.mmap(None, size, mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_PRIVATE, file.number, offset)
+        if address != ctypes.c_void_p(-1).value:
+            block = Block(address, size, partial(libc.munmap, address, size))
+            _mappings.add(block)
+            return np.asarray(block)
+    copy, done = np.empty(size, np.uint8), 0
+    while done < size:
+        done += os.preadv(file.number, [copy[done:].data], offset + done)
+    return copy
+
+
+@cache
+def _libc() -> ctypes.CDLL:
+    """Before Python 3.13, each `mmap.mmap` keeps a descriptor open."""
+    libc, pointer, size, number = ctypes.CDLL(None), ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int
+    libc.mmap.argtypes, libc.mmap.restype = (pointer, size, number, number, number, ctypes.c_long), pointer
+    libc.munmap.argtypes = (pointer, size)
+    return libc
+
+
+class _Spares:
+    """Lends memory for huge copies. In a chain, each node gets the memory that the one before has just given back."""
+
+    def __init__(self) -> None:
+        self._free = deque[Bytes]()
+        self._given_back = SimpleQueue[None]()  # the one kind of signal that a finalizer may send
+        threading.Thread(target=self._expire, name="hexdag-spares", daemon=True).start()
+
+    def take(self, size: int) -> Bytes:
+        memory = self._spare(size)
+        return np.asarray(Block(memory.ctypes.data, size, partial(self._give_back, memory)))
+
+    def _spare(self, size: int) -> Bytes:
+        with suppress(IndexError):
+            while (memory := self._free.popleft()).nbytes != size:
+                del memory
+            return memory
+        return np.empty(size, np.uint8)
+
+    def _give_back(self, memory: Bytes) -> None:
+        self._free.append(memory)
+        self._given_back.put(None)
+
+    def _expire(self) -> None:
+        while True:
+            self._given_back.get()
+            time.sleep(SPARE_SECONDS)
+            while not self._given_back.empty():
+                self._given_back.get()
+            self._free.clear()
+
+
+_spares = cache(_Spares)

@@ -1,0 +1,103 @@
+"""`Recent`: the large stored results that a worker has made or read last, so that the next reader need not fetch them.
+
+They are only copies. A thread drops them when memory gets short or nobody uses them, and seals the others, so that
+readers can map them.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections import OrderedDict
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from ...core.runs.value import Kept
+from .original import Original
+
+SHARE = 1 / 8  #: of a worker's memory that they may take
+RESERVE = 1 / 4  #: of the machine's memory; if less is free, they are dropped
+SMALLEST = 2**20  #: bytes; smaller results are fetched fast enough
+MOST = 64  #: results; each holds a file descriptor
+IDLE_SECONDS = 3600.0  #: after which an unused one is dropped
+POLL_INTERVAL = 0.1  #: seconds between two looks at the free memory
+_CGROUP = Path("/sys/fs/cgroup")
+
+
+def headroom() -> float:
+    """Return the free bytes beyond the reserve, on this machine or in its container. Negative if memory is short."""
+    import psutil
+
+    machine = psutil.virtual_memory()
+    room: float = machine.available - RESERVE * machine.total
+    with suppress(OSError, ValueError, LookupError):  # no container, or its limit is "max"
+        limit, used = (int((_CGROUP / f"memory.{name}").read_bytes()) for name in ("max", "current"))
+        stat = dict(map(bytes.split, (_CGROUP / "memory.stat").read_bytes().splitlines()))
+        used -= int(stat[b"inactive_file"]) + int(stat[b"active_file"])
+        room = min(room, limit - used - RESERVE * limit)
+    return room
+
+
+@dataclass(slots=True)
+class _Entry:
+    original: Original
+    size: int
+    used: float
+    settled: bool = False  #: it is sealed, or stays as it is
+
+
+class Recent:
+    """Holds at most `limit` bytes. Any thread may use it."""
+
+    def __init__(self, limit: float, room: Callable[[], float] = headroom) -> None:
+        self._limit, self._room = limit, room
+        self._entries: OrderedDict[tuple[str, ...], _Entry] = OrderedDict()  # by their blobs, the latest last
+        self._lock = threading.Lock()
+        self._tended = False
+
+    def get(self, kept: Kept) -> Original | None:
+        """Return a result if it is here. Use it only through `copy`."""
+        with self._lock:
+            entry = self._entries.get(kept.blobs)
+            if entry is None:
+                return None
+            self._entries.move_to_end(kept.blobs)
+            entry.used = time.monotonic()
+            return entry.original
+
+    def add(self, kept: Kept, original: Original) -> bool:
+        """Keep a result if it is large and there is room. Returns whether it is kept, and so must not be changed."""
+        size = original.size
+        if not kept.blobs or not SMALLEST <= size <= self._limit or self._room() < 0:
+            return False
+        with self._lock:
+            self._entries.setdefault(kept.blobs, _Entry(original, size, time.monotonic()))
+            self._entries.move_to_end(kept.blobs)
+            while len(self._entries) > MOST or sum(entry.size for entry in self._entries.values()) > self._limit:
+                self._entries.popitem(last=False)
+            if not self._tended:
+                self._tended = True
+                threading.Thread(target=self._keep_tending, name="hexdag-recent", daemon=True).start()
+        return True
+
+    def tend(self) -> None:
+        """Drop the results that must go, the oldest first. Then seal the latest that is not sealed yet."""
+        room, expired = self._room(), time.monotonic() - IDLE_SECONDS
+        with self._lock:
+            while self._entries and (room < 0 or next(iter(self._entries.values())).used < expired):
+                room += self._entries.popitem(last=False)[1].size
+            waiting = (one for one in reversed(self._entries.values()) if not one.settled and one.size < room)
+            entry = next(waiting, None)
+        if entry is not None:
+            entry.original, entry.settled = entry.original.sealed(), True
+
+    def _keep_tending(self) -> None:
+        while True:
+            self.tend()
+            with self._lock:
+                if not self._entries:
+                    self._tended = False
+                    return
+            time.sleep(POLL_INTERVAL)

@@ -1,0 +1,82 @@
+"""Writes values to a blob store, and reads them. Each blob is checked against its name, once, before it is used."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from ...core.runs.value import Kept
+from . import values
+from .blobs import FileBlobs
+from .original import Handle, Original, original
+
+Fetch = Callable[[str], bytes]
+Put = Callable[[bytes], str]
+_LENGTH = 8  #: bytes that give the length of a part which travels inline
+
+
+def keep(value: Any, put: Put) -> Kept:
+    """Encode a value. A large one is written to the blob store. Raises `SchemaError` if it cannot be encoded."""
+    made = original(value)
+    return made.kept() if made.size <= values.INLINE else write(made, put)
+
+
+def write(made: Original | Handle, put: Put) -> Kept:
+    """Write a value to the blob store, and return the reference to it."""
+    if isinstance(made, Handle) or not made.buffers:
+        return as_blob(made.kept(), put)
+    from . import parts  # loads numpy, which is slow
+
+    names = parts.write(made.data, made.buffers, made.layouts, put)
+    # A value has the hash of its whole pickle however it is stored, so cached results of earlier releases are found.
+    size, digest = values.measured(made.itself())
+    return Kept(made.codec, size, digest, where="blob", parts=tuple(names))
+
+
+def as_blob(kept: Kept, put: Put) -> Kept:
+    """Move the inline bytes of a value to the blob store."""
+    put(kept.inline or b"")
+    return kept._replace(inline=None, where="blob")
+
+
+def read(kept: Kept, fetch: Fetch) -> Any:
+    """Return a stored value. Raises `SchemaError` if it is damaged, or cannot be read in this process."""
+    if kept.inline is not None and not kept.parts:
+        return values.decode(kept, kept.inline)
+    return fetched(kept, fetch).itself()
+
+
+def fetched(kept: Kept, fetch: Fetch) -> Original:
+    """Return the checked bytes of a value in the blob store, in memory of their own."""
+    if not kept.parts:
+        return Original(kept.codec, _blob(kept.sha256, fetch))
+    from . import parts
+
+    if kept.inline is None:
+        data, buffers = parts.read(_blob(name, fetch) for name in kept.parts)
+    else:
+        data, buffers = parts.read(map(values.checked, kept.parts, _unpacked(kept.inline)))
+    return Original(kept.codec, data, tuple(buffers))
+
+
+def carried(kept: Kept, fetch: Fetch) -> Kept:
+    """Return a reference with all its bytes inline, for a reader without the blob store. Nothing is unpickled."""
+    if kept.inline is not None:
+        return kept
+    if not kept.parts:
+        return kept._replace(inline=fetch(kept.sha256))
+    blobs = map(fetch, kept.parts)
+    return kept._replace(inline=b"".join(part for blob in blobs for part in (len(blob).to_bytes(_LENGTH), blob)))
+
+
+def _unpacked(inline: bytes) -> Iterator[bytes]:
+    end = 0
+    while True:
+        start = end + _LENGTH
+        end = start + int.from_bytes(inline[end:start])
+        yield inline[start:end]
+
+
+def _blob(name: str, fetch: Fetch) -> bytes:
+    checks_itself = getattr(fetch, "__func__", None) is FileBlobs.get
+    return fetch(name) if checks_itself else values.checked(name, fetch(name))
