@@ -37,6 +37,7 @@ from .cell.capture import Cell, NoCell
 from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend, enter
 from .failures import failure_of
 from .files.watch import Watch
+from .importlib_bootstrap import ImportClock, clock
 from .metrics import Metrics
 from .results import stored, values
 from .results.original import Handle, Original, original
@@ -47,6 +48,7 @@ from .ship import Loaded, load, parameters_of
 from .showing import SMALL_PREVIEW, Showing
 from .source import SourceText
 from .stdout_capture import Output, printing
+from .thread_limits import ThreadLimits
 from .timeout import RunningCall, call_with_timeout
 
 
@@ -77,6 +79,7 @@ class Services(NamedTuple):
     stray    called when a thread does not stop after its timeout; returns a sentence on what happens with it
     hold     takes the value that a node has returned into the pool
     recent   keeps large stored results in memory; None: they are fetched for each reader
+    threads  limits BLAS and OpenMP; None if the process is not the lab's own
     """
 
     worker: str
@@ -88,6 +91,7 @@ class Services(NamedTuple):
     stray: Callable[[], str] = lambda: "it continues until it ends"
     hold: Callable[[Any], Original | Handle] = original
     recent: Recent | None = None
+    threads: ThreadLimits | None = None
 
 
 def execute(
@@ -97,11 +101,13 @@ def execute(
     if not all(outcome.ok for outcome in upstream.values()):
         return NOTHING
     cell = Cell(task, say) if task.in_notebook else NoCell()
+    if world.threads is not None:
+        world.threads.find_libraries()  # not the node's work
     say(ms.Started(time.time(), task.node, task.fence, world.worker))
-    began = time.perf_counter()
+    began, imports = time.perf_counter(), ImportClock(world.threads.apply_to_new if world.threads else lambda: None)
 
     def seconds() -> float:
-        return time.perf_counter() - began
+        return max(0.0, time.perf_counter() - began - imports.seconds())
 
     def tell(output: Output) -> None:
         text, stream, left_out, passing = output
@@ -110,7 +116,7 @@ def execute(
     try:
         loaded = load(code, task.code.partition(".")[0])
         began = time.perf_counter()  # the imports of a new worker are not the node's work
-        with made_of(loaded.brought):
+        with imports, made_of(loaded.brought):
             arguments, restored = _arguments(task, loaded, upstream, world), _restored(task, world)
         points = SafePoints(task, world.worker, say, world.answers)
         metrics = _earlier_metrics(task, world)
@@ -134,8 +140,8 @@ def execute(
                     task, world.worker, arguments, restored, printed.before(say), world.dag, save, asked=asked,
                     returns=loaded.out_model, metrics=metrics,
                 )  # fmt: skip
-                with Watch(task) as watch:
-                    value = _called(loaded, task, arguments, ctx, world.stray, watch)
+                with imports, Watch(task) as watch:
+                    value = _called(loaded, task, arguments, ctx, world, watch)
                 took = seconds()
                 files = watch.files()
                 made = _original(value, world)
@@ -228,14 +234,14 @@ def _earlier_metrics(task: Task, world: Services) -> Metrics:
 
 
 def _called(
-    loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunContext, stray: Callable[[], str], watch: Watch
+    loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunContext, world: Services, watch: Watch
 ) -> Any:
     written = loaded.fn if isinstance(loaded.fn, SourceText) else None
     text = {name: arguments.pop(name) for name in TEXT_PARAMS} if written else {}
     if task.failure is not None:
-        return _rescued(loaded, task, arguments, ctx, stray)
+        return _rescued(loaded, task, arguments, ctx, world)
     if written is not None:
-        fn = _in_time(task, lambda _: written.function(**text), stray)
+        fn = _in_time(task, lambda _: written.function(**text), world)
         loaded = loaded._replace(fn=fn, parameters=parameters_of(fn))
     watch.expect(loaded.fn, arguments)
     arguments = validated_input(loaded, task, arguments)
@@ -247,10 +253,10 @@ def _called(
             raise Skip(skip_reason(loaded.when))
         return running.result(driven(loaded.fn, loaded.fn(*positional, **named), ctx))
 
-    return validated_output(loaded, task, _in_time(task, call, stray))
+    return validated_output(loaded, task, _in_time(task, call, world))
 
 
-def _rescued(loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunContext, stray: Callable[[], str]) -> Any:
+def _rescued(loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunContext, world: Services) -> Any:
     """The result of `on_error`. The inputs are not validated, because they may be the reason of the failure."""
     on_error = loaded.on_error
     if on_error is None:
@@ -262,14 +268,20 @@ def _rescued(loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunCont
             call_callback(on_error, loaded.fn, named_arguments(loaded, task, arguments), task.failure)
         )
 
-    return validated_output(loaded, task, _in_time(task, call, stray))
+    return validated_output(loaded, task, _in_time(task, call, world))
 
 
-def _in_time(task: Task, call: Callable[[RunningCall], Any], stray: Callable[[], str]) -> Any:
-    run = copy_context().run
+def _in_time(task: Task, call: Callable[[RunningCall], Any], world: Services) -> Any:
+    run, imports = copy_context().run, clock.get()
+
+    def on_its_thread(running: RunningCall) -> Any:
+        if world.threads is not None:
+            world.threads.apply()
+        return run(call, running)
+
     if task.timeout is None:
-        return run(call, RunningCall())
-    return call_with_timeout(task.timeout, lambda running: run(call, running), stray)
+        return on_its_thread(RunningCall())
+    return call_with_timeout(task.timeout, on_its_thread, world.stray, imports.seconds if imports else float)
 
 
 # -- results

@@ -11,11 +11,13 @@ import asyncio
 import ctypes
 import inspect
 import threading
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
 GRACE = 2.0  #: seconds that a call has to end after it was stopped; not shorter, because a stray costs a worker restart
+MOST_IMPORTING = 60.0  #: seconds that imports can add to a timeout, because an import may hang
 
 
 class Stopped(BaseException):
@@ -56,8 +58,10 @@ def strays() -> int:
         return len(_strays)
 
 
-def call_with_timeout(seconds: float, call: Callable[[RunningCall], Any], stray: Callable[[], str]) -> Any:
-    """The result of a call. Raises TimeoutError after `seconds`.
+def call_with_timeout(
+    seconds: float, call: Callable[[RunningCall], Any], stray: Callable[[], str], importing: Callable[[], float] = float
+) -> Any:
+    """The result of a call. Raises TimeoutError after `seconds`, without those that it has spent `importing`.
 
     `stray` is called if the thread has not stopped `GRACE` seconds later. It returns a sentence for the error."""
     results: list[tuple[bool, Any]] = []
@@ -71,8 +75,10 @@ def call_with_timeout(seconds: float, call: Callable[[RunningCall], Any], stray:
                 results.append((False, error))
 
     thread = threading.Thread(target=run, name="hexdag-attempt", daemon=True)
+    end = time.monotonic() + seconds - importing()
     thread.start()
-    thread.join(min(seconds, threading.TIMEOUT_MAX))
+    while thread.is_alive() and (left := end + min(importing(), MOST_IMPORTING) - time.monotonic()) > 0:
+        thread.join(min(left, threading.TIMEOUT_MAX))
     if thread.is_alive():
         raise TimeoutError(f"no result after {seconds:g} s; {_stop(thread, running, stray)}")
     ok, value = results[0]

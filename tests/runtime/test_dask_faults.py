@@ -73,7 +73,7 @@ def first_worker(run: hx.Run, node: str) -> str:
 
 def test_a_worker_that_dies_in_the_middle_of_a_node(lab: hx.Lab, witness: Path, gate: Path) -> None:
     run = lab.start(hx.Dag.of(node(held, witness, gate), node(after, witness, gate).after("held")))
-    until(lambda: run.nodes["held"].state == "RUNNING")
+    until(lambda: run.nodes["held"].state == "RUNNING" and pids(witness, "held"))
     kill(pids(witness, "held")[0])
     until(lambda: executions(witness)["held"] == 2)
     open_gate(gate)

@@ -146,7 +146,11 @@ class Entrance(NamedTuple):
         controller = Controller(self.store, made, self.shipping, self.owner, self.keys, self.ttl, site=self.site)
         pools = self.pool.values() if isinstance(self.pool, Mapping) else (self.pool,)
         wait = "dask" not in pools if wait_for_pool is None else wait_for_pool
-        return controller if await controller.open(wait_for_pool=wait) else None
+        if await controller.open(wait_for_pool=wait):
+            return controller
+        if "dask" in pools:  # its cluster may have begun to start
+            await made.close()
+        return None
 
     async def _claim(self) -> None:
         """Prepare the store for a leader with this key and these blobs."""

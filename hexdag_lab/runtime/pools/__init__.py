@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Collection, Mapping
 from functools import partial
 from typing import Any
@@ -35,11 +36,15 @@ def pool_of(
             from .inline import InlinePool
 
             return InlinePool(workers or 4, capabilities)
-        from .dask.pool import DaskPool
         from .local.cluster import OwnCluster
 
-        if pool == "dask":
-            return DaskPool(OwnCluster(workers, threads, capabilities, standby), blobs, grouping)
+        own = OwnCluster(workers, threads, capabilities, standby) if pool == "dask" else None
+        if own is not None and "distributed" not in sys.modules:
+            own.prepare()  # both processes import Dask at the same time
+        from .dask.pool import DaskPool
+
+        if own is not None:
+            return DaskPool(own, blobs, grouping)
         if has_password(pool):
             raise ValueError(f"{without_password(pool)} is not a pool; for a store, write hx.Lab(store=…) or --store")
         if "://" in pool:

@@ -6,12 +6,16 @@ A lab also runs on plain `dask worker` processes. Only a `LabWorker` can be on s
 from __future__ import annotations
 
 import os
+from contextlib import AbstractContextManager, nullcontext
+from pathlib import Path
 from typing import Any
 
 from distributed import Worker
 from distributed.core import Status
 
+from ..thread_limits import ThreadLimits
 from . import internals
+from .board import Board
 
 BATCH_WINDOW = 0.001  #: seconds for which messages are collected while other tasks wait, to send fewer of them
 LONG_BATCH_WINDOW, CROWD = 0.01, 16  #: the same if more than `CROWD` tasks wait for each thread
@@ -19,14 +23,25 @@ ABOUT = "hexdag"  #: the key in the scheduler's information on a worker under wh
 
 
 class LabWorker(Worker):
-    """`standby`: it joins paused, and accepts no tasks until `take_over`. `trails`: a folder for files that list the
-    started attempts, in case the process dies."""
+    """`standby`: it joins paused, and accepts no tasks until `take_over`. `trails`: the folder of the lab's own
+    cluster, which has its `Board`, and files that list the started attempts in case the process dies.
+    `during_attempts`: a context that each attempt enters."""
 
-    def __init__(self, *args: Any, standby: bool = False, trails: str = "", **options: Any) -> None:
+    def __init__(
+        self,
+        *args: Any,
+        standby: bool = False,
+        trails: str = "",
+        during_attempts: AbstractContextManager[None] | None = None,
+        **options: Any,
+    ) -> None:
         super().__init__(*args, **options)
         if self.nanny:  # it has started this process only for the worker
             internals.ignore_the_clock()
         self._waits, self.trails = standby, trails
+        self.during_attempts = during_attempts or nullcontext()
+        self.board = Board(Path(trails)) if trails else None
+        self.thread_limits = ThreadLimits(self.board.share) if self.board else None
         if internals.has(internals.STREAMS):
             self.batched_stream = internals.UnbatchedStream(self.loop)
         if standby:

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping
+from contextlib import nullcontext
 from functools import cache, partial
 
 from distributed import Worker
 
+from ...core.machine.messages import Failed
 from ...core.runs.attempt import Task
 from ..context import Say
-from ..execute import AttemptOutcome, Services
+from ..execute import NOTHING, AttemptOutcome, Services
 from ..surroundings.attempt import execute_watched
 from ..surroundings.process import FILE_PREFIX, WorkerProcess, here, saved
 from .lab_worker import LabWorker, is_wanted
@@ -21,8 +24,11 @@ class AttemptRunner:
     """One for each lab and worker."""
 
     def __init__(self, topic: str, worker: Worker, world: Services) -> None:
-        self._topic, self._worker, self._world = topic, worker, world
-        self._folder = worker.trails if isinstance(worker, LabWorker) else ""  # only the lab's own workers have one
+        own = worker if isinstance(worker, LabWorker) else None
+        self._topic, self._worker = topic, worker
+        self._world = world._replace(threads=own.thread_limits) if own else world
+        self._folder = own.trails if own else ""  # only the lab's own workers have one
+        self._board, self._during = (own.board, own.during_attempts) if own else (None, nullcontext())
         self._alone = worker.state.nthreads == 1 and bool(self._folder or worker.nanny)
         self._answered: set[tuple[str, str]] = set()
 
@@ -30,6 +36,17 @@ class AttemptRunner:
         self, task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], say: Say, surroundings: str
     ) -> AttemptOutcome:
         """Run one attempt. `surroundings` is their name: see `PoolSurroundings`."""
+        if self._board is not None and self._board.kills():
+            failure = self._board.killed(self._topic, task.id, self._worker.get_current_task())
+            if failure is not None:  # Dask repeats the tasks of a dead worker, and this one would be next
+                say(Failed(time.time(), task.node, task.fence, 0.0, failure, self._world.worker))
+                return NOTHING
+        with self._during:
+            return self._execute(task, code, upstream, say, surroundings)
+
+    def _execute(
+        self, task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], say: Say, surroundings: str
+    ) -> AttemptOutcome:
         if task.confined is not None:
             return self._confined(task, code, say, surroundings)
         scope = f"{self._topic}/{task.run}"

@@ -31,6 +31,7 @@ from ..failures import MAX_MESSAGE, failure_of
 from ..measure import Numbers, measured
 from ..results import plain, stored, values
 from ..surroundings import settings
+from ..thread_limits import ALL
 from .access import LAB_FOLDER
 from .confine import obstacle
 from .displays import checked_output, checked_preview
@@ -144,6 +145,7 @@ class _ConfinedAttempt:
             settings=around.settings if around else settings.read(of_main_thread=False),
             read=tuple(map(str, self._readable)),
             hidden=(*(task.site.own if task.site else ()), str(Path(confined.directory, LAB_FOLDER).absolute())),
+            threads=self._world.threads.share() if self._world.threads else ALL,
         )
 
     def _inline(self, kept: Kept | None, what: str) -> Kept | None:

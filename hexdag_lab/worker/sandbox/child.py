@@ -24,6 +24,7 @@ from ...core.machine import messages as ms
 from ...core.runs.run import Failure
 from ...core.runs.sandbox import GB, Confined
 from ...core.runs.value import Kept
+from .. import importlib_bootstrap
 from ..execute import Services, execute
 from ..failures import failure_of
 from ..measure import numbers_of
@@ -31,6 +32,7 @@ from ..results import plain, preview, values
 from ..results.original import Handle
 from ..ship import Loaded, RunCode, run_code, source_in
 from ..surroundings.settings import WorkerSettings
+from ..thread_limits import ALL, ThreadLimits
 from . import libraries
 from .access import EditableFinder, path_rules
 from .confine import confine
@@ -147,8 +149,11 @@ class _Reply:
     def run(self) -> None:
         if self._confined.look:
             preview.show_more()
+        importlib_bootstrap.install()
         run_code.set(RunCode("", _remember_source))
         world = Services("", self._blobs.__getitem__, self._keep, _no_graph, lambda work: None, hold=self._hold)
+        if self._job.threads != ALL:
+            world = world._replace(threads=ThreadLimits(lambda: self._job.threads))
         task = self._job.task._replace(timeout=None, durable=False, in_notebook=True)
         if self._confined.sandbox is not None and not self._job.read:  # there is no file to watch
             task = task._replace(site=None, files=())

@@ -25,6 +25,7 @@ class Job(NamedTuple):
         settings: Those of libraries, as in `Surroundings`.
         read: The absolute paths that the sandbox allows.
         hidden: Paths that stay unreadable.
+        threads: Its share of the cores, as in `ThreadLimits`.
     """
 
     task: Task
@@ -35,3 +36,4 @@ class Job(NamedTuple):
     settings: Mapping[str, Mapping[str, bytes]]
     read: tuple[str, ...]
     hidden: tuple[str, ...]
+    threads: int

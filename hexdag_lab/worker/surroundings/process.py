@@ -95,7 +95,7 @@ class WorkerProcess:
         wanted = wanted or self._initial
         other, self._current = wanted is not self._current, wanted
         if other or _raw_environment() != self._variables:
-            _set_environment({**wanted.environment, "MPLBACKEND": settings.BACKEND})
+            set_environment({**wanted.environment, "MPLBACKEND": settings.BACKEND})
             self._variables = dict(_raw_environment())
         notice = self._change_directory(wanted.directory, other)
         if other or sys.path != self._path:
@@ -132,7 +132,8 @@ def _raw_environment() -> dict[object, object]:
     return found
 
 
-def _set_environment(wanted: Mapping[str, str]) -> None:
+def set_environment(wanted: Mapping[str, str]) -> None:
+    """Replace all environment variables of this process."""
     zone = os.environ.get("TZ")
     for name in os.environ.keys() - wanted.keys():
         del os.environ[name]

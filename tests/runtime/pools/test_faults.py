@@ -151,7 +151,7 @@ def test_a_node_with_effects_is_not_run_again_by_dask_but_by_the_lab_with_a_reas
     lab: hx.Lab, witness: Witness, gate: Path, node: Any
 ) -> None:
     run = lab.start(hx.Dag.of(node("pays", held, effects=True), node("after", works, "pays")))
-    until(lambda: run.nodes["pays"].state == "RUNNING")
+    until(lambda: run.nodes["pays"].state == "RUNNING" and witness.rows())
     os.kill(witness.pid("pays"), signal.SIGKILL)
     until(lambda: witness.executions["pays"] == 2)
     open_gate(gate)

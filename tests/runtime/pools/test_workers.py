@@ -103,6 +103,7 @@ def test_a_standby_takes_the_place_of_one_that_dies_before_another_process_is_th
 ) -> None:
     run = lab.start(holds(3, witness, gate))
     hit, _ = two_run(run)  # and a third one waits: the standby still stands by
+    until(lambda: executions(witness)[hit])
     (waits,), dies = by_state(lab, "standby"), run.nodes[hit].worker
     known = set(states(lab))
     with monkeypatch.context() as patch:

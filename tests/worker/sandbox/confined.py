@@ -25,6 +25,7 @@ from hexdag_lab.worker.results.stored import read
 from hexdag_lab.worker.sandbox.attempt import execute_confined
 from hexdag_lab.worker.sandbox.confine import obstacle
 from hexdag_lab.worker.ship import pack
+from hexdag_lab.worker.thread_limits import ThreadLimits
 from tests.worker.attempts import Blobs
 
 LIBRARIES = ("pandas", "sklearn.ensemble", "matplotlib")
@@ -89,11 +90,12 @@ def confined(
     blobs: Blobs | None = None,
     around: Surroundings | None = None,
     wanted: Callable[[], bool] = lambda: True,
+    threads: ThreadLimits | None = None,
     **options: Any,
 ) -> Reported:
     """Run a function as the node "n" of a study."""
     said, store = list[Any](), blobs or Blobs()
-    world = Services("w0", store.get, store.put, lambda *_: hx.Dag.of(), lambda work: None)
+    world = Services("w0", store.get, store.put, lambda *_: hx.Dag.of(), lambda work: None, threads=threads)
     execute_confined(*task_of(fn, ups, **options), said.append, world, surroundings=around, wanted=wanted)
     return Reported(list(map(checked, said)), store)
 

@@ -22,6 +22,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.worker.sandbox import limits
 from hexdag_lab.worker.sandbox.servers import DESCRIPTORS, warm_server
+from hexdag_lab.worker.thread_limits import ThreadLimits
 from tests.worker.attempts import Blobs
 from tests.worker.sandbox.confined import MARKS, confined, is_gone
 
@@ -184,3 +185,13 @@ def test_a_full_disk_fails_the_attempt() -> None:
     full.full = True
     assert "the disk is full" in confined(lambda: "x" * 5000, blobs=full).failure.message
     assert "the disk is full; free some space" in confined(writes).failure.message
+
+
+def test_an_experiment_gets_its_share_of_the_cores() -> None:
+    def threads() -> list[int]:
+        import numpy  # noqa: F401
+        from threadpoolctl import threadpool_info
+
+        return sorted({library["num_threads"] for library in threadpool_info()})
+
+    assert confined(threads, threads=ThreadLimits(lambda: 1)).value == [1]

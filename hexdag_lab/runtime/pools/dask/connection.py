@@ -17,6 +17,7 @@ from typing import Any
 from ....core.base.errors import HexdagError, PoolUnavailable
 from ....core.runs.attempt import AttemptId
 from ....worker.dask import internals
+from ....worker.dask.board import Board, MemoryKill
 from ....worker.dask.connect import nobody_at
 from ....worker.dask.start_log import begun, trail_of
 from ....worker.dask.tasks import probe
@@ -170,6 +171,17 @@ class DaskConnection:
         workers."""
         folder = None if self._own is None else self._own.folder
         return {} if folder is None else begun(trail_of(folder, topic, address))
+
+    def memory_kill(self, address: str) -> MemoryKill | None:
+        """What happened to a dead worker of the lab's own cluster, if it was killed for memory."""
+        folder = None if self._own is None else self._own.folder
+        kills = [] if folder is None else Board(folder).kills()
+        return next((kill for kill in kills if kill.address == address), None)
+
+    def share_libraries(self) -> None:
+        """Let the workers of the lab's own cluster import the libraries that this program has."""
+        if self._own is not None:
+            self._own.share_libraries()
 
     async def end_if_frozen(self, worker: str) -> None:
         """Kill a silent worker of the lab's own cluster if its process is suspended."""

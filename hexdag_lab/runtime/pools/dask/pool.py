@@ -357,6 +357,7 @@ class DaskPool:
                 self._table.retired(address)
             keys = {*said.get("processing-tasks", ()), *said.get("lost-computed-tasks", ())}
             self._report_missed_starts(address)
+            self._report_memory_kill(address)
             had = self._attempts.of_tasks(keys)
             self._attempts.dropped(had, self._table.died(address, [node for _, node, _ in had]))
         self._news.set()
@@ -367,6 +368,17 @@ class DaskPool:
             if self._attempts.is_unheard(attempt, worker):
                 run, node, fence = attempt
                 self._put(run, self._attempts.began(attempt, Started(time.time(), node, fence, worker)))
+
+    def _report_memory_kill(self, address: str) -> None:
+        """Fail the attempts that a worker was running, if it was killed for memory. Of a bundle, that is the last one
+        that has started."""
+        if (kill := self._connection.memory_kill(address)) is not None:
+            for key in kill.keys:
+                running = [attempt for attempt in self._attempts.of_tasks([key]) if self._attempts.where([attempt])]
+                for run, node, fence in running[-1:]:
+                    self._hear(
+                        run, Failed(time.time(), node, fence, 0.0, kill.failure(node), self._attempts.where(running))
+                    )
 
     async def _watch(self) -> None:
         """Detect failures that no worker can report: dead workers, lost attempts, and a dead scheduler."""
@@ -383,6 +395,7 @@ class DaskPool:
                 if not self._up:
                     await self._connection.reopen()
                     await self._scheduler_up()
+                self._connection.share_libraries()
                 await self._connection.revive()
                 await self._look_at_workers()
                 self._look_at_futures()

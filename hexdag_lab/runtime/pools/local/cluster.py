@@ -4,23 +4,26 @@ The scheduler has its own process, because in the notebook's process it would sh
 chosen in advance, so that all processes can start at the same time. They end with this process, even if it is killed. A
 dead worker is restarted, and a suspended one is killed so that its nodes can run elsewhere.
 
-Its workers have no memory limit and do not spill to disk, and it has no Dask dashboard.
+Its workers share the cores (`core_shares`) and the memory (`memory_guard`), and import libraries ahead (`preload`).
+They do not spill to disk, and there is no Dask dashboard.
 """
 
 from __future__ import annotations
 
-import os
 import socket
 import sys
 import tempfile
 import threading
 import time
 from collections.abc import Iterable
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from ....worker.dask.resources import offered
+from ....worker.thread_limits import cores
 from ...temporary_folders import owned, remove_folder
+from .libraries import LibraryList
+from .memory import control_groups
 from .printed_output import Echo
 from .processes import Child, Processes
 
@@ -38,7 +41,7 @@ class OwnCluster:
     def __init__(
         self, workers: int | None = None, threads: int = 1, capabilities: Iterable[str] = (), standby: int = 0
     ) -> None:
-        self.count = (workers or _cores()) + standby
+        self.count = (workers or cores()) + standby
         self.threads, self.standby = threads, standby
         self.resources = offered(capabilities)
         self.address = ""
@@ -51,18 +54,31 @@ class OwnCluster:
         self._directory: Path | None = None
         self._echo: Echo | None = None
         self._reservation = ExitStack()
+        self._libraries: LibraryList | None = None
+        self._groups = control_groups()
         self._lock = threading.Lock()  # one thread may restart a worker while another one stops the cluster
+
+    def prepare(self) -> None:
+        """Begin the slow part of `start` in the background. `stop` ends it."""
+        with self._lock, suppress(OSError):  # `start` tries again, and reports the error
+            self._prepared()[0].prepare()
+
+    def _prepared(self) -> tuple[Processes, Path]:
+        if self._processes is None or self._directory is None:
+            self._directory = owned(tempfile.mkdtemp(prefix="hexdag-cluster-"))
+            self._processes = Processes(self._directory)  # from now on, `stop` removes the folder
+        return self._processes, self._directory
 
     def start(self) -> None:
         """Start all processes without waiting until they are ready. Raises `OSError` if that fails, or if the cluster
         is stopped at the same time."""
         with self._lock:
-            self._directory = owned(tempfile.mkdtemp(prefix="hexdag-cluster-"))
-            self._processes = processes = Processes(self._directory)  # from now on, `stop` removes the folder
-            port = _free_port(self._reservation)
+            processes, directory = self._prepared()
+            port, slots = _free_port(self._reservation), (self.count - self.standby) * self.threads
             self.address = f"tcp://127.0.0.1:{port}"
-            self._echo = Echo(self._directory)
-            self._scheduler = processes.begin("scheduler", {"port": port})
+            self._echo, self._libraries = Echo(directory), LibraryList(directory)
+            self.share_libraries()
+            self._scheduler = processes.begin("scheduler", {"port": port, "slots": slots, "groups": self._groups})
             for number in range(self.count):
                 self._start_worker(processes, standby=number >= self.count - self.standby)
 
@@ -71,8 +87,13 @@ class OwnCluster:
         self._started += 1
         self._workers[name] = processes.begin("worker", {
             "scheduler": self.address, "name": name, "nthreads": self.threads, "resources": self.resources,
-            "standby": standby,
+            "standby": standby, "groups": self._groups,
         })  # fmt: skip
+
+    def share_libraries(self) -> None:
+        """Tell the workers of the libraries that this program has imported by now."""
+        if self._libraries is not None:
+            self._libraries.update()
 
     def echo(self) -> None:
         """Print new output of nodes."""
@@ -165,10 +186,6 @@ class OwnCluster:
             if self._directory is not None:
                 remove_folder(self._directory)
                 self._directory = None
-
-
-def _cores() -> int:
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 
 
 def _free_port(reservation: ExitStack) -> int:

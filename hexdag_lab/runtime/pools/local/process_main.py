@@ -30,17 +30,21 @@ from typing import Any
 
 from ...interpreter_tuning import garbage
 from ...temporary_folders import remove_folder
+from .memory import Memory, be_killed_first
 
 PARENT_POLL_INTERVAL = 1.0  #: seconds between two checks for the parent
 
 
 def main() -> None:
     directory, mode = sys.argv[1:3]
+    gc.disable()  # imports make many objects and little garbage
     _settings(directory)
     import distributed  # noqa: F401
 
     import hexdag_lab.worker.dask.tasks  # noqa: F401
 
+    gc.freeze()  # otherwise a garbage collection in a copy would write to all shared memory
+    gc.enable()
     parent = os.getppid()
     lines = _lines(parent)
     if mode == "fork":
@@ -51,7 +55,6 @@ def main() -> None:
 
 def _fork(lines: Iterator[bytes], directory: str) -> None:
     """Fork or reap a copy for each line."""
-    gc.freeze()  # otherwise a garbage collection in a copy would write to all shared memory
     parent = os.getpid()
     for line in lines:
         if line.strip().isdigit():
@@ -87,6 +90,7 @@ def _become(options: dict[str, Any], directory: str, parent: int) -> None:
         os.dup2(handle, number)
     if role == "worker":
         _print_into(directory)
+        be_killed_first()
         os.environ["MPLBACKEND"] = "agg"  # nodes do not run in the main thread, which a GUI needs
     own = directory if role == "scheduler" else None
     for watch in (lambda: _end_of_input(asked), lambda: _end_of(parent)):
@@ -96,7 +100,7 @@ def _become(options: dict[str, Any], directory: str, parent: int) -> None:
     internals.ignore_the_clock()
     internals.take_shortcuts()
     with asyncio.Runner(loop_factory=_new_loop) as runner:
-        runner.run(_scheduler(**options) if role == "scheduler" else _worker(**options, directory=directory))
+        runner.run((_scheduler if role == "scheduler" else _worker)(**options, directory=directory))
 
 
 def _appended(path: str) -> int:
@@ -160,11 +164,15 @@ def _settings(directory: str) -> None:
     )
 
 
-async def _scheduler(port: int) -> None:
+async def _scheduler(port: int, slots: int, groups: list[str], directory: str) -> None:
     from distributed import Scheduler
     from distributed.diagnostics.plugin import SchedulerPlugin
 
     from hexdag_lab.worker.dask import internals
+    from hexdag_lab.worker.dask.board import Board
+
+    from .core_shares import CoreShares
+    from .memory_guard import MemoryGuard
 
     class Streams(SchedulerPlugin):
         """Sends messages to workers without batching, which makes chains of nodes two to three times as fast."""
@@ -176,22 +184,40 @@ async def _scheduler(port: int) -> None:
     scheduler = Scheduler(host="127.0.0.1", port=port, dashboard=False)
     if internals.has(internals.STREAMS):
         scheduler.add_plugin(Streams(), name="hexdag-streams")
+    board = Board(Path(directory))
+    scheduler.add_plugin(CoreShares(scheduler, board, slots))
+    scheduler.add_plugin(guard := MemoryGuard(scheduler, board, Memory(groups), directory))
     async with scheduler:
+        watching = asyncio.create_task(guard.watch())
         await scheduler.finished()
+        watching.cancel()
 
 
 async def _worker(
-    scheduler: str, name: str, nthreads: int, resources: dict[str, float], standby: bool, directory: str
+    scheduler: str,
+    name: str,
+    nthreads: int,
+    resources: dict[str, float],
+    standby: bool,
+    groups: list[str],
+    directory: str,
 ) -> None:
     from distributed import Worker
 
+    from hexdag_lab.worker import importlib_bootstrap
     from hexdag_lab.worker.dask.lab_worker import LabWorker
 
+    from .preload import Preloader
+
+    importlib_bootstrap.install()
+    preloader = Preloader(Path(directory), Memory(groups), own_environment=nthreads == 1)
     worker: Worker = LabWorker(
         scheduler, name=name, nthreads=nthreads, local_directory=directory, resources=resources, host="127.0.0.1",
         dashboard=False, memory_limit=0, death_timeout=60, standby=standby, trails=directory,
+        during_attempts=preloader,
     )  # fmt: skip
     async with worker:
+        preloader.start()
         await worker.finished()
 
 

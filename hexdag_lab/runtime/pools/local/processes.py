@@ -64,6 +64,11 @@ class Processes:
         self._closing = threading.Lock()
         self._closed = False
 
+    def prepare(self) -> None:
+        """Start the forking process, so that it does its imports while the caller does others."""
+        if self._forks:
+            self._forking()
+
     def begin(self, role: str, options: dict[str, Any]) -> Child:
         """Start a "scheduler" or a "worker". Raises `OSError` if that fails."""
         line = json.dumps({"role": role, "path": import_paths(), **options})
@@ -93,16 +98,20 @@ class Processes:
 
     def _ask(self, line: str) -> int:
         """Send a line to the forking process, and return the process id that it answers with."""
+        server = self._forking()
+        with suppress(BrokenPipeError):
+            _write(server, line)
+        assert server.stdout is not None
+        if not (said := server.stdout.readline()):
+            raise OSError("the process that starts the scheduler and the workers has exited")
+        return int(said)
+
+    def _forking(self) -> subprocess.Popen[bytes]:
         with self._closing:
             if self._closed:
                 raise OSError("the cluster is being stopped")
             self._server = self._server or self._interpreter("fork")
-        with suppress(BrokenPipeError):
-            _write(self._server, line)
-        assert self._server.stdout is not None
-        if not (said := self._server.stdout.readline()):
-            raise OSError("the process that starts the scheduler and the workers has exited")
-        return int(said)
+            return self._server
 
     def _interpreter(self, *mode: str) -> subprocess.Popen[bytes]:
         command = [sys.executable, "-m", "hexdag_lab.runtime.pools.local.process_main", str(self._directory), *mode]

@@ -1,0 +1,85 @@
+"""Finds the installed libraries that a notebook or script has imported, so that its workers can `preload` them."""
+
+from __future__ import annotations
+
+import os
+import pickle
+import sys
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+from types import FunctionType, ModuleType
+from typing import NamedTuple
+
+from ....worker.ship import is_own
+
+FILE = "libraries"
+#: libraries for screens, of which nodes have no use
+_SCREENS = """IPython PyQt5 PyQt6 PySide2 PySide6 anywidget gi hexdag_lab ipykernel ipywidgets kivy napari panel pygame
+pyglet qtpy wx"""
+_SKIPPED = frozenset({"__main__", *_SCREENS.split(), *sys.stdlib_module_names})
+
+
+class Wanted(NamedTuple):
+    """What workers should import.
+
+    Attributes:
+        modules: By name, the file of each module's top-level package.
+        environment: The variables with which the program has imported them, which many libraries read only then.
+        in_notebook: Whether the program is an IPython shell.
+    """
+
+    modules: Mapping[str, str]
+    environment: Mapping[str, str]
+    in_notebook: bool
+
+
+class LibraryList:
+    """Keeps the file in a cluster's `folder` up to date."""
+
+    def __init__(self, folder: Path) -> None:
+        self._file = folder / FILE
+        self._sizes = (0, 0)
+        self._modules: dict[str, str] = {}
+
+    def update(self) -> None:
+        """Write the file if the program has imported more. Quick if it has not."""
+        main = sys.modules["__main__"]
+        if self._sizes == (sizes := (len(sys.modules), len(vars(main)))):
+            return
+        self._sizes, in_notebook = sizes, "get_ipython" in vars(main)
+        if (modules := libraries_of(main)) != self._modules:
+            self._modules, new = modules, self._file.with_suffix(".new")
+            with suppress(OSError):  # nodes import what they need
+                new.write_bytes(pickle.dumps(Wanted(modules, dict(os.environ), in_notebook)))
+                new.replace(self._file)
+
+
+def libraries_of(main: ModuleType) -> dict[str, str]:
+    """Return the installed modules that a program names, also in its own modules, as in `Wanted`.
+
+    `sys.modules` would not do: most of it belongs to Jupyter and to the lab."""
+    if {"site-packages", "dist-packages"} & set(Path(str(vars(main).get("__file__"))).parts):
+        return {}  # a tool, such as pytest
+    found: dict[str, str] = {}
+    own = [main]
+    for module in own:
+        for name in _modules_named_in(module):
+            top = name.partition(".")[0]
+            if top in _SKIPPED or (named := sys.modules.get(name)) is None or type(named) is not ModuleType:
+                continue
+            if is_own(name, named):
+                own += [] if named in own else [named]
+            elif isinstance(package := sys.modules.get(top), ModuleType) and not is_own(top, package):
+                found[name] = str(vars(package).get("__file__"))
+    return found
+
+
+def _modules_named_in(module: ModuleType) -> Iterator[str]:
+    for value in vars(module).copy().values():
+        kind = type(value)  # `isinstance` may run the code of a proxy
+        with suppress(Exception):  # a metaclass may raise anything
+            if kind is ModuleType:
+                yield str(value.__name__)
+            else:
+                yield str((value if issubclass(kind, type | FunctionType) else kind).__module__)

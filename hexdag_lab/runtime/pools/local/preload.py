@@ -1,0 +1,149 @@
+"""`Preloader`: imports the notebook's libraries in a worker while it has nothing to do.
+
+Python can hand out half-imported modules when two threads import at once. So an attempt waits for the import that is
+under way, unless that hangs, and no other import begins until the worker is idle again.
+"""
+
+from __future__ import annotations
+
+import gc
+import os
+import pickle
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
+from importlib import import_module
+from importlib.util import find_spec
+from pathlib import Path
+
+from ....worker.surroundings.process import set_environment
+from ....worker.surroundings.settings import BACKEND
+from .libraries import FILE, Wanted
+from .memory import Memory
+from .processes import Child
+
+INTERVAL = 0.2  #: seconds between two looks for more libraries, and for which a worker must have been idle
+PATIENCE = 2.0  #: seconds without a new module after which an import counts as hanging
+SPARE = 0.25  #: share of the memory that must be free
+_MARK = "importing-"
+_DISPLAYS = ("DISPLAY", "WAYLAND_DISPLAY")
+
+
+class Preloader:
+    """Attempts enter it as a context. `own_environment`: whether they get the variables of their notebook."""
+
+    def __init__(self, folder: Path, memory: Memory, *, own_environment: bool) -> None:
+        self._folder, self._memory, self._own_environment = folder, memory, own_environment
+        self._tried: set[str] = set()
+        self._changed = threading.Condition()
+        self._running, self._idle_since = 0, -INTERVAL
+        self._importing: ExitStack | None = None  # undoes what was changed for the import
+        self._outputs = {1, sys.stderr.fileno()}
+
+    def __enter__(self) -> None:
+        with self._changed:
+            self._running += 1
+            while self._importing is not None:
+                modules = len(sys.modules)
+                if not self._changed.wait(PATIENCE) and len(sys.modules) == modules:
+                    self._end_import()
+
+    def __exit__(self, *_: object) -> None:
+        with self._changed:
+            self._running -= 1
+            self._idle_since = time.monotonic()
+
+    def start(self) -> None:
+        """Begin to import in the background."""
+        threading.Thread(target=self._main, name="hexdag-preload", daemon=True).start()
+
+    def _main(self) -> None:
+        while True:
+            with suppress(OSError):  # there is no list yet
+                self._import_all(pickle.loads((self._folder / FILE).read_bytes()))
+            time.sleep(INTERVAL)
+
+    def _import_all(self, wanted: Wanted) -> None:
+        steps: dict[str, Callable[[], None]] = {"IPython": _prepare_cells} if wanted.in_notebook else {}
+        steps |= {name: partial(_import, name, file) for name, file in wanted.modules.items()}
+        for name, step in steps.items():
+            if name in self._tried or name in sys.modules:
+                continue
+            if not self._begin_import(name, wanted.environment):
+                return
+            self._tried.add(name)
+            with suppress(BaseException):  # a node that needs the library gets the error
+                if _package(name) not in self._deadly():
+                    step()
+            with self._changed:
+                self._end_import()
+
+    def _begin_import(self, name: str, environment: Mapping[str, str]) -> bool:
+        """Prepare this process for an import, if it is idle and there is memory to spare."""
+        if not self._is_idle() or (room := self._memory.room()).free < SPARE * room.limit:
+            return False
+        with self._changed, ExitStack() as undo:
+            if not self._is_idle():
+                return False
+            mark = self._folder / f"{_MARK}{os.getpid()}"
+            mark.write_text(_package(name), "utf-8")
+            undo.callback(mark.unlink, missing_ok=True)
+            undo.callback(set_environment, before := dict(os.environ))
+            variables = {**(environment if self._own_environment else before), "MPLBACKEND": BACKEND}
+            set_environment({key: value for key, value in variables.items() if key not in _DISPLAYS})
+            for descriptor in self._outputs:
+                undo.enter_context(_into_log(descriptor))
+            if gc.isenabled():  # an import makes many objects and little garbage
+                gc.disable()
+                undo.callback(gc.enable)
+            self._importing = undo.pop_all()
+        return True
+
+    def _is_idle(self) -> bool:
+        return not self._running and time.monotonic() - self._idle_since >= INTERVAL
+
+    def _end_import(self) -> None:
+        undo, self._importing = self._importing, None
+        self._changed.notify_all()
+        if undo is not None:
+            undo.close()
+
+    def _deadly(self) -> set[str]:
+        """The packages that workers were importing when they died."""
+        marks = self._folder.glob(f"{_MARK}*")
+        return {mark.read_text("utf-8") for mark in marks if not Child(int(mark.name.removeprefix(_MARK)), 0.0).alive}
+
+
+def _package(name: str) -> str:
+    return name.partition(".")[0]
+
+
+def _import(name: str, file: str) -> None:
+    """Import a module, unless its name means another one here, such as a file of the user's."""
+    if (spec := find_spec(_package(name))) is not None and str(spec.origin) == file:
+        import_module(name)
+
+
+def _prepare_cells() -> None:
+    """It comes first, because some libraries look for a shell when they are imported."""
+    from ....worker.cell.shell import prepare
+
+    prepare()
+
+
+@contextmanager
+def _into_log(descriptor: int) -> Iterator[None]:
+    """Redirect an output to the worker's log. A library that keeps `sys.stdout` can still print to it later."""
+    kept = os.dup(descriptor)
+    os.dup2(2, descriptor)
+    try:
+        yield
+    finally:
+        with suppress(OSError, ValueError):  # the library has closed them
+            sys.stdout.flush()
+            sys.stderr.flush()
+        os.dup2(kept, descriptor)
+        os.close(kept)

@@ -1,0 +1,75 @@
+"""`ImportClock`: measures how long an attempt imports installed libraries, which is not the node's work.
+
+Python has no public hook for the end of an import, so `install` wraps the function that it calls for each new module.
+Because of this file's name, warnings skip its frames like those of importlib, and still name the line that imports.
+"""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable
+from contextvars import ContextVar
+from functools import cache
+from typing import Any
+
+from .ship import is_own
+
+
+class ImportClock:
+    """The imports of one attempt, while it is entered. `loaded` is called on the importing thread after each."""
+
+    def __init__(self, loaded: Callable[[], None]) -> None:
+        self._loaded = loaded
+        self._ended = 0.0
+        self._current: tuple[str, float] | None = None
+
+    def __enter__(self) -> None:
+        self._token = clock.set(self)
+
+    def __exit__(self, *_: object) -> None:
+        clock.reset(self._token)
+
+    def seconds(self) -> float:
+        """Return the seconds of importing so far; from any thread."""
+        current = self._current
+        if current is None or _is_users(current[0]):
+            return self._ended
+        return self._ended + time.perf_counter() - current[1]
+
+    def _time(self, name: str, load: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
+        outer = self._current
+        if outer is not None and not _is_users(outer[0]):  # a part of a library's import
+            return load(name, *arguments)
+        known, self._current = len(sys.modules), (name, time.perf_counter())
+        try:
+            module = load(name, *arguments)
+            if len(sys.modules) != known:
+                self._loaded()
+            self._ended, self._current = self.seconds(), None
+            return module
+        finally:
+            self._current = outer
+
+
+clock: ContextVar[ImportClock | None] = ContextVar("hexdag_lab_import_clock", default=None)
+
+
+def _is_users(name: str) -> bool:
+    """A module of the user's may do real work when it is imported."""
+    module = sys.modules.get(name)
+    return module is not None and is_own(name, module)
+
+
+@cache
+def install() -> None:
+    """Let the clocks of this process run. Only for processes that belong to the lab."""
+    bootstrap: Any = sys.modules["_frozen_importlib"]
+    load: Any = getattr(bootstrap, "_find_and_load", None)
+
+    def find_and_load(name: str, *arguments: Any) -> Any:
+        running = clock.get()
+        return load(name, *arguments) if running is None else running._time(name, load, arguments)
+
+    if load is not None:
+        bootstrap._find_and_load = find_and_load

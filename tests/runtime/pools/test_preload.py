@@ -1,0 +1,76 @@
+"""Workers import the installed libraries of their program in the background."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+from types import ModuleType
+
+import pytest
+
+from hexdag_lab.runtime.pools.local.libraries import libraries_of
+
+
+def module(name: str, file: str, text: str) -> ModuleType:
+    made = ModuleType(name)
+    made.__file__ = file
+    exec(text, vars(made))
+    return made
+
+
+def test_a_program_names_libraries_also_through_its_own_modules(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "helpers", module("helpers", "/project/helpers.py", "from psutil import Process"))
+    main = module("__main__", "/project/main.py", "import json, helpers, yaml, hexdag_lab as hx")
+    assert list(libraries_of(main)) == ["yaml", "psutil"]
+
+
+def test_an_installed_tool_names_none() -> None:
+    assert libraries_of(module("__main__", "/venv/site-packages/tool/__main__.py", "import yaml")) == {}
+
+
+LIBRARIES = {
+    "prints": "print('noise'); print('noise', file=sys.stderr); os.write(1, b'noise')",
+    "fails": "raise SystemExit('noise')",
+    "crashes": "os._exit(1)",
+    "reads": "seen = [os.environ.get('CHOICE'), os.environ.get('DISPLAY')]",
+    "hangs": "open(os.environ['REACHED'], 'w').close(); time.sleep(1000)",
+}
+PROGRAM = """
+import json, os, sys, time
+import hexdag_lab as hx
+
+def look():
+    print("from the node")
+    names = [name for name in ("prints", "fails", "crashes", "reads", "own") if name in sys.modules]
+    return names, sys.modules["reads"].seen
+
+with hx.Lab(store="memory://", workers=1) as lab:
+    while not lab.workers():
+        time.sleep(0.01)
+    os.environ.update(CHOICE="late", DISPLAY="none", PROGRAM=str(os.getpid()), REACHED=os.path.abspath("reached"))
+    import own, prints, fails, crashes, reads, hangs
+    while not os.path.exists("reached"):
+        time.sleep(0.01)
+    run = lab.start(hx.Dag.of(hx.NodeSpec("look", look, timeout=1)))
+    result = run.wait(60)["look"]
+print(json.dumps(result))
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.process
+def test_libraries_are_there_before_the_first_node_and_bad_ones_harm_nothing(tmp_path: Path) -> None:
+    (installed := tmp_path / "site-packages").mkdir()
+    for name, text in LIBRARIES.items():
+        in_worker = "if os.environ['PROGRAM'] != str(os.getpid()):"
+        (installed / f"{name}.py").write_text(f"import os, sys, time\n{in_worker}\n    {text}")
+    (tmp_path / "own.py").touch()
+    (tmp_path / "main.py").write_text(f"import sys; sys.path.append({str(installed)!r})\n{PROGRAM}")
+    done = subprocess.run([sys.executable, "main.py"], cwd=tmp_path, capture_output=True, text=True, timeout=100)
+    assert done.returncode == 0, done.stderr
+    assert "noise" not in done.stdout + done.stderr
+    printed, result = done.stdout.splitlines()
+    assert printed.endswith("from the node")
+    assert json.loads(result) == [["prints", "reads"], ["late", None]]
