@@ -142,18 +142,18 @@ def test_each_bad_new_file_fails_and_a_good_one_that_imports_an_exempt_one_passe
 @pytest.mark.process
 def test_a_page_that_departs_from_the_declared_messages_fails(copy: Copy) -> None:
     workbench = f"{STATIC}/workbench"
-    copy.replace(f"{workbench}/panes.js", 'act: "revert"', 'act: "attempt"')
-    copy.replace(f"{workbench}/node.js", 'act: "rerun", node:', 'act: "rerun", name:')
-    copy.replace(f"{workbench}/node.js", "go({ tab: name })", "go({ tabs: name })")
+    copy.replace(f"{workbench}/workbench.js", 'act: "stale"', 'act: "attempt"')
+    copy.replace(f"{workbench}/workbench.js", 'act: "steer", verb', 'act: "steer", name: verb')
+    copy.replace(f"{workbench}/workbench.js", "go({ pane: name })", "go({ panes: name })")
     copy.replace(f"{workbench}/workbench.js", 'message.t === "there"', 'message.t === "here"')
     copy.replace("hexdag_lab/views/model/messages.py", "    notice: str\n", "    note: str\n")
     copy.replace("hexdag_lab/views/model/messages.py", "    parts: ShownParts\n", "    pieces: ShownParts\n")
     assert copy.problems("bundles") == []
     assert {line.split(": ", 1)[1].partition(";")[0] for line in copy.problems("lint")} == {
         'no message has act: "attempt"',
-        '"rerun" has no field name',
-        '"rerun" needs the field node',
-        '"go" has no field tabs',
+        '"steer" has no field name',
+        '"steer" needs the field verb',
+        '"go" has no field panes',
         'no message has t: "here"',
         "a screen has no part notice",
         "error TS2551: Property 'notice' does not exist on type 'ShownParts'. Did you mean 'note'? ",

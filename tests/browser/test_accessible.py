@@ -36,9 +36,10 @@ def home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
         yield folder
 
 
-def faults(page: Any, **options: Any) -> list[str]:
-    """What axe, which the page has, calls serious or critical on it as it is."""
-    found = page.evaluate("(options) => axe.run(document, {resultTypes: ['violations'], ...options})", options)
+def faults(page: Any, within: str = "html", **options: Any) -> list[str]:
+    """What axe, which the page has, calls serious or critical in the elements of a selector."""
+    run = "(elements, options) => axe.run(elements, {resultTypes: ['violations'], ...options})"
+    found = page.locator(within).evaluate_all(run, options)
     return [
         f"{fault['impact']} {fault['id']}: {node['html'][:160]} {node.get('failureSummary', '')[:200]}"
         for fault in found["violations"]

@@ -59,41 +59,34 @@ def test_reject_with_a_reason(lab: Process, address: str, pages: Pages) -> None:
     page.get_by_text("not worth the time").first.wait_for()
 
 
-def test_two_tabs_show_one_state_and_the_second_vote_is_told_it_is_late(
-    lab: Process, address: str, pages: Pages
-) -> None:
+def test_two_tabs_show_one_state_also_after_a_reload_in_mid_run(lab: Process, address: str, pages: Pages) -> None:
     first, second = pages.open(address), pages.open(address)
     for page in (first, second):
         open_proposals(page)
+    first.reload()
+    open_proposals(first)
     approve_button(first).click()
-    lab.line("ended")
+    assert "True APPLIED" in lab.line("ended")
     second.get_by_text("Applied by").first.wait_for(timeout=15_000)
     second.get_by_text("Nothing waits for a decision").wait_for(timeout=15_000)
 
 
-def test_a_page_without_a_token_looks_but_does_not_vote(lab: Process, address: str, pages: Pages) -> None:
+def test_a_visitor_without_a_token_gets_no_buttons_and_sees_also_an_orphaned_run(
+    lab: Process, address: str, pages: Pages
+) -> None:
     page = pages.open(without_token(address))
     page.get_by_text("Not signed in (read-only)").wait_for(timeout=30_000)
     open_proposals(page)
-    approve_button(page).click()
-    page.get_by_text("cannot vote because you are not signed in").locator("visible=true").first.wait_for(timeout=10_000)
+    for name in ("Run", "Decide"):
+        tab(page, name)
+        page.wait_for_url(re.compile(f"page={name}"))
+        page.get_by_text("Open the address that").wait_for()
+        assert page.get_by_role("button", name=re.compile("Approve|Reject|Ask for")).count() == 0
     assert lab.child.poll() is None, "the run still waits"
     wrong = pages.open(without_token(address) + "?token=guess")
     wrong.get_by_text("Not signed in (read-only)").wait_for(timeout=30_000)
-
-
-def test_a_reload_in_mid_run_shows_the_same(lab: Process, address: str, pages: Pages) -> None:
-    page = pages.open(address)
-    open_proposals(page)
-    page.reload()
-    open_proposals(page)
-    approve_button(page).click()
-    assert "True APPLIED" in lab.line("ended")
-
-
-def test_a_finished_and_an_orphaned_run_can_be_looked_at(lab: Process, address: str, pages: Pages) -> None:
     lab.kill()
-    page = pages.open(address)
+    page.reload()
     tab(page, "Runs")
     page.get_by_text("orphaned").first.wait_for(timeout=30_000)
     tab(page, "Run")

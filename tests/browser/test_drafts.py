@@ -45,24 +45,20 @@ def conflicts(tmp_path: Path) -> list[str]:
 
 
 @pytest.mark.parametrize("screen", [{}, PHONE], ids=["desktop", "phone"])
-def test_a_conflict_shows_both_intents_and_a_button_settles_it_for_all(
+def test_a_conflict_shows_both_intents_and_a_members_button_settles_it_for_all(
     lab: Process, address: str, pages: Pages, tmp_path: Path, screen: dict[str, Any]
 ) -> None:
+    visitor = opened(pages, without_token(address), **screen)
+    visitor.get_by_text("Sign in as a member to settle it.").wait_for()
+    assert visitor.get_by_role("button", name="Keep").count() == 0
+    assert len(conflicts(tmp_path)) == 2
     page = opened(pages, address, **screen)
     for words in ("2 changes behind", "up to date", r"seconds=0\.2", r"seconds=0\.3"):
         page.get_by_text(re.compile(words)).locator("visible=true").first.wait_for()
     button = page.get_by_role("button", name="Keep marie's").locator("visible=true")
     button.tap() if screen else button.click()
     button.wait_for(state="detached")
+    visitor.get_by_role("article", name="Conflict").wait_for(state="detached")
     assert conflicts(tmp_path) == ["0.3"]
     assert pages.foreign() == []
     assert pages.errors == []
-
-
-def test_who_has_no_token_may_look_and_settles_nothing(
-    lab: Process, address: str, pages: Pages, tmp_path: Path
-) -> None:
-    page = opened(pages, without_token(address))
-    page.get_by_role("button", name="Keep lea's").locator("visible=true").click()
-    page.get_by_text("cannot settle a conflict").locator("visible=true").first.wait_for()
-    assert len(conflicts(tmp_path)) == 2

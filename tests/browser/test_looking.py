@@ -170,6 +170,11 @@ def test_results_are_seen_a_failed_node_is_mended_from_its_panel_and_versions_ar
     panel.get_by_text("1st of 3").wait_for()
     panel.get_by_role("img", name=re.compile("loss: 1 to 0.2 in 5 points")).wait_for()
     assert run.result("train_0") == {"score": 2.0}
+    tab(page, "Results")
+    results = page.get_by_role("table", name="Results")
+    for names in (["train_2", "train_1", "train_0"], ["train_0", "train_1", "train_2"]):
+        results.get_by_role("button", name="score").click()
+        expect(results.get_by_role("rowheader")).to_have_text([*names, "table"])  # it has no score, so it stays last
     assert [run.feed.state.nodes[f"train_{n}"].started for n in range(3)] == [2, 1, 1], "the others kept their results"
     tab(page, "Compare")
     row = page.get_by_role("row", name=re.compile("^train_0 score"))

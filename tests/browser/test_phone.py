@@ -25,11 +25,11 @@ def lab(start: Start, tmp_path: Path) -> Process:
 
 
 @pytest.mark.parametrize("name", DECIDING)
-def test_a_thumb_decides_and_the_page_does_not_scroll_sideways(
-    lab: Process, address: str, pages: Pages, name: str
-) -> None:
+def test_every_page_fits_a_phone_and_a_thumb_decides(lab: Process, address: str, pages: Pages, name: str) -> None:
     page = pages.open(address, **PHONE)
     approve_button(page).wait_for(timeout=60_000)
+    if name == "Run":  # once is enough
+        check_every_page(page)
     tab(page, name)
     page.get_by_role("button", name=DECIDING[name][-1]).wait_for()
     assert sideways(page) <= 0
@@ -43,9 +43,8 @@ def test_a_thumb_decides_and_the_page_does_not_scroll_sideways(
     assert "True APPLIED" in lab.line("ended")
 
 
-def test_every_page_fits_and_whatever_can_be_pressed_is_large_enough(lab: Process, address: str, pages: Pages) -> None:
-    page = pages.open(address, **PHONE)
-    approve_button(page).wait_for(timeout=60_000)
+def check_every_page(page: Any) -> None:
+    """No page is wider than the screen, and all its controls are large enough."""
     for name in PAGES:
         tab(page, name)
         page.locator("main").first.wait_for()

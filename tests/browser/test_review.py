@@ -92,7 +92,7 @@ def test_a_board_is_live_shows_text_as_text_and_proposes(
     page.get_by_role("button", name="Propose best (e1)").click()
     page.get_by_role("button", name="End the study and propose e1?").click()
     page.get_by_role("button", name=re.compile("^Review ")).wait_for(timeout=30_000)
-    assert (page.locator("img").count(), pages.errors) == (0, [])
+    assert (page.locator("img").count(), pages.errors, pages.foreign()) == (0, [], [])
     study.proposal.withdraw()
 
 
@@ -121,7 +121,7 @@ def test_components_stand_in_any_element_and_a_long_ledger_draws_only_rows_in_si
     expect(rows.first).to_contain_text("e1000")
     page.get_by_role("button", name="Score").click()
     expect(rows.first.locator(".of-score")).to_have_text("1")
-    page.locator(".ledger-rows").evaluate("(box) => box.scrollTo(0, box.scrollHeight)")
+    page.locator(".ledger .hx-table").evaluate("(box) => box.scrollTo(0, box.scrollHeight)")
     expect(rows.last.locator(".of-score")).to_have_text("1,000")
     assert rows.count() < 40
     assert page.evaluate(

@@ -7,12 +7,13 @@ from pathlib import Path
 import pytest
 
 from .conftest import Pages, Start, approve_button
+from .test_accessible import axe, faults, settled  # noqa: F401  # a fixture
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(240)]
 APP = Path(__file__).parents[2] / "notebooks" / "own_app.py"
 
 
-def test_an_own_app_shows_live_waves_and_takes_a_vote(start: Start, port: int, pages: Pages) -> None:
+def test_an_own_app_shows_live_waves_and_takes_a_vote(start: Start, port: int, pages: Pages, axe: str) -> None:  # noqa: F811
     where = ["--address=127.0.0.1", f"--port={port}", f"--allow-websocket-origin=127.0.0.1:{port}", "--prefix=team"]
     start("panel", "serve", str(APP), *where).line("process id", 120)
     page = pages.open("about:blank")
@@ -23,7 +24,11 @@ def test_an_own_app_shows_live_waves_and_takes_a_vote(start: Start, port: int, p
     assert page.get_by_text("My lab").is_visible()
     waves.get_by_role("button", name="Succeeded smooth").click()
     page.wait_for_function("[...Bokeh.documents[0].all_models].some((model) => model.text === 'smooth')")  # the plot
+    page.evaluate(axe)
+    assert settled(lambda: faults(page, ".hexdag-workbench")) == []
     approve_button(page).click()
     waves.get_by_text("v2", exact=True).wait_for()
+    page.get_by_role("table", name="Parameters").wait_for()  # the diff of the new version
+    assert settled(lambda: faults(page, ".hexdag-workbench")) == []
     assert pages.foreign() == []
     assert pages.errors == []

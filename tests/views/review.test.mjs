@@ -5,7 +5,8 @@ import { test } from "node:test";
 import { percent, score, signed } from "../../hexdag_lab/views/static/review/numbers.ts";
 import { changedWords, rowsOf, sectionsOf } from "../../hexdag_lab/views/static/review/patch.ts";
 import { tokensOf } from "../../hexdag_lab/views/static/review/syntax.ts";
-import { EMPTY, entriesOf, received, sorted } from "../../hexdag_lab/views/static/study/ledger.ts";
+import { EMPTY, entriesOf, received } from "../../hexdag_lab/views/static/study/ledger.ts";
+import { sorted } from "../../hexdag_lab/views/static/table/order.ts";
 
 const hunkOf = (...lines) => sectionsOf(lines)[0].hunks[0];
 
@@ -71,7 +72,7 @@ test("the way to the best is kept, and experiments without a score sort last eit
     entries.map(({ outcome, change }) => `${outcome} ${change}`),
     ["kept null", "kept -4", "failed null", "dropped 2", "best -3"],
   );
-  const order = (descending) => sorted(entries, "score", descending).map(({ number }) => number);
+  const order = (descending) => sorted(entries, ({ score }) => score, descending).map(({ number }) => number);
   deepEqual(order(false), [4, 1, 3, 0, 2]);
   deepEqual(order(true), [0, 3, 1, 4, 2]);
 });

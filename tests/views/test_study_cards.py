@@ -21,6 +21,7 @@ def test_a_better_result_is_no_loss_and_its_scores_are_compared() -> None:
         card, strangers = (decision(state, state.proposals[p.id], state.at, name) for name in ("dana", "bob"))
         assert (card["risk"], card["lost"]["nodes"], card["barred"]) == ("middle", ["report"], "")
         assert "bob is not a member of run fit" in strangers["barred"]
+        assert "not signed in" in decision(state, state.proposals[p.id], state.at)["barred"]
         assert run_panel.header(state, {})["word"] == "Waits for a vote"
 
         p.vote("dana", "approve")

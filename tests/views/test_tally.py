@@ -80,6 +80,7 @@ def test_risk_is_low_for_additions_middle_for_changes_and_high_where_work_is_los
         "costs": base.add_node(fit.as_node("f2").after("load").but(cost=1)),
         "changes": base.replace_node("fit", deeper, finished="keep"),
         "reruns": base.replace_node("fit", deeper, finished="rerun"),
+        "restarts": base.remove_node("held", running="restart"),
     }
     state = run.view.state
     made = {name: proposal(run, change).id for name, change in told.items()}
@@ -88,7 +89,11 @@ def test_risk_is_low_for_additions_middle_for_changes_and_high_where_work_is_los
         "adds": (tally.LOW, "only adds nodes"),
         "costs": (tally.MIDDLE, "costs money"),
         "changes": (tally.MIDDLE, "changes existing nodes"),
-        "reruns": (tally.HIGH, "discards work"),
+        "reruns": (tally.MIDDLE, "changes existing nodes"),  # it took no time
+        "restarts": (tally.HIGH, "discards work"),
     }
+    for worth in ({"seconds": 1.0}, {"set_by": "dana"}):
+        other = state._replace(nodes={**state.nodes, "fit": state.nodes["fit"]._replace(**worth)})
+        assert tally.risk(other, other.proposals[made["reruns"]]) == (tally.HIGH, "discards work")
     raised = run.raise_budget(cost=5, by="worker")
     assert tally.risk(run.view.state, run.view.state.proposals[raised.id]).tier == tally.HIGH

@@ -323,6 +323,8 @@ def test_the_panes_below_the_graph(screen: Screen, run: hx.Run) -> None:
     assert {row[0] for row in screen.parts["pane"]["rows"]} == {"load", "fit", "held"}
     screen.go(search="fi")
     until(lambda: [row[0] for row in screen.parts["pane"]["rows"]] == ["fit"])
+    screen.go(search="state:running score>0.9 +load he")  # the graph answers all but the last word
+    until(lambda: [row[0] for row in screen.parts["pane"]["rows"]] == ["held"])
     screen.go(pane="History", search="")
     until(lambda: screen.parts["pane"].get("versions"))
     assert screen.parts["pane"]["versions"][0]["number"] == 1

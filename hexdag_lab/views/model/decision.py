@@ -79,7 +79,7 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
         "since": shown.since,
         "rivals": [wording.clean(rival.proposal, 80) for rival in rivals(state, proposal, card_model.MOST_RIVALS)],
         "may_vote": electorate is not None and any(seat.id == viewer for seat in electorate.seats),
-        "barred": barred(state, viewer) if open_ else "",
+        "barred": barred(state, viewer),
         "needs_you": viewer in needed.names,
         "needs": tuple(as_seen_by(needed.names, viewer)),
         "decided_at": proposal.decided_at,
@@ -111,9 +111,11 @@ def expired(state: RunState, renewal: Proposal, viewer: str = "") -> dict[str, A
 
 
 def barred(state: RunState, viewer: str) -> str:
-    """Why somebody who is signed in cannot vote in a run; empty for its members."""
-    if not viewer or viewer in state.seats:
+    """Why a viewer cannot vote in a run, and what to do about it; empty for its members."""
+    if viewer in state.seats:
         return ""
+    if not viewer:
+        return wording.NOT_SIGNED_IN.format("vote")
     name = wording.clean(viewer, 40)
     fix = f"Its owner can add you with lab.add_agent(hx.HumanAgent({name!r}))."
     return f"You cannot vote, because {name} is not a member of run {state.run}. {fix}"

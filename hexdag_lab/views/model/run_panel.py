@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
@@ -31,6 +32,13 @@ WORDS = {
 }  # fmt: skip
 #: states that need attention, with the words for a chip
 ATTENTION = {NodeState.FAILED: "failed", NodeState.BLOCKED: "blocked", NodeState.SUSPENDED: "suspended"}
+#: the words of a search that only the graph answers: "state:failed", "score>0.9", "+fit" and "fit+"
+GRAPH_QUERY = re.compile(r"state:\w*|[\w.]+[<>]-?[\d.e-]+|\+\w+\+?|\w+\+")
+
+
+def text_of(search: str) -> str:
+    """The part of a search that filters the panes below the graph."""
+    return " ".join(word for word in search.split() if not GRAPH_QUERY.fullmatch(word))
 
 
 def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | None = None) -> dict[str, Any]:

@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from ...core.machine.explain.review import from_catalog, set_by_hand
 from ...core.machine.state import RunState
+from ...core.runs.run import SETTLED
 from ...core.votes.policies.weights import Supermajority, count
 from ...core.votes.proposal import Proposal
 from ...core.votes.steer import End, Move
@@ -13,6 +14,7 @@ from .needed import as_seen_by, leaves, needed_for
 from .shown_diff import review
 
 LOW, MIDDLE, HIGH = "low", "middle", "high"
+LEAST_LOSS = 1.0  #: seconds of finished work from which its loss is a high risk
 
 
 class Share(NamedTuple):
@@ -63,7 +65,7 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
         "runs code that an agent wrote": electorate and set(electorate.risky).intersection(reviewed.new_code),
         "runs an operation of high risk": electorate and electorate.risky and not reviewed.new_code and change.added,
         "scores worse than the run": proposal.evidence is not None and not proposal.evidence.good,
-        "discards work": _discards(proposal),
+        "discards work": _discards(state, proposal),
     }
     middle = {
         "lets agents run code in a sandbox": proposal.opens is not None,
@@ -82,13 +84,23 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
     return next(found, Risk(LOW, "only adds nodes"))
 
 
-def _discards(proposal: Proposal) -> bool:
+def _discards(state: RunState, proposal: Proposal) -> bool:
     """Whether work is lost. To replace finished results is the purpose of a study, so that is no loss."""
     if isinstance(proposal.steers, Move) and proposal.steers.restart:
         return True
     if (effect := proposal.effect) is None:
         return False
-    return any(proposal.evidence is None or name not in effect.rerun for name, _ in effect.losses)
+    lost = {name for name, _ in effect.losses if proposal.evidence is None or name not in effect.rerun}
+    lost &= state.nodes.keys()
+    if any(_is_precious(state, name) for name in lost):
+        return True
+    return sum(state.nodes[name].seconds for name in lost) >= LEAST_LOSS
+
+
+def _is_precious(state: RunState, name: str) -> bool:
+    """Whether a node's work is worth more than the seconds that it has taken so far."""
+    rec, spec = state.nodes[name], state.dag.nodes.get(name)
+    return rec.state not in SETTLED or bool(rec.set_by) or (spec is not None and bool(spec.cost or spec.effects))
 
 
 def is_routine(state: RunState, proposal: Proposal) -> bool:

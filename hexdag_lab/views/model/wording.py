@@ -8,6 +8,11 @@ import math
 
 from ...core.base.safe_text import ANSI
 
+NOT_SIGNED_IN = (
+    "You cannot {} because you are not signed in as a member. Open the address that `hexdag-lab serve` printed, or "
+    "log in under a name that the lab knows."
+)
+
 
 def clock(seconds: float) -> str:
     """Seconds as minutes and seconds: "01:58"."""

@@ -200,15 +200,15 @@ class RunScreen:
 
     def _pane(self, moment: Moment, view: RunView, found: dict[str, dict[str, float]]) -> dict[str, Any]:
         """The pane below the graph."""
-        state, pane = moment.state, {"name": self.pane}
+        state, pane, search = moment.state, {"name": self.pane}, run_panel.text_of(self.search)
         if self.pane == "Log":
-            return pane | {"lines": run_panel.log(moment.lines, self.search)}
+            return pane | {"lines": run_panel.log(moment.lines, search)}
         if self.pane == "Results":
-            return pane | run_panel.results(view, found, self.search)
+            return pane | run_panel.results(view, found, search)
         if self.pane == "History":
             compared = {"compared": list(self.compared), **self._diff(state)}
             scores = (self._scores if moment.live else VersionScores()).of(view)
-            return pane | run_panel.history(state, moment.events, scores, self.search, self._viewer) | compared
+            return pane | run_panel.history(state, moment.events, scores, search, self._viewer) | compared
         if len(moment.events) < self._spans.taken:
             self._spans = Spans()
         self._spans.take(moment.events)

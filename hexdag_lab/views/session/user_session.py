@@ -16,16 +16,13 @@ from ...lab import Lab, Run, SharedDraft, Study
 from ...lab.proposal import Voted
 from ..model import messages, tally
 from ..model.drafts import SETTLED, offered
+from ..model.wording import NOT_SIGNED_IN
 from .editing import edited, literal
 
 _log = logging.getLogger(__name__)
 VERBS = ("pause", "resume", "cancel", "finish")
 DRAIN_TIMEOUT = 0.5  #: seconds to wait for a refusal; after that the drain continues in the background
 ACTIVE = ("RUNNING", "PAUSED")
-NOT_SIGNED_IN = (
-    "You cannot {} because you are not signed in as a member. Open the address that `hexdag-lab serve` printed, or "
-    "log in under a name that the lab knows."
-)
 
 
 class Identity(NamedTuple):

@@ -2,11 +2,11 @@
 
 import { html } from "htm/preact";
 import { Changes } from "../review/facts.tsx";
-import { Preview } from "../workbench/charts.js";
+import { Preview } from "../node/preview.tsx";
 import { short } from "../workbench/format.js";
 import { Empty } from "../workbench/parts.js";
 import { Diff } from "../review/diff.tsx";
-import { Table } from "./table.js";
+import { Sheet } from "../table/sheet.tsx";
 import { SideBySide } from "./versions.js";
 
 /** @import { VersionPair } from "./versions.js" */
@@ -52,7 +52,7 @@ function Values({ title, head, names, changes }) {
     difference(one),
   ]);
   return html`<h3>${title}</h3>
-    <${Table} label=${title} heads=${["node", head, ...numbers]} rows=${rows} numbers=${numbers} />`;
+    <${Sheet} label=${title} heads=${["node", head, ...numbers]} rows=${rows} numbers=${numbers} />`;
 }
 
 /** @param {{ node: string, shown: Result[], names: string[] }} props */

@@ -4,7 +4,7 @@ import { html } from "htm/preact";
 import { useState } from "preact/hooks";
 import { Chip, Empty } from "../workbench/parts.js";
 import { Diff } from "../review/diff.tsx";
-import { Table } from "./table.js";
+import { Sheet } from "../table/sheet.tsx";
 import { GraphPicture } from "./versions.js";
 
 /** @import { ConflictSide, DraftConflict, DraftContent, DraftFailure, DraftsPage } from "../messages" */
@@ -16,7 +16,7 @@ function wish({ by, text, shown, ago }) {
   return html`<p><b>${by}</b> ${text} ${shown && html`<${Chip} text="shown" />`} <span class="dim">${ago}</span></p>`;
 }
 
-/** @param {{ conflict: DraftConflict, choose: (choice: number) => void }} props */
+/** @param {{ conflict: DraftConflict, choose?: (choice: number) => void }} props */
 function Conflict({ conflict: { title, kind, text, sides, choices }, choose }) {
   return html`<article class="conflict" aria-label=${`Conflict: ${title}`}>
     <h4>${title} <${Chip} tone="needs" text=${kind} /></h4>
@@ -29,12 +29,12 @@ function Conflict({ conflict: { title, kind, text, sides, choices }, choose }) {
           <${Diff} of=${diff} />`,
     )}
     <p class="acts">
-      ${choices.map(({ label }, k) => html`<button type="button" onClick=${() => choose(k)}>${label}</button>`)}
+      ${choose ? choices.map(({ label }, k) => html`<button type="button" onClick=${() => choose(k)}>${label}</button>`) : html`<span class="dim">Sign in as a member to settle it.</span>`}
     </p>
   </article>`;
 }
 
-/** @param {{ draft: DraftContent | DraftFailure, choose: Choose }} props */
+/** @param {{ draft: DraftContent | DraftFailure, choose?: Choose }} props */
 export function Draft({ draft, choose }) {
   if ("error" in draft) {
     return html`<section class="draft">
@@ -44,22 +44,22 @@ export function Draft({ draft, choose }) {
   }
   /** @param {DraftConflict} each */
   const conflict = (each) =>
-    html`<${Conflict} key=${each.id} conflict=${each} choose=${choose.bind(null, draft.name, each.id)} />`;
+    html`<${Conflict} key=${each.id} conflict=${each} choose=${choose?.bind(null, draft.name, each.id)} />`;
   return html`<section class="draft">
     <h3>${draft.name}</h3>
     <p class="dim">${draft.summary}</p>
     ${draft.conflicts.map(conflict)}
     ${draft.svg && html`<${GraphPicture} svg=${draft.svg} label="The graph of the draft" />`}
-    <${Table} label="Copies" ...${draft.copies} />
-    <${Table} label="Latest changes" ...${draft.changes} />
+    <${Sheet} label="Copies" ...${draft.copies} />
+    <${Sheet} label="Latest changes" ...${draft.changes} />
   </section>`;
 }
 
-/** @param {{ data: DraftsPage, acts: Acts }} props */
+/** @param {{ data: DraftsPage, acts?: Acts }} props */
 export function Drafts({ data: { drafts }, acts }) {
   const [said, say] = useState("");
-  /** @type {Choose} */
-  const choose = (draft, conflict, choice) => void acts({ act: "choose", draft, conflict, choice }).then(say);
+  /** @type {Choose | undefined} */
+  const choose = acts && ((draft, conflict, choice) => void acts({ act: "choose", draft, conflict, choice }).then(say));
   return html`<main class="page">
     <h2>Drafts</h2>
     ${drafts.length === 0 && html`<${Empty}>No drafts yet. Create one with lab.draft(name, of=run).<//>`}

@@ -3,7 +3,7 @@
 import { html } from "htm/preact";
 import { useState } from "preact/hooks";
 import { Empty, Twice } from "../workbench/parts.js";
-import { Table } from "./table.js";
+import { Sheet } from "../table/sheet.tsx";
 
 /** @import { AgentsPage, WorkersPage } from "../messages" */
 /** @import { Acts } from "./actions" */
@@ -15,7 +15,7 @@ export function Agents({ data }) {
       <h2>Agents</h2>
       <span class="dim">in ${data.run}</span>
     </header>
-    <${Table} label="Agents" ...${data.agents} />
+    <${Sheet} label="Agents" ...${data.agents} />
   </main>`;
 }
 
@@ -33,11 +33,11 @@ export function Workers({ data: { workers, run, work, regions, drain }, acts }) 
   return html`<main class="page">
     <h2>Workers</h2>
     ${workers.rows.length + work.rows.length === 0 && html`<${Empty}>No worker has run a node yet.<//>`}
-    <${Table} label="Workers" ...${workers} />
+    <${Sheet} label="Workers" ...${workers} />
     <p class="acts">${drain.map(button)}</p>
     ${said && html`<p role="status">${said}</p>`} ${work.rows.length > 0 && html`<h3>Nodes of ${run}</h3>`}
-    <${Table} label=${`Nodes of ${run}`} ...${work} />
+    <${Sheet} label=${`Nodes of ${run}`} ...${work} />
     ${regions.rows.length > 0 && html`<h3>Regions</h3>`}
-    <${Table} label="Regions" ...${regions} />
+    <${Sheet} label="Regions" ...${regions} />
   </main>`;
 }

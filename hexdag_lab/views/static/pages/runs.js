@@ -4,7 +4,7 @@ import { html } from "htm/preact";
 import { ago, duration } from "../workbench/format.js";
 import { NoRuns } from "../workbench/parts.js";
 import { Icon } from "./icons.js";
-import { Table } from "./table.js";
+import { Sheet } from "../table/sheet.tsx";
 
 /** @import { ListedRun, RunsPage, RunWaits } from "../messages" */
 /** @import { Go } from "./actions" */
@@ -49,6 +49,6 @@ export function Runs({ data, go }) {
   return html`<main class="page">
     <h2>Runs</h2>
     ${rows.length === 0 && html`<${NoRuns} />`}
-    <${Table} label="Runs" heads=${HEADS} rows=${rows} numbers=${["nodes done", "duration"]} />
+    <${Sheet} label="Runs" heads=${HEADS} rows=${rows} numbers=${["nodes done", "duration"]} />
   </main>`;
 }

@@ -4,11 +4,11 @@ import { html, render as paint } from "htm/preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { render as graphWidget } from "../graph/graph.js";
 import { Status } from "../pages/runs.js";
-import { Table } from "../pages/table.js";
+import { Sheet } from "../table/sheet.tsx";
 import { SideBySide } from "../pages/versions.js";
 import { STYLES } from "../styles.js";
 import { Card } from "../review/card.tsx";
-import { Preview } from "../workbench/charts.js";
+import { Preview } from "../node/preview.tsx";
 import { Empty, Failure, Lines } from "../workbench/parts.js";
 import { Diff } from "../review/diff.tsx";
 import { Timeline } from "../workbench/timeline.js";
@@ -159,12 +159,12 @@ function Report({ history }) {
   </details>`;
   return html`<${Run} history=${history} />
     <h2>Versions</h2>
-    <${Table} label="Versions" ...${data.versions} />
+    <${Sheet} label="Versions" ...${data.versions} />
     ${data.steps.map((step) => html`<${Step} step=${step} />`)} ${data.code && code}
     <h2>Agents</h2>
-    <${Table} label="Agents" ...${data.agents} />
+    <${Sheet} label="Agents" ...${data.agents} />
     ${data.work.rows.length > 0 && html`<h2>Workers</h2>`}
-    <${Table} label="Workers" ...${data.work} />`;
+    <${Sheet} label="Workers" ...${data.work} />`;
 }
 
 async function main() {

@@ -5,8 +5,8 @@ import { useState } from "preact/hooks";
 import type { CardData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { ago, countdown } from "../workbench/format.js";
-import { Link, Said } from "./controls.tsx";
-import { Approve, Buttons, type Deciding, isDecided, Limit, mayProposeAgain } from "./deciding.tsx";
+import { Barred, Link, Said } from "./controls.tsx";
+import { Approve, Buttons, type Deciding, isDecided, Limit, mayAct, mayProposeAgain } from "./deciding.tsx";
 import { Parameters, ProposeAgain, Reject, useDeciding } from "./deciding.tsx";
 import { Diff } from "./diff.tsx";
 import { Evidence, Terms } from "./evidence.tsx";
@@ -107,8 +107,8 @@ function Compact({ card, deciding, open }: FormProps) {
         </div>
         <div class="deciding">
           <div class="buttons">
-            {card.live && !leadsOn && <Approve card={card} deciding={deciding} primary={card.risk === "low"} />}
-            {card.live && !leadsOn && <Reject deciding={deciding} />}
+            {mayAct(card) && !leadsOn && <Approve card={card} deciding={deciding} primary={card.risk === "low"} />}
+            {mayAct(card) && !leadsOn && <Reject deciding={deciding} />}
             {open && (
               <button type="button" class={leadsOn ? "leading" : ""} data-act="open" onClick={open}>
                 Review
@@ -118,6 +118,7 @@ function Compact({ card, deciding, open }: FormProps) {
           <p class="dim">{card.renewable ? `expired, proposed ${ago(card.at)}` : countdown(card)}</p>
         </div>
       </div>
+      {card.live && card.barred && <Barred why={card.barred} />}
       <Said text={deciding.said} />
     </article>
   );
@@ -155,7 +156,7 @@ function Decided({ card, deciding, open }: FormProps) {
           <Approve card={card} deciding={deciding} />
         </>
       )}
-      {opened && card.live && !mayRenew && mayProposeAgain(card) && <ProposeAgain card={card} deciding={deciding} />}
+      {opened && !mayRenew && mayProposeAgain(card) && <ProposeAgain card={card} deciding={deciding} />}
     </details>
   );
 }

@@ -1,6 +1,6 @@
 // Small parts that the card, the diff and the board share.
 
-import { TriangleAlert } from "lucide-preact";
+import { Lock, TriangleAlert } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 
 type ChoiceProps<T> = { label: string; options: [T, string][]; value: T; pick: (value: T) => void };
@@ -38,6 +38,14 @@ export const Said = ({ text }: { text: string }) =>
       {text}
     </p>
   ) : null;
+
+/** Stands in the place of buttons that the viewer may not use. */
+export const Barred = ({ why }: { why: string }) => (
+  <p class="barred dim">
+    <Lock size={14} aria-hidden="true" />
+    <span>{why}</span>
+  </p>
+);
 
 /** Warnings. One that starts with a label, such as "Not isolated:", has it in bold. */
 export function Doubts({ texts }: { texts: readonly string[] }) {

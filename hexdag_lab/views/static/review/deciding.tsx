@@ -1,17 +1,21 @@
 // The buttons that decide on a proposal, and the edits that can go with them.
 
 import { useState } from "preact/hooks";
-import type { CardData, DoVote, ParameterTable } from "../messages.d.ts";
+import type { CardData, DoVote, ParameterRow, ParameterTable } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
+import { type Column, Table } from "../table/table.tsx";
 import { useClock } from "../workbench/parts.js";
-import { Said } from "./controls.tsx";
+import { Barred, Said } from "./controls.tsx";
 import { useAction } from "./hooks.ts";
 
 export type Deciding = ReturnType<typeof useDeciding>;
 type Props = { card: CardData; deciding: Deciding };
 
 export const isDecided = (card: CardData) => !["DRAFT", "CHECKING", "OPEN", "APPROVED"].includes(card.state);
-export const mayProposeAgain = (card: CardData) => ["REJECTED", "EXPIRED", "WITHDRAWN"].includes(card.state);
+/** Whether the viewer gets buttons. */
+export const mayAct = (card: CardData) => Boolean(card.live) && !card.barred;
+export const mayProposeAgain = (card: CardData) =>
+  mayAct(card) && ["REJECTED", "EXPIRED", "WITHDRAWN"].includes(card.state);
 
 /** What the user has typed into a card, and the answer to her last action. It outlasts a change of the card's form. */
 export function useDeciding(card: CardData, acts: Acts) {
@@ -31,10 +35,8 @@ export function useDeciding(card: CardData, acts: Acts) {
     const kept = (card.added?.rows ?? []).map(({ node }) => node).filter((node) => !left.includes(node));
     return action.send({ act: "edit", proposal: card.id, reason, kept, values });
   };
-  const barred = card.barred ? { busy: true, said: card.barred } : {};
   return {
     ...action,
-    ...barred,
     reason,
     setReason,
     limit,
@@ -83,6 +85,7 @@ export const ProposeAgain = ({ card, deciding }: Props) => (
 /** The field for a reason, and all buttons of an open proposal. */
 export function Buttons({ card, deciding }: Props) {
   const { busy, decide, send } = deciding;
+  if (card.barred) return <Barred why={card.barred} />;
   return (
     <>
       <input
@@ -114,7 +117,7 @@ export function Buttons({ card, deciding }: Props) {
 
 /** A limit for a yes on the work that it discards. */
 export const Limit = ({ card, deciding }: Props) =>
-  card.live && card.lost && !card.evidence ? (
+  mayAct(card) && card.lost && !card.evidence ? (
     <label class="limit dim">
       Approve only if at most{" "}
       <input
@@ -130,7 +133,7 @@ export const Limit = ({ card, deciding }: Props) =>
 /** The changed nodes with their parameters, to be edited before a vote. */
 export function Parameters({ card, deciding, table }: Props & { table: ParameterTable }) {
   const { left, setLeft, values, setValues } = deciding;
-  const mayEdit = card.live && card.editable;
+  const mayEdit = mayAct(card) && card.editable;
   const field = (node: string, key: string, was: string) => {
     const others = values.filter((value) => value[0] !== node || value[1] !== key);
     const change = (text: string) => setValues(text === was ? others : [...others, [node, key, text]]);
@@ -144,40 +147,31 @@ export function Parameters({ card, deciding, table }: Props & { table: Parameter
     );
   };
   const keep = (node: string, on: boolean) => setLeft(on ? left.filter((name) => name !== node) : [...left, node]);
+  const name = ({ node, sign }: ParameterRow) => (
+    <label>
+      {mayEdit && (
+        <input
+          type="checkbox"
+          checked={!left.includes(node)}
+          onChange={(event) => keep(node, event.currentTarget.checked)}
+        />
+      )}{" "}
+      {sign} {node}
+    </label>
+  );
+  const parameter = (key: string): Column<ParameterRow> => ({
+    head: key,
+    cell: ({ node, params: { [key]: value } }) => (value !== undefined && mayEdit ? field(node, key, value) : value),
+  });
   return (
-    <div class="parameters" tabIndex={0}>
-      <table>
-        <caption>What it changes {mayEdit && <small class="dim">untick or edit before you approve</small>}</caption>
-        <thead>
-          <tr>
-            {["node", ...table.columns].map((name) => (
-              <th scope="col">{name}</th>
-            ))}
-          </tr>
-        </thead>
-        <tbody>
-          {table.rows.map(({ node, sign, params }) => (
-            <tr key={node}>
-              <th scope="row">
-                <label>
-                  {mayEdit && (
-                    <input
-                      type="checkbox"
-                      checked={!left.includes(node)}
-                      onChange={(event) => keep(node, event.currentTarget.checked)}
-                    />
-                  )}{" "}
-                  {sign} {node}
-                </label>
-              </th>
-              {table.columns.map((key) => {
-                const value = params[key];
-                return <td>{value !== undefined && mayEdit ? field(node, key, value) : value}</td>;
-              })}
-            </tr>
-          ))}
-        </tbody>
-      </table>
+    <div class="parameters">
+      <Table
+        label="What it changes"
+        caption={["What it changes ", mayEdit && <small>untick or edit before you approve</small>]}
+        columns={[{ head: "node", cell: name }, ...table.columns.map(parameter)]}
+        rows={table.rows}
+        idOf={({ node }) => node}
+      />
       {table.more > 0 && <p class="dim">and {table.more} more</p>}
     </div>
   );

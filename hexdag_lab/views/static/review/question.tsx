@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import type { Acts } from "../pages/actions.d.ts";
 import { duration, now } from "../workbench/format.js";
 import { useClock } from "../workbench/parts.js";
-import { Said } from "./controls.tsx";
+import { Barred, Said } from "./controls.tsx";
 import { Notes } from "./facts.tsx";
 import { useAction } from "./hooks.ts";
 
@@ -21,6 +21,7 @@ export type Asked = {
   deadline: number | null;
   default: string;
   seen: number;
+  barred: string;
 };
 type Fields = Record<string, unknown>;
 
@@ -47,12 +48,17 @@ export function Question({ asked, acts }: { asked: Asked; acts: Acts }) {
       </p>
       <Notes texts={asked.notes} tone="warn" />
       <footer>
-        {asked.options.map((option) => (
-          <button type="button" key={option} disabled={busy} onClick={() => answer(option)}>
-            {option}
-          </button>
-        ))}
-        {asked.options.length === 0 && <Form example={asked.example} busy={busy} answer={answer} />}
+        {asked.barred ? (
+          <Barred why={asked.barred} />
+        ) : asked.options.length ? (
+          asked.options.map((option) => (
+            <button type="button" key={option} disabled={busy} onClick={() => answer(option)}>
+              {option}
+            </button>
+          ))
+        ) : (
+          <Form example={asked.example} busy={busy} answer={answer} />
+        )}
         <Said text={said} />
       </footer>
     </article>

@@ -1,10 +1,12 @@
-// The styles of the diff, the card and the page Review, for a shadow root.
+// The styles of the diff, the table, the card and the page Review, for a shadow root.
 
+import TABLE from "../table/table.css";
 import BASE from "./base.css";
 import CARD from "./card.css";
 import DIFF from "./diff.css";
 import REVIEW from "./review.css";
 
 export const DIFF_STYLE = BASE + DIFF;
-export const CARD_STYLE = DIFF_STYLE + CARD;
+export const TABLE_STYLE = DIFF_STYLE + TABLE;
+export const CARD_STYLE = TABLE_STYLE + CARD;
 export const REVIEW_STYLE = CARD_STYLE + REVIEW;

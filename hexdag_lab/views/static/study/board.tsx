@@ -12,8 +12,8 @@ import { ago, duration, now } from "../workbench/format.js";
 import { Twice, useClock } from "../workbench/parts.js";
 import { Chart } from "./chart.tsx";
 import { Experiment, type Tab } from "./experiment.tsx";
+import { Experiments } from "./experiments.tsx";
 import { EMPTY, entriesOf, type Entry, type Ledger, received } from "./ledger.ts";
-import { Table } from "./table.tsx";
 
 /** The board's connection to its session. `listen` returns a function that ends the listening. */
 export type BoardChannel = {
@@ -114,7 +114,7 @@ export function Board({ channel, study, go, shown, selects, follows }: Props) {
                 </div>
                 <Chart head={head} entries={entries} selected={selected} select={select} />
               </section>
-              <Table entries={entries} direction={head.direction} selected={selected} select={select} />
+              <Experiments entries={entries} direction={head.direction} selected={selected} select={select} />
             </div>
             <Experiment
               {...{ entry, entries, tab, turn, select }}

@@ -32,14 +32,3 @@ export function entriesOf(rows: ExperimentRow[], best: string): Entry[] {
     return { ...row, outcome: row.state === "succeeded" ? scored : row.state, change };
   });
 }
-
-/** Returns the entries in the order of a column. Those without a value come last either way. */
-export function sorted(entries: Entry[], column: keyof Entry, descending: boolean): Entry[] {
-  const { compare } = new Intl.Collator("en", { numeric: true });
-  return entries.toSorted((one, two) => {
-    const [a, b] = [one[column], two[column]];
-    if (a === null || b === null) return Number(a === null) - Number(b === null);
-    const order = typeof a === "number" && typeof b === "number" ? a - b : compare(String(a), String(b));
-    return descending ? -order : order;
-  });
-}

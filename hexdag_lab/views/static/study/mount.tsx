@@ -2,7 +2,7 @@
 
 import type { BoardMessage, ToPage, ToServer } from "../messages.d.ts";
 import { mount } from "../review/mount.tsx";
-import { DIFF_STYLE } from "../review/styles.ts";
+import { TABLE_STYLE } from "../review/styles.ts";
 import STYLE from "./board.css";
 import { Board, type BoardChannel } from "./board.tsx";
 
@@ -28,7 +28,7 @@ export function board(el: ParentNode, say: (message: ToServer) => void, selects?
         say({ t: "do", n: count, ...action });
       }),
   };
-  const view = mount(el, DIFF_STYLE + STYLE, () => <Board channel={channel} selects={selects} />);
+  const view = mount(el, TABLE_STYLE + STYLE, () => <Board channel={channel} selects={selects} />);
   view.update(undefined);
   return {
     receive(message) {

@@ -5,7 +5,7 @@ import { useEffect, useState } from "preact/hooks";
 import { Compare } from "../pages/compare.js";
 import { WaveList } from "../run/waves.js";
 import { Board } from "../study/board.tsx";
-import { NodePanel } from "../workbench/node.js";
+import { NodePanel } from "../node/panel.tsx";
 import { Empty } from "../workbench/parts.js";
 import { Graph, Header } from "../workbench/workbench.js";
 
@@ -48,7 +48,7 @@ function NodeResult({ bench, parts }) {
     if (change.tab) setTab(change.tab);
     bench.go(change);
   };
-  return html`<${NodePanel} node=${parts.node} more=${parts.more ?? {}} tab=${tab} go=${go} may=${false} />`;
+  return html`<${NodePanel} node=${parts.node} more=${parts.more ?? {}} tab=${tab} go=${go} />`;
 }
 
 /** @param {Props} props */

@@ -33,7 +33,7 @@ export const Empty = ({ children }) => html`<p class="empty">${children}</p>`;
 export const NoRuns = () => html`<${Empty}>No run yet. Start one in a notebook: lab.start(dag)<//>`;
 
 // A row of tabs; the arrow keys move between them.
-export function Tabs({ names, open, pick, label, children }) {
+export function Tabs({ names, open, pick, label, children = null }) {
   const move = (event) => {
     const step = { ArrowRight: 1, ArrowLeft: -1 }[event.key];
     if (!step) return;

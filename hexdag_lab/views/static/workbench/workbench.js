@@ -5,6 +5,8 @@ import { html, render as paint } from "htm/preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { render as graphWidget } from "../graph/graph.js";
 import { isDark } from "../graph/theme.js";
+import { GroupPanel } from "../node/group.tsx";
+import { NodePanel } from "../node/panel.tsx";
 import { Compare } from "../pages/compare.js";
 import { Decide } from "../pages/decide.js";
 import { Drafts } from "../pages/drafts.js";
@@ -16,11 +18,10 @@ import { Question } from "../review/question.tsx";
 import { Review } from "../review/review.tsx";
 import { restoreSources, scrolledThrough } from "../review/sources.ts";
 import { Decisions, isOpen } from "../run/decisions.js";
+import { Pane } from "../run/pane.tsx";
 import { Studies } from "../study/studies.tsx";
 import { STYLES } from "../styles.js";
 import { duration } from "./format.js";
-import { GroupPanel, NodePanel } from "./node.js";
-import { Pane } from "./panes.js";
 import { Chip, Empty, NoRuns, Tabs, Twice } from "./parts.js";
 
 const PAGES = ["Decide", "Run", "Studies", "Runs", "Compare", "Agents", "Workers", "Drafts"]; // each has an icon in pages/icons.js
@@ -131,7 +132,7 @@ function Run({ bench, parts }) {
   return html`<main class="run"><${Header} run=${run} nav=${parts.nav} me=${me} bench=${bench} />
     <section class="picture" aria-label="Graph"><${Graph} bench=${bench} node=${node?.node ?? ""} /></section>
     <aside class=${open === "decisions" && waiting > 0 ? "first" : ""}><${Tabs} names=${names} open=${open} pick=${turn} label="Beside the graph" />
-      <div class="side">${open === "node" ? (node ? html`<${NodePanel} node=${node} more=${more} tab=${bench.tab ?? "Result"} acts=${acts} may=${may}
+      <div class="side">${open === "node" ? (node ? html`<${NodePanel} node=${node} more=${more} tab=${bench.tab ?? "Result"} acts=${may ? acts : undefined}
           go=${(change) => { if (change.tab) bench.tab = change.tab; go(change); }} />` : html`<${GroupPanel} group=${group} name=${bench.groupName} go=${go} />`)
         : html`${questions.map((asked) => html`<${Question} key=${asked.id + asked.seen} asked=${asked} acts=${acts} />`)}<${Decisions} cards=${decisions} viewer=${me.name} acts=${acts} review=${me.cell ? undefined : (proposal) => go({ page: "Review", proposal })} />
           ${waiting === 0 && html`<${Empty}>Nothing waits for a decision. Select a node to see its result.<//>`}
@@ -139,7 +140,7 @@ function Run({ bench, parts }) {
           ${waiting > 0 && me.keys && html`<${Keys} bench=${bench} />`}`}</div></aside>
     ${pane && html`<section class="pane"><${Tabs} names=${me.panes.map((name) => [name])} open=${pane.name} pick=${(name) => go({ pane: name })} label="Below the graph">
         <${Moments} run=${run} go=${go} /><//>
-      <div class="content"><${Pane} pane=${pane} run=${run} node=${node?.node} go=${go} acts=${acts} may=${may} /></div></section>`}</main>`;
+      <div class="content"><${Pane} pane=${pane} run=${run} node=${node?.node} go=${go} acts=${may ? acts : undefined} /></div></section>`}</main>`;
 }
 
 // What has failed is on the first screen, and one click from its error, inputs and repair.
@@ -170,7 +171,7 @@ function App({ bench, View }) {
     Studies: () => html`<${Studies} data=${data} channel=${bench} go=${go} />`,
     Decide: () => html`<${Decide} data=${data} acts=${acts} go=${go} />${data.cards.length > 0 && me.keys && html`<${Keys} bench=${bench} />`}`, Runs: () => html`<${Runs} data=${data} go=${go} />`,
     Compare: () => html`<${Compare} data=${data} run=${parts.run} nav=${nav} go=${go} />`, Agents: () => html`<${Agents} data=${data} />`,
-    Workers: () => html`<${Workers} data=${data} acts=${acts} />`, Drafts: () => html`<${Drafts} data=${data} acts=${acts} />`,
+    Workers: () => html`<${Workers} data=${data} acts=${acts} />`, Drafts: () => html`<${Drafts} data=${data} acts=${me.name ? acts : undefined} />`,
   };
   return html`<nav aria-label="Pages" hidden=${Boolean(me.pages)}>${pages.map((page) => html`<button type="button" key=${page} aria-current=${(place.page === "Review" ? "Decide" : place.page) === page ? "page" : undefined}
       aria-label=${page === "Decide" && nav?.waiting > 0 ? `${page}, ${nav.waiting} waiting` : page} onClick=${() => go({ page })}>

@@ -1,0 +1,95 @@
+// What can be done with a node. Each action is a proposal, which the run's policy decides.
+
+import { useState } from "preact/hooks";
+import type { Acts } from "../pages/actions.d.ts";
+import { Said } from "../review/controls.tsx";
+import { useAction } from "../review/hooks.ts";
+import { duration } from "../workbench/format.js";
+import { Twice } from "../workbench/parts.js";
+import type { NodeData } from "./data.d.ts";
+
+type Form = "params" | "value" | "";
+type FieldProps = { label: string; value: string; set: (text: string) => void; placeholder?: string };
+
+const Field = ({ label, value, set, placeholder }: FieldProps) => (
+  <label>
+    {label} <input {...{ value, placeholder }} aria-label={label} onInput={(event) => set(event.currentTarget.value)} />
+  </label>
+);
+
+export function Actions({ node: data, acts }: { node: NodeData; acts: Acts }) {
+  const { said, say, send } = useAction(acts);
+  const [form, setForm] = useState<Form>("");
+  const [reason, setReason] = useState("");
+  const [value, setValue] = useState("");
+  const [edits, setEdits] = useState<Record<string, string>>({});
+  const { node, state } = data;
+  const params = { ...data.params, ...edits };
+  const hasParams = Object.keys(data.params).length > 0;
+  const hasStopped = state === "FAILED" || state === "CANCELLED";
+  const isDone = state === "SUCCEEDED";
+  if (!hasStopped && !isDone && !hasParams) return null;
+  const submit = (action: Parameters<Acts>[0]) => async (event?: Event) => {
+    event?.preventDefault();
+    if (!(await send(action))) setForm("");
+  };
+  const opener = (name: Form, text: string) => {
+    const toggle = () => {
+      say("");
+      setForm(form === name ? "" : name);
+    };
+    return (
+      <button type="button" aria-expanded={form === name} onClick={toggle}>
+        {text}
+      </button>
+    );
+  };
+  return (
+    <footer>
+      {form === "params" && (
+        <form onSubmit={submit({ act: "change", node, params, reason })}>
+          {Object.entries(params).map(([key, text]) => (
+            <Field key={key} label={key} value={text} set={(typed) => setEdits({ ...edits, [key]: typed })} />
+          ))}
+          <button class="primary">Run with these</button>
+        </form>
+      )}
+      {form === "value" && (
+        <form onSubmit={submit({ act: "set", node, value, reason })}>
+          <Field label="Result, as a Python literal" value={value} set={setValue} placeholder="0.5" />
+          <button class="primary">Set it</button>
+        </form>
+      )}
+      {form && (
+        <input
+          class="reason"
+          placeholder="reason"
+          aria-label="Reason"
+          value={reason}
+          onInput={(event) => setReason(event.currentTarget.value)}
+        />
+      )}
+      {hasStopped && (
+        <button type="button" class="primary" onClick={submit({ act: "retry", node })}>
+          Run again
+        </button>
+      )}
+      {isDone && (
+        <Twice
+          label="Run again"
+          again={`Run ${duration(data.seconds)} of work again?`}
+          act={submit({ act: "rerun", node })}
+        />
+      )}
+      {hasParams && opener("params", "Change parameters…")}
+      {(isDone || hasStopped) && opener("value", "Set result…")}
+      {hasStopped && (
+        <p class="dim">
+          To change its code, change the function {data.function} in the notebook and call reload({data.function}) on
+          this run.
+        </p>
+      )}
+      <Said text={said} />
+    </footer>
+  );
+}

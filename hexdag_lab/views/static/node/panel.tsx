@@ -1,0 +1,100 @@
+// The panel of a selected node, its result first.
+
+import type { Acts, Go } from "../pages/actions.d.ts";
+import { Link } from "../review/controls.tsx";
+import { Pairs } from "../table/table.tsx";
+import { duration, now } from "../workbench/format.js";
+import { Empty, Failure, Lines, STATE_WORDS, StateChip, Tabs, useClock } from "../workbench/parts.js";
+import { Actions } from "./actions.tsx";
+import { Bars } from "./charts.tsx";
+import type { NodeData, NodeDetails } from "./data.d.ts";
+import { Preview, Text } from "./preview.tsx";
+
+type TabProps = { node: NodeData; more: NodeDetails; go: Go };
+/** Without `acts`, the panel only shows. */
+type Props = TabProps & { tab: string; acts?: Acts };
+
+const TABS = { Result, Log, Code, Inputs, Story };
+
+export function NodePanel({ node, more, tab, go, acts }: Props) {
+  useClock(node.began !== null);
+  const names = Object.keys(TABS).map((name) => [name, name === "Log" ? `Log ${node.log.length || ""}` : name]);
+  const Tab = TABS[tab as keyof typeof TABS] ?? Result;
+  return (
+    <section class="node" aria-label={`Node ${node.node}`}>
+      <header>
+        <h3>{node.node}</h3> <StateChip state={node.state} /> <span class="dim">{about(node)}</span>
+      </header>
+      {node.why && node.state !== "FAILED" && <p class="dim">{node.why}</p>}
+      {node.stale && <p class="warn">Stale: {node.stale}</p>}
+      {node.set_by && <p class="warn">Set by {node.set_by}, not by the function</p>}
+      <Tabs names={names} open={tab} pick={(name: string) => go({ tab: name })} label="Node" />
+      <div class="body">
+        <Tab node={node} more={more} go={go} />
+      </div>
+      {acts && <Actions key={node.node} node={node} acts={acts} />}
+    </section>
+  );
+}
+
+function about({ began, seconds, worker, attempt, version }: NodeData): string {
+  const took = began === null ? seconds > 0 && duration(seconds) : `for ${duration(now() - began)}`;
+  const where = took && worker ? `${took} on ${worker}` : took;
+  return [where, attempt > 1 && `attempt ${attempt}`, `code of v${version}`].filter(Boolean).join(" · ");
+}
+
+function Result({ node: { node, state, result, peers, failure }, go }: TabProps) {
+  const isEmpty = result.kind === "none" && !result.text && !failure && Object.keys(result.metrics ?? {}).length === 0;
+  return (
+    <>
+      {failure && <Failure {...failure} />}
+      <Preview shown={result} peers={peers}>
+        {peers && <Bars peers={peers} chosen={node} pick={(name) => go({ node: name })} />}
+      </Preview>
+      {isEmpty && (
+        <Empty>{state === "SUCCEEDED" ? "Nothing of this result is shown." : "There is no result yet."}</Empty>
+      )}
+    </>
+  );
+}
+
+function Log({ node }: TabProps) {
+  return node.log.length ? <Lines lines={node.log} names={false} /> : <Empty>The node has printed nothing.</Empty>;
+}
+
+function Code({ node, more }: TabProps) {
+  return (
+    <>
+      <p class="dim">
+        {node.function} {node.digest}
+        {node.ran && `; its last attempt ran older code, ${node.ran}`}
+      </p>
+      {more.code ? <Text text={more.code} /> : <Empty>{more.error ?? "The text of this function is not known."}</Empty>}
+    </>
+  );
+}
+
+function Inputs({ node: { params, inputs, below }, go }: TabProps) {
+  return (
+    <>
+      <Pairs label="Parameters" titled rows={Object.entries(params)} />
+      <Pairs
+        label="Results that it gets"
+        titled
+        rows={inputs.map(({ node, state, text }) => [
+          <Link act={() => go({ node, tab: "Result" })}>{node}</Link>,
+          text || STATE_WORDS[state],
+        ])}
+      />
+      {below.length > 0 && (
+        <p class="dim">
+          Goes to {below.map((node, k) => [k > 0 && ", ", <Link act={() => go({ node })}>{node}</Link>])}
+        </p>
+      )}
+    </>
+  );
+}
+
+function Story({ more }: TabProps) {
+  return <Text text={(more.story ?? []).join("\n")} />;
+}

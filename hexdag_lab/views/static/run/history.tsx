@@ -1,0 +1,107 @@
+// The pane History: the versions, the proposals that were not applied, and the latest events.
+
+import { useState } from "preact/hooks";
+import type { DiffData } from "../messages.d.ts";
+import type { Acts, Go } from "../pages/actions.d.ts";
+import { SideBySide, type VersionPair } from "../pages/versions.js";
+import { Link } from "../review/controls.tsx";
+import { Diff } from "../review/diff.tsx";
+import { type Column, Table } from "../table/table.tsx";
+import { clock } from "../workbench/format.js";
+import { Twice } from "../workbench/parts.js";
+
+type Change = { at: number; by: string; change: string; reason: string };
+type Version = Change & { number: number; votes: string; score: string };
+type Unapplied = Change & { id: string; state: string; why: string };
+type Row = Version | Unapplied;
+/** As `history` of views/model/run_panel.py makes it, with the two versions that are compared. */
+export type HistoryData = {
+  versions: Version[];
+  refused: Unapplied[];
+  events: { seq: number; at: number; text: string }[];
+  objective: string;
+  compared: [number, number];
+  diff?: VersionPair | null;
+  code: DiffData;
+};
+/** Without `acts`, nobody can go back to a version. */
+type Props = { pane: HistoryData; current: number; go: Go; acts: Acts | undefined };
+
+const FEW_EVENTS = 12;
+
+const idOf = (row: Row) => ("number" in row ? `v${row.number}` : row.id);
+
+export function History({ pane, current, go, acts }: Props) {
+  const [said, say] = useState("");
+  const [old, young] = pane.compared;
+  const buttons = ({ number }: Version) => (
+    <div class="acts">
+      {number > 1 && (
+        <button
+          type="button"
+          aria-expanded={number === young}
+          onClick={() => go({ compared: number === young ? [0, 0] : [number - 1, number] })}
+        >
+          Changes
+        </button>
+      )}
+      {acts && number < current && (
+        <Twice
+          label="Go back to it"
+          again={`Propose to go back to v${number}?`}
+          act={async () => say((await acts({ act: "revert", to: number })) || `Proposed: back to v${number}`)}
+        />
+      )}
+    </div>
+  );
+  const outcome = ({ state, why }: Unapplied) => <span class="dim">{why ? `${state}: ${why}` : state}</span>;
+  const score: Column<Row> = { head: pane.objective, kind: "line", cell: (row) => "score" in row && row.score };
+  const columns: Column<Row>[] = [
+    { head: "version", cell: (row) => ("number" in row ? idOf(row) : "–") },
+    { head: "time", kind: "line", cell: ({ at }) => clock(at) },
+    { head: "by", cell: ({ by }) => by },
+    { head: "change", cell: ({ change }) => change },
+    { head: "reason", cell: ({ reason }) => reason },
+    { head: "votes", cell: (row) => ("votes" in row ? row.votes : outcome(row)) },
+    ...(pane.objective ? [score] : []),
+    { head: "", cell: (row) => "number" in row && buttons(row) },
+  ];
+  const rows = [...pane.versions, ...pane.refused];
+  return (
+    <div class="history">
+      <Table {...{ columns, rows, idOf }} label="Versions" look="stacks" selected={`v${young}`} />
+      {said && <p role="status">{said}</p>}
+      {pane.diff && (
+        <>
+          <h4>
+            v{old} → v{young}
+          </h4>
+          <SideBySide pair={pane.diff} />
+          <Diff of={pane.code} />
+        </>
+      )}
+      <Events events={pane.events} go={go} />
+    </div>
+  );
+}
+
+function Events({ events, go }: { events: HistoryData["events"]; go: Go }) {
+  const [all, setAll] = useState(false);
+  return (
+    <>
+      <h4>
+        Events {events.length > FEW_EVENTS && <Link act={() => setAll(!all)}>{all ? "show fewer" : "show all"}</Link>}
+      </h4>
+      <ol class="events">
+        {events.slice(0, all ? undefined : FEW_EVENTS).map(({ seq, at, text }) => (
+          <li key={seq}>
+            <button type="button" class="link" title="Look at this moment" onClick={() => go({ past: at })}>
+              {clock(at)}
+            </button>{" "}
+            {text}
+          </li>
+        ))}
+      </ol>
+    </>
+  );
+}
