@@ -59,8 +59,10 @@ class RunList:
 
     def _listed(self, row: RunRow) -> ListedRun:
         status, known = RunStatus(row.status), self._read.get(row.id)
+        only_waits = status is RunStatus.RUNNING and row.open and row.done == row.nodes
+        word = "Waits for a vote" if only_waits else WORDS[status]
         return {
-            "id": row.id, "status": status.value, "word": WORDS[status], "version": row.version,
+            "id": row.id, "status": status.value, "word": word, "version": row.version,
             "orphaned": row.status in GOING_ON and not row.led, "done": row.done, "nodes": row.nodes, "by": row.by,
             "started": row.started, "facts": known.facts if known else None,
         }  # fmt: skip

@@ -37,7 +37,7 @@ function isVisible({ kind, metrics, curves }) {
 /** @param {Change} change */
 function difference({ before, after }) {
   if (typeof before !== "number" || typeof after !== "number") return "";
-  return `${after > before ? "+" : ""}${short(after - before)}`;
+  return `${after > before ? "+" : after < before ? "−" : ""}${short(Math.abs(after - before))}`;
 }
 
 /** @param {{ title: string, head: string, names: string[], changes: Change[] }} props */

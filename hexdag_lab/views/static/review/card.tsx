@@ -9,8 +9,8 @@ import { Barred, Link, Said } from "./controls.tsx";
 import { Approve, Buttons, type Deciding, isDecided, Limit, mayAct, mayProposeAgain } from "./deciding.tsx";
 import { Parameters, ProposeAgain, Reject, useDeciding } from "./deciding.tsx";
 import { Diff } from "./diff.tsx";
-import { Evidence, Terms } from "./evidence.tsx";
-import { Changes, Checks, Facts, Lost, Notes, Objective, outcomeOf, Since, Votes, Waits } from "./facts.tsx";
+import { Terms } from "./evidence.tsx";
+import { Changes, Checks, Facts, Lost, Notes, Objective, outcomeOf, Scores, Since, Votes, Waits } from "./facts.tsx";
 
 export type CardProps = {
   card: CardData;
@@ -39,7 +39,7 @@ const named = (card: CardData) => ({
 
 const OfStudy = ({ card }: { card: CardData }) => (
   <>
-    {card.evidence && <Evidence of={card.evidence} />}
+    <Scores card={card} />
     {card.terms && <Terms of={card.terms} title="What an approval allows" />}
   </>
 );

@@ -27,7 +27,9 @@ export function Diff({ of: { source, unseen } }: { of: Pick<DiffData, "source" |
   const maySplit = (width ?? 0) >= SPLIT_POSSIBLE && sections.some(hasTwoSides);
   const layout = maySplit ? (chosen ?? ((width ?? 0) >= SPLIT_BY_DEFAULT ? "split" : "unified")) : "unified";
   const drawn = useMemo(
-    () => width !== undefined && sections.map((section, k) => <File key={k} section={section} layout={layout} />),
+    () =>
+      width !== undefined &&
+      sections.map((section, k) => <File key={k} section={section} layout={layout} isFirst={k === 0} />),
     [sections, layout, width === undefined],
   );
   const isLong = source !== null && source.length > LONG;
@@ -74,7 +76,7 @@ const LAYOUTS: [Layout, string][] = [
 
 const hasTwoSides = ({ sides }: Section) => sides.every(Boolean);
 
-function File({ section, layout }: { section: Section; layout: Layout }) {
+function File({ section, layout, isFirst }: { section: Section; layout: Layout; isFirst: boolean }) {
   const { name, sides, hunks, added, removed } = section;
   const split = layout === "split" && hasTwoSides(section);
   return (
@@ -91,18 +93,26 @@ function File({ section, layout }: { section: Section; layout: Layout }) {
         const chunks = Array.from({ length: Math.ceil(rows.length / CHUNK) }, (_, n) => n * CHUNK);
         return [
           hunk.skipped > 0 && <div class="diff-gap">{counted(hunk.skipped, "unchanged line")}</div>,
-          chunks.map((start) => <Chunk key={`${k} ${start}`} rows={rows.slice(start, start + CHUNK)} hunk={hunk} />),
+          chunks.map((start) => (
+            <Chunk
+              key={`${k} ${start}`}
+              rows={rows.slice(start, start + CHUNK)}
+              hunk={hunk}
+              isFirst={isFirst && k + start === 0}
+            />
+          )),
         ];
       })}
     </div>
   );
 }
 
-function Chunk({ rows, hunk }: { rows: Row[]; hunk: Hunk }) {
+/** The first chunk is highlighted at once, because a served page is busy with loading Panel right after its first frame. */
+function Chunk({ rows, hunk, isFirst }: { rows: Row[]; hunk: Hunk; isFirst: boolean }) {
   const box = useRef<HTMLDivElement>(null);
-  const seen = useSeen(box);
+  const seen = useSeen(box, isFirst);
   return (
-    <div ref={box}>
+    <div class="diff-chunk" ref={box}>
       {rows.map((row) => (
         <div class="diff-row">
           {row.map((line, side) =>

@@ -5,6 +5,7 @@ import type { BallotData, CardData } from "../messages.d.ts";
 import { duration, now } from "../workbench/format.js";
 import { Badge } from "./controls.tsx";
 import { Diff } from "./diff.tsx";
+import { Evidence } from "./evidence.tsx";
 import { counted } from "./numbers.ts";
 
 type Props = { card: CardData };
@@ -74,11 +75,15 @@ export const Facts = ({ card }: Props) =>
     </div>
   );
 
-/** Evidence says more than that the objective scores a change, so then only a warning is shown. */
+/** A study's evidence. A warning about the objective is one more doubt of it. */
+export const Scores = ({ card: { evidence, objective } }: Props) =>
+  evidence && (
+    <Evidence of={objective?.warns ? { ...evidence, doubts: [objective.text, ...evidence.doubts] } : evidence} />
+  );
+
+/** What a proposal without evidence does to the objective. */
 export const Objective = ({ card: { objective, evidence } }: Props) =>
-  objective && (objective.warns || !evidence) ? (
-    <p class={objective.warns ? "bad objective" : "dim"}>{objective.text}</p>
-  ) : null;
+  objective && !evidence ? <p class={objective.warns ? "bad objective" : "dim"}>{objective.text}</p> : null;
 
 export const Notes = ({ texts, tone }: { texts: readonly string[]; tone: string }) => (
   <>

@@ -7,8 +7,8 @@ import { ago, countdown } from "../workbench/format.js";
 import { Badge, Doubts, Link, Said } from "./controls.tsx";
 import { Buttons, isDecided, Limit, mayProposeAgain, Parameters, ProposeAgain, useDeciding } from "./deciding.tsx";
 import { Diff } from "./diff.tsx";
-import { Evidence, Terms } from "./evidence.tsx";
-import { Changes, Checks, Facts, Objective, outcomeOf, Since, Votes, Waits } from "./facts.tsx";
+import { Terms } from "./evidence.tsx";
+import { Changes, Checks, Facts, Objective, outcomeOf, Scores, Since, Votes, Waits } from "./facts.tsx";
 import { useSeen } from "./hooks.ts";
 import { counted, signed } from "./numbers.ts";
 
@@ -17,7 +17,7 @@ type Props = { data: ReviewData; acts: Acts; go: Go; pages?: string[] | null };
 /** Returns the action of a link; undefined if the host lacks its page. */
 type To = (change: Parameters<Go>[0] & { page: string }) => (() => void) | undefined;
 
-const MOST_STEPS = 12; // until all are asked for
+const MOST_STEPS = 15; // until all are asked for
 
 export function Review({ data, acts, go, pages }: Props) {
   const to: To = (change) => (!pages || pages.includes(change.page) ? () => go(change) : undefined);
@@ -45,7 +45,7 @@ function Proposal({ card, data, acts, to }: { card: CardData; data: ReviewData; 
       <div class="reading" tabIndex={0} role="region" aria-label={`Proposal ${card.id}`}>
         <Heading card={card} base={data.base} to={to} />
         <div class="panels">
-          {card.evidence && <Evidence of={card.evidence} />}
+          <Scores card={card} />
           {card.terms && <Terms of={card.terms} title="What an approval allows" />}
           <Doubts texts={card.standing} />
           <div class="columns">
@@ -172,6 +172,7 @@ function Outcome({ card }: { card: CardData }) {
 function Steps({ steps, evidence, to }: { steps: StepData[]; evidence: EvidenceData; to: To }) {
   const [all, showAll] = useState(false);
   const toStudy = to({ page: "Studies", study: evidence.study });
+  const hasSeveralAuthors = steps.some(({ by }) => by !== steps[0]?.by);
   const largest = steps.reduce((most, { gain }) => Math.max(most, Math.abs(gain ?? 0)), 0) || 1;
   return (
     <>
@@ -185,7 +186,7 @@ function Steps({ steps, evidence, to }: { steps: StepData[]; evidence: EvidenceD
           <li key={experiment}>
             <span class="dim">{experiment}</span>
             <span>
-              {reason} <span class="dim">·&nbsp;{by}</span>
+              {reason} {hasSeveralAuthors && <span class="dim">·&nbsp;{by}</span>}
             </span>
             <span class="gain">
               {gain !== null && (

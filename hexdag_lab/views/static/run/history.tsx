@@ -55,16 +55,16 @@ export function History({ pane, current, go, acts }: Props) {
     </div>
   );
   const outcome = ({ state, why }: Unapplied) => <span class="dim">{why ? `${state}: ${why}` : state}</span>;
-  const score: Column<Row> = { head: pane.objective, kind: "line", cell: (row) => "score" in row && row.score };
+  const score: Column<Row> = { head: pane.objective, kind: "line", cell: (row) => "number" in row && row.score };
   const columns: Column<Row>[] = [
     { head: "version", cell: (row) => ("number" in row ? idOf(row) : "–") },
     { head: "time", kind: "line", cell: ({ at }) => clock(at) },
     { head: "by", cell: ({ by }) => by },
     { head: "change", cell: ({ change }) => change },
     { head: "reason", cell: ({ reason }) => reason },
-    { head: "votes", cell: (row) => ("votes" in row ? row.votes : outcome(row)) },
+    { head: "votes", cell: (row) => ("number" in row ? row.votes : outcome(row)) },
     ...(pane.objective ? [score] : []),
-    { head: "", cell: (row) => "number" in row && buttons(row) },
+    { head: "", kind: "line", cell: (row) => "number" in row && buttons(row) },
   ];
   const rows = [...pane.versions, ...pane.refused];
   return (

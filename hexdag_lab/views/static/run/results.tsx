@@ -9,12 +9,12 @@ import { STATE_SIGNS, STATE_WORDS } from "../workbench/parts.js";
 
 type Row = [node: string, state: NodeState, seconds: number, ...values: (Metric | null)[]];
 /** As `results` of views/model/run_panel.py makes it. */
-export type ResultsData = { heads: string[]; rows: Row[]; more: number; stale: string[] };
+export type ResultsData = { heads: string[]; metrics: number; rows: Row[]; more: number; stale: string[] };
 
 const NUMBER = /^$|^nan$|^-?inf$|^-?[\d.,]+(e[-+]?\d+)?$/;
 
 export function Results({ pane, chosen, go }: { pane: ResultsData; chosen: string | undefined; go: Go }) {
-  const { heads, rows, more, stale } = pane;
+  const { heads, metrics, rows, more, stale } = pane;
   const name = ([node]: Row) => <Link act={() => go({ node })}>{node}</Link>;
   const state = ([node, found]: Row) => (
     <span class={found === "FAILED" || found === "BLOCKED" ? "bad" : ""}>
@@ -31,6 +31,7 @@ export function Results({ pane, chosen, go }: { pane: ResultsData; chosen: strin
       value: (row) => (row[k] === "" ? null : (row[k] ?? null)),
     };
   });
+  columns.splice(3, 0, ...columns.splice(heads.length - metrics)); // the metrics stand before the parameters
   return (
     <>
       <Table label="Results" columns={columns} rows={rows} idOf={([node]) => node} selected={chosen} />

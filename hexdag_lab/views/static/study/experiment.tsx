@@ -50,10 +50,13 @@ export function Experiment({ entry, entries, details, direction, tab, turn, sele
       <Figures entry={entry} entries={entries} direction={direction} />
       {details?.error && (
         <div class="went-wrong">
-          <pre tabIndex={0}>
-            <b class="bad">{details.error}</b>
-            {details.traceback && `\n\n${details.traceback}`}
-          </pre>
+          <b class="bad">{details.error}</b>
+          {details.traceback && (
+            <details>
+              <summary>Traceback</summary>
+              <pre tabIndex={0}>{details.traceback}</pre>
+            </details>
+          )}
         </div>
       )}
       {entry.parent && (

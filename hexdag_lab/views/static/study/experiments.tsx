@@ -62,8 +62,8 @@ function columnsOf(direction: "min" | "max"): Column<Entry>[] {
     column("outcome", "Outcome", ({ outcome }) => <OutcomeMark of={outcome} />),
     column("reason", "Idea", ({ error, reason }) => (
       <span title={error || reason}>
+        {error && <span class="bad">{error} · </span>}
         {reason}
-        {error && <span class="bad">{reason ? ` · ${error}` : error}</span>}
       </span>
     )),
     column("by", "By", ({ by }) => <span class="dim">{by}</span>),

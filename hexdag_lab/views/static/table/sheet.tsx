@@ -7,6 +7,8 @@ import { Table } from "./table.tsx";
 type Cell = string | TableCell | VNode;
 type Props = { label: string; heads: string[]; rows: Cell[][]; numbers?: string[] };
 
+const FEW_COLUMNS = 5; // so many fit on a phone
+
 function content(cell: Cell = "") {
   if (typeof cell === "string" || !("text" in cell)) return cell;
   const { text, tone, note, details } = cell;
@@ -32,5 +34,7 @@ export function Sheet({ label, heads, rows, numbers = [] }: Props) {
     kind: numbers.includes(head) ? "number" : undefined,
     cell: (row: Cell[]) => content(row[k]),
   }));
-  return rows.length ? <Table {...{ label, columns, rows }} look="sheet stacks" /> : null;
+  return rows.length ? (
+    <Table {...{ label, columns, rows }} look={heads.length > FEW_COLUMNS ? "sheet stacks" : "sheet"} />
+  ) : null;
 }

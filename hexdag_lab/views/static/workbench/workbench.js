@@ -218,7 +218,11 @@ export function render({ model, el, View = /** @type {unknown} */ (undefined) })
   el.append(Object.assign(document.createElement("style"), { textContent: ".cell-output-ipywidget-background:has(.hexdag-workbench) { background: transparent !important }" }));
   root.replaceChildren(Object.assign(document.createElement("style"), { textContent: STYLES }), box);
   const receive = (message) => bench.receive(message);
-  const theme = () => box.classList.toggle("dark", isDark(el));
+  const theme = () => {
+    if (box.classList.contains("dark") === isDark(el)) return;
+    box.classList.toggle("dark");
+    bench.changed(); // the timeline reads its colours when it is drawn
+  };
   const themes = new MutationObserver(() => restyled()), system = matchMedia("(prefers-color-scheme: dark)");
   for (const each of [document.documentElement, document.body]) themes.observe(each, { attributes: true });
   const restyled = () => { theme(); setTimeout(theme, 500); }; // the page may take a moment to follow the system
