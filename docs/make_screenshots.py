@@ -88,6 +88,8 @@ def shoot(page: Any, address: str) -> None:
     page.get_by_text("Succeeded", exact=True).first.wait_for(timeout=120_000)
     page.get_by_role("searchbox").fill("fit_05")
     page.get_by_role("searchbox").press("Enter")
+    page.get_by_role("searchbox").press("Escape")
+    page.get_by_role("button", name="Fit").click()
     page.wait_for_timeout(1000)
     page.screenshot(path=IMAGES / "run.png")
     turn(page, "Compare")
@@ -95,7 +97,7 @@ def shoot(page: Any, address: str) -> None:
 
 
 def shoot_study(page: Any, address: str) -> None:
-    page.set_viewport_size({**SIZE, "height": 1000})
+    page.set_viewport_size({**SIZE, "height": 1150})
     page.goto(f"{address}&page=Decide")
     page.get_by_role("button", name="Review", exact=True).click()
     page.locator(".review .diff-row").first.wait_for()

@@ -566,6 +566,10 @@ https://github.com/highlightjs/highlight.js/issues/2277`),languageName=codeOrLan
   margin: 0;
 }
 
+.hx-part.card footer button {
+  padding-inline: 8px;
+}
+
 .hx-part.routine .after {
   display: contents;
 }
@@ -613,6 +617,12 @@ https://github.com/highlightjs/highlight.js/issues/2277`),languageName=codeOrLan
   flex-wrap: wrap;
   gap: 4px 24px;
   margin: 8px 0;
+}
+
+.hx-part .under .consequences {
+  display: grid;
+  grid-template-columns: repeat(auto-fill, minmax(150px, 1fr));
+  column-gap: 12px;
 }
 
 .hx-part .consequences dt {
@@ -817,6 +827,12 @@ https://github.com/highlightjs/highlight.js/issues/2277`),languageName=codeOrLan
   width: 100%;
   min-width: 5em;
   padding: 2px 6px;
+  text-overflow: ellipsis;
+}
+
+.hx-part .parameters th input {
+  margin-left: 0;
+  vertical-align: -5px;
 }
 
 .hx-part .fields {
@@ -1515,6 +1531,14 @@ https://github.com/highlightjs/highlight.js/issues/2277`),languageName=codeOrLan
     padding-inline: 10px;
   }
 
+  .board .gauges > :first-child {
+    flex-basis: 100%;
+  }
+
+  .board .gauges > div {
+    flex-basis: 110px;
+  }
+
   .ledger .of-by,
   .ledger .of-change,
   .ledger .of-seconds,
@@ -1579,7 +1603,7 @@ aside { display: flex; flex-direction: column; min-height: 0; min-width: 0 } .si
 /* cards */
 .wb blockquote { margin: 8px 0; padding: 8px 10px; background: var(--soft); border-radius: 6px }
 .wb dt { color: var(--dim); float: none; width: auto; font-weight: 400 } .wb dd { margin: 0; float: none; width: auto }
-.node footer { position: sticky; bottom: 0; background: var(--paper); padding: 8px 0 10px; display: flex; flex-wrap: wrap; gap: 6px; border-top: 1px solid var(--line); margin-top: 8px } .node footer .reason, .node form { flex: 1 1 100% }
+.node footer { position: sticky; bottom: var(--sticky-bottom, 0); background: var(--paper); padding: 8px 0 10px; display: flex; flex-wrap: wrap; gap: 6px; border-top: 1px solid var(--line); margin-top: 8px } .node footer .reason, .node form { flex: 1 1 100% }
 .node footer p { flex: 1 1 100%; margin: 0 } .side { --sticky-bottom: -12px }
 .wb summary { cursor: pointer; align-content: center } .wb details pre { max-height: 300px; overflow: auto }
 /* a node */

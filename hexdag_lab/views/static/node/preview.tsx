@@ -5,7 +5,7 @@ import { type Column, Pairs, Table } from "../table/table.tsx";
 import { short } from "../workbench/format.js";
 import { Empty } from "../workbench/parts.js";
 import { Chart, Curve } from "./charts.tsx";
-import type { FrameData, Peers, Pictured, Shown, Value } from "./data.d.ts";
+import type { FrameData, Metric, Peers, Pictured, Shown, Value } from "./data.d.ts";
 
 type Props = { shown: Shown; peers?: Peers | null; children?: ComponentChildren };
 
@@ -18,6 +18,16 @@ export function Preview({ shown, peers, children }: Props) {
   const isNumber = shown.kind === "number";
   const numbers = Object.entries(shown.metrics ?? {}).filter(([name]) => !(isNumber && name === "value"));
   const first = numbers.find(([name]) => name === peers?.metric) ?? (isNumber ? undefined : numbers[0]);
+  // A part that is a metric stands only in their table, with all its digits.
+  const parts = shown.kind === "parts" ? shown.data.parts : [];
+  const listed = parts.filter(
+    ({ kind, name }) => numbers.length > 1 && kind === "number" && name in (shown.metrics ?? {}),
+  );
+  const textOf = (name: string, value: Metric) => listed.find((part) => part.name === name)?.text ?? short(value);
+  const rest =
+    shown.kind === "parts"
+      ? { ...shown, data: { ...shown.data, parts: parts.filter((part) => !listed.includes(part)) } }
+      : shown;
   return (
     <div class="preview">
       {isNumber && <p class="figure">{short(shown.data)}</p>}
@@ -35,9 +45,9 @@ export function Preview({ shown, peers, children }: Props) {
         <Curve key={name} name={name} points={points} />
       ))}
       {numbers.length > 1 && (
-        <Pairs label="Metrics" kind="number" rows={numbers.map(([name, value]) => [name, short(value)])} />
+        <Pairs label="Metrics" kind="number" rows={numbers.map(([name, value]) => [name, textOf(name, value)])} />
       )}
-      <Picture of={shown} />
+      <Picture of={rest} />
     </div>
   );
 }

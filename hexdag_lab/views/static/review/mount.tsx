@@ -4,13 +4,13 @@
 // --hexdag-ink, --hexdag-paper and the other variables of base.css.
 
 import { type ComponentChild, render } from "preact";
-import { isDark } from "../graph/theme.js";
 import type { CardData, DiffData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { Card, type CardProps } from "./card.tsx";
 import { Diff } from "./diff.tsx";
 import { type Asked, Question } from "./question.tsx";
 import { CARD_STYLE, DIFF_STYLE } from "./styles.ts";
+import { followTheme } from "./theme.ts";
 
 export type Mounted<Data> = { update(data: Data): void; dispose(): void };
 export type Decisions = { cards: CardData[]; questions?: Asked[] };
@@ -24,21 +24,11 @@ export function mount<Data>(el: ParentNode, style: string, draw: (data: Data) =>
     .attachShadow({ mode: "open" })
     .append(Object.assign(document.createElement("style"), { textContent: style }), box);
   el.append(host);
-  const theme = () => void box.classList.toggle("dark", isDark(host));
-  const observer = new MutationObserver(theme);
-  for (const each of [document.documentElement, document.body]) observer.observe(each, { attributes: true });
-  const system = matchMedia("(prefers-color-scheme: dark)");
-  system.addEventListener("change", theme);
-  const frame = requestAnimationFrame(theme); // the element may not be on the page yet
+  const stopFollowing = followTheme(host, box);
   return {
-    update(data) {
-      theme();
-      render(draw(data), box);
-    },
+    update: (data) => render(draw(data), box),
     dispose() {
-      cancelAnimationFrame(frame);
-      observer.disconnect();
-      system.removeEventListener("change", theme);
+      stopFollowing();
       render(null, box);
       host.remove();
     },

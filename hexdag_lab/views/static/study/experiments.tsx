@@ -1,7 +1,8 @@
 // The ledger as a table that sorts and filters.
 
-import { useMemo, useState } from "preact/hooks";
+import { useMemo, useRef, useState } from "preact/hooks";
 import { Choice } from "../review/controls.tsx";
+import { useSize } from "../review/hooks.ts";
 import { score, signed, toneOf } from "../review/numbers.ts";
 import { type Column, Table } from "../table/table.tsx";
 import { duration } from "../workbench/format.js";
@@ -17,11 +18,13 @@ const passes = (filter: Filter) => (entry: Entry) =>
   entry.number > 0 && (filter === "all" || filter === (entry.outcome === "best" ? "kept" : entry.outcome));
 
 export function Experiments({ entries, direction, selected, select }: Props) {
+  const box = useRef<HTMLElement>(null);
+  useSize(box); // the height of the rows depends on the width of the window
   const [filter, setFilter] = useState<Filter>("all");
   const rows = useMemo(() => entries.filter(passes(filter)), [entries, filter]);
   const filters = useMemo(() => filtersOf(entries, filter), [entries, filter]);
   return (
-    <section class="panel ledger">
+    <section class="panel ledger" ref={box}>
       <div class="title-row">
         <h3>Experiments</h3>
         <Choice label="Show experiments" options={filters} value={filter} pick={setFilter} />

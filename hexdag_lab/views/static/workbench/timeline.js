@@ -72,15 +72,8 @@ function paintSpans(canvas, pane, chosen) {
       c.globalAlpha = 1;
       c.strokeStyle = tones[span[5]];
       if (w > 4) c.strokeRect(from + 0.5, y + 1.5, w - 1, LANE_HIGH - 4);
-      if (w > 24) {
-        c.save();
-        c.beginPath();
-        c.rect(from, y, w - 3, LANE_HIGH);
-        c.clip();
-        c.fillStyle = colour("ink");
-        c.fillText(span[0], from + 4, y + 13);
-        c.restore();
-      }
+      c.fillStyle = colour("ink");
+      if (w > 24 && c.measureText(span[0]).width + 6 < w) c.fillText(span[0], from + 4, y + 13); // half a name misleads
       placed.push([from, y, w, span]);
     }
   });

@@ -4,7 +4,6 @@
 import { html, render as paint } from "htm/preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { render as graphWidget } from "../graph/graph.js";
-import { isDark } from "../graph/theme.js";
 import { GroupPanel } from "../node/group.tsx";
 import { NodePanel } from "../node/panel.tsx";
 import { Compare } from "../pages/compare.js";
@@ -17,6 +16,7 @@ import { Runs } from "../pages/runs.js";
 import { Question } from "../review/question.tsx";
 import { Review } from "../review/review.tsx";
 import { restoreSources, scrolledThrough } from "../review/sources.ts";
+import { followTheme } from "../review/theme.ts";
 import { Decisions, isOpen } from "../run/decisions.js";
 import { Pane } from "../run/pane.tsx";
 import { Studies } from "../study/studies.tsx";
@@ -218,15 +218,7 @@ export function render({ model, el, View = /** @type {unknown} */ (undefined) })
   el.append(Object.assign(document.createElement("style"), { textContent: ".cell-output-ipywidget-background:has(.hexdag-workbench) { background: transparent !important }" }));
   root.replaceChildren(Object.assign(document.createElement("style"), { textContent: STYLES }), box);
   const receive = (message) => bench.receive(message);
-  const theme = () => {
-    if (box.classList.contains("dark") === isDark(el)) return;
-    box.classList.toggle("dark");
-    bench.changed(); // the timeline reads its colours when it is drawn
-  };
-  const themes = new MutationObserver(() => restyled()), system = matchMedia("(prefers-color-scheme: dark)");
-  for (const each of [document.documentElement, document.body]) themes.observe(each, { attributes: true });
-  const restyled = () => { theme(); setTimeout(theme, 500); }; // the page may take a moment to follow the system
-  system.addEventListener("change", restyled);
+  const stopFollowing = followTheme(el, box, () => bench.changed()); // the timeline reads its colours when it is drawn
   const keys = (event) => pressed(event, root, bench);
   const keyboard = model.get("cell") ? el : document; // keys that are typed elsewhere on a user's page are not ours
   keyboard.addEventListener("keydown", keys);
@@ -239,15 +231,12 @@ export function render({ model, el, View = /** @type {unknown} */ (undefined) })
   };
   if (model.send) model.on("comm_live_update", disconnected);
   model.on("msg:custom", receive);
-  theme();
-  requestAnimationFrame(theme); // the element may not be on the page yet
   box.classList.toggle("embedded", Boolean(model.get("cell")));
   paint(html`<${App} bench=${bench} View=${View} />`, box);
   return () => {
     paint(null, box);
     bench.say({ t: "bye" });
-    themes.disconnect();
-    system.removeEventListener("change", restyled);
+    stopFollowing();
     keyboard.removeEventListener("keydown", keys);
     model.off("msg:custom", receive);
   };

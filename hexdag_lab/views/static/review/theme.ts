@@ -1,0 +1,35 @@
+// Keeps a component light or dark like the page behind it.
+
+import { isDark } from "../graph/theme.js";
+
+const SETTLED_AFTER = 500; // milliseconds; a page may load the styles of a theme after it has announced it
+
+/** Gives `box` the class "dark" while the background of `host` is dark. Returns a function that ends this. */
+export function followTheme(host: Element, box: Element, changed = () => {}): () => void {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const look = () => {
+    if (box.classList.contains("dark") === isDark(host)) return;
+    box.classList.toggle("dark");
+    changed();
+  };
+  const restyled = () => {
+    look();
+    clearTimeout(timer);
+    timer = setTimeout(look, SETTLED_AFTER);
+  };
+  const attributes = new MutationObserver(restyled);
+  for (const each of [document.documentElement, document.body]) attributes.observe(each, { attributes: true });
+  const size = new ResizeObserver(look); // the element may be hidden, or not on the page yet
+  size.observe(host);
+  const system = matchMedia("(prefers-color-scheme: dark)");
+  system.addEventListener("change", restyled);
+  document.addEventListener("load", look, true); // of a style sheet
+  look();
+  return () => {
+    clearTimeout(timer);
+    attributes.disconnect();
+    size.disconnect();
+    system.removeEventListener("change", restyled);
+    document.removeEventListener("load", look, true);
+  };
+}
