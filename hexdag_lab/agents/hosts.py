@@ -1,22 +1,27 @@
 """Adds MCP servers and the skill for studies to the settings of programs with agents, and removes them.
 
-Other settings in a file are not changed. A file that cannot be read, or that other users may write to, is left alone.
+Other settings, comments and line ends stay. A file that cannot be read, or that others may write to, is left alone.
 """
 
 from __future__ import annotations
 
 import json
 import os
+import re
 import stat
 import tomllib
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from difflib import unified_diff
+from difflib import SequenceMatcher, unified_diff
+from itertools import takewhile
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
+import psutil
+
 from ..core.base.errors import HexdagError
 from ..core.base.urls import hide_passwords, without_password
+from . import commented_json
 from .skill import SkillEdit, skill_edit
 
 Settings = dict[str, Any]
@@ -88,21 +93,21 @@ class SettingsEdit(NamedTuple):
 
 def added(host: str, folder: Path, agent: str, command: Sequence[str], store: str) -> SettingsEdit:
     """The change that adds the server of an agent to a host's settings. Raises `HexdagError`."""
-    path, text = _read(host, folder)
-    kind = HOSTS[host]
+    path, before = _read(host, folder)
+    kind, text = HOSTS[host], _plain(before)
     try:
         names = kind.listed(text)
         mine = _mine(names, agent, store)
         after = kind.put(text, Server(mine[0] if mine else _free(f"hexdag-{agent}", names), command))
     except _FAULTS as error:
         raise _unreadable(path, error) from error
-    return SettingsEdit(path, text, after, _skills(folder, kind.skills, adds=True))
+    return SettingsEdit(path, before, _like(before, after), _skills(folder, kind.skills, adds=True))
 
 
 def removed(host: str, folder: Path, agent: str, store: str) -> SettingsEdit:
     """The change that takes the server of an agent out again. Raises `HexdagError`."""
     path, before = _read(host, folder)
-    kind, text = HOSTS[host], before
+    kind, text = HOSTS[host], _plain(before)
     try:
         for name in _mine(kind.listed(text), agent, store):
             text = kind.drop(text, name)
@@ -110,7 +115,7 @@ def removed(host: str, folder: Path, agent: str, store: str) -> SettingsEdit:
         raise _unreadable(path, error) from error
     serving = [HOSTS[other] for other in HOSTS if _serves(other, folder, text if other == host else None)]
     unused = [place for place in kind.skills if not any(place in other.skills for other in serving)]
-    return SettingsEdit(path, before, text, _skills(folder, unused, adds=False))
+    return SettingsEdit(path, before, _like(before, text), _skills(folder, unused, adds=False))
 
 
 def _skills(folder: Path, places: Sequence[str], *, adds: bool) -> tuple[SkillEdit, ...]:
@@ -120,12 +125,14 @@ def _skills(folder: Path, places: Sequence[str], *, adds: bool) -> tuple[SkillEd
 def _serves(host: str, folder: Path, text: str | None) -> bool:
     """Whether a host's settings, or else this text of them, have the server of any lab."""
     with suppress(HexdagError, OSError, *_FAULTS):
-        servers = HOSTS[host].listed(_text(_place(folder.absolute(), HOSTS[host].file)) if text is None else text)
+        if text is None:
+            text = _plain(_text(_place(folder.absolute(), HOSTS[host].file)))
+        servers = HOSTS[host].listed(text)
         return any("hexdag_lab" in args for args in servers.values())
     return False
 
 
-_FAULTS = (ValueError, TypeError, KeyError, AttributeError, RecursionError)
+_FAULTS = (ValueError, TypeError, KeyError, AttributeError, IndexError, RecursionError)
 
 
 def _mine(names: dict[str, list[str]], agent: str, store: str) -> list[str]:
@@ -143,7 +150,7 @@ def _free(name: str, taken: dict[str, list[str]]) -> str:
 
 def _unreadable(path: Path, error: Exception) -> HexdagError:
     text = f"{path} cannot be changed, so it stays as it is: {error}"
-    return HexdagError(f"{text}. Put it right, or add the server by hand: lab.invite(name, None).command starts it")
+    return HexdagError(f"{text}. Correct it, or add the server by hand: lab.invite(name, None).command starts it")
 
 
 def _read(host: str, folder: Path) -> tuple[Path, str]:
@@ -169,32 +176,63 @@ def _text(path: Path) -> str:
         raise HexdagError(f"{path} is not UTF-8 text, so it stays as it is: {error}") from error
 
 
+def _plain(text: str) -> str:
+    return text.removeprefix("\ufeff").replace("\r\n", "\n")
+
+
+def _like(old: str, text: str) -> str:
+    """A plain text with the byte order mark and the line ends of `old`."""
+    if text == _plain(old):
+        return old
+    return "\ufeff" * old.startswith("\ufeff") + text.replace("\n", "\r\n" if "\r\n" in old else "\n")
+
+
 def _place(folder: Path, file: str) -> Path:
     """Where a host looks: Jupyter AI in the nearest folder `.jupyter`, the others in the folder that is open.
 
-    A folder further up counts only if it has such a file, as the one in the home directory is Jupyter's own."""
-    if file.startswith(".jupyter/") and not (folder / ".jupyter").is_dir():
-        for above in folder.parents:
-            if (above / file).is_file():
-                return above / file
+    A `.jupyter` further up counts only if Jupyter AI reads it and it is in use, because a new one would hide it."""
+    if file.startswith(".jupyter/"):
+        nearest = next((above for above in _up_to_jupyters_root(folder) if (above / ".jupyter").is_dir()), folder)
+        if (nearest / file).is_file() or (nearest / ".jupyter" / "personas").is_dir():
+            return nearest / file
     return folder / file
+
+
+def _up_to_jupyters_root(folder: Path) -> list[Path]:
+    """A folder and its parents, up to the root of the Jupyter server that serves it. Without one, up to below home."""
+    from jupyter_core.paths import jupyter_runtime_dir
+
+    chain, roots = [folder, *folder.parents], []
+    for file in Path(jupyter_runtime_dir()).glob("jpserver-*.json"):
+        with suppress(OSError, *_FAULTS):
+            server = json.loads(file.read_bytes())
+            if psutil.pid_exists(server["pid"]):
+                roots.append([each.resolve() for each in chain].index(Path(server["root_dir"]).resolve()))
+    if roots:
+        return chain[: min(roots) + 1]
+    return [each for each in chain if not Path.home().is_relative_to(each)]
 
 
 # -- JSON
 
 
 def _loaded(text: str) -> Settings:
-    found = json.loads(text) if text.strip() else {}
+    found = commented_json.loads(text)
     if not isinstance(found, dict):
         raise TypeError("it has to be a JSON object")
     return found
 
 
-def _written(settings: Settings, text: str) -> str:
-    """As JSON text with its previous indent."""
-    second = next((line for line in text.splitlines()[1:] if line.strip()), "  ")
-    indent = second[: len(second) - len(second.lstrip())] or "  "
-    return json.dumps(settings, indent=indent, ensure_ascii=False) + "\n"
+def _start(server: Server) -> Settings:
+    return {"command": server.command[0], "args": list(server.command[1:])}
+
+
+def _updated(text: str, path: tuple[str, str | int], old: Settings, server: Server) -> str:
+    """Change only how a server is started, so that the user's own keys stay."""
+    for name, value in _start(server).items():
+        if old.get(name) != value:
+            text = commented_json.put(text, (*path, name), value)
+    return text
 
 
 def _by_name(key: str, **more: str) -> _Format:
@@ -204,13 +242,15 @@ def _by_name(key: str, **more: str) -> _Format:
         return {name: list(entry.get("args", [])) for name, entry in _loaded(text).get(key, {}).items()}
 
     def put(text: str, server: Server) -> str:
-        settings = _loaded(text)
-        entry = {**more, "command": server.command[0], "args": list(server.command[1:])}
-        return _written({**settings, key: {**settings.get(key, {}), server.name: entry}}, text)
+        servers, entry = _loaded(text).get(key), {**more, **_start(server)}
+        if servers is None:
+            return commented_json.put(text, (key,), {server.name: entry})
+        if server.name in servers:
+            return _updated(text, (key, server.name), servers[server.name], server)
+        return commented_json.put(text, (key, server.name), entry)
 
     def drop(text: str, name: str) -> str:
-        settings = _loaded(text)
-        return _written({**settings, key: {n: e for n, e in settings[key].items() if n != name}}, text)
+        return commented_json.remove(text, (key, name))
 
     return listed, put, drop
 
@@ -222,55 +262,77 @@ def _in_a_list(key: str) -> _Format:
         return {entry["name"]: list(entry.get("args", [])) for entry in _loaded(text).get(key, [])}
 
     def put(text: str, server: Server) -> str:
-        settings = _loaded(text)
-        entry = {"name": server.name, "command": server.command[0], "args": list(server.command[1:]), "env": []}
-        others = [old for old in settings.get(key, []) if old["name"] != server.name]
-        return _written({**settings, key: [*others, entry]}, text)
+        servers, entry = _loaded(text).get(key), {"name": server.name, **_start(server), "env": []}
+        if servers is None:
+            return commented_json.put(text, (key,), [entry])
+        for index, old in enumerate(servers):
+            if old["name"] == server.name:
+                return _updated(text, (key, index), old, server)
+        return commented_json.put(text, (key, len(servers)), entry)
 
     def drop(text: str, name: str) -> str:
-        settings = _loaded(text)
-        return _written({**settings, key: [entry for entry in settings[key] if entry["name"] != name]}, text)
+        return commented_json.remove(text, (key, [entry["name"] for entry in _loaded(text)[key]].index(name)))
 
     return listed, put, drop
 
 
 # -- TOML
 
+#: Codex gives a server only the variables that its entry names. These reach stores and blobs.
+_FORWARDED = re.compile(r"(AWS|AZURE|FSSPEC|SSL_CERT)_.*|GOOGLE_APPLICATION_CREDENTIALS|REQUESTS_CA_BUNDLE")
+
 
 def _tables(key: str) -> _Format:
-    """A file with a table for each server. Comments and order stay, since only the lines of one table change."""
+    """A file with a table for each server."""
 
     def listed(text: str) -> dict[str, list[str]]:
         return {name: list(entry.get("args", [])) for name, entry in tomllib.loads(text).get(key, {}).items()}
 
     def put(text: str, server: Server) -> str:
-        rest = drop(text, server.name) if server.name in listed(text) else text
-        lines = [f"[{key}.{json.dumps(server.name)}]", f"command = {json.dumps(server.command[0])}",
-                 f"args = {json.dumps(list(server.command[1:]))}"]  # fmt: skip
-        made = "\n".join([*([rest.rstrip("\n"), ""] if rest.strip() else []), *lines, ""])
-        return _checked(made, rest, server.name)
+        import tomlkit
+
+        document: Any = tomlkit.parse(text)
+        expected = tomllib.loads(text)
+        old = expected.setdefault(key, {}).setdefault(server.name, {})
+        new, named = _start(server), old.get("env_vars", [])
+        if missing := sorted(name for name in os.environ if _FORWARDED.fullmatch(name) and name not in named):
+            new["env_vars"] = [*named, *missing]
+        changed = {name: value for name, value in new.items() if old.get(name) != value}
+        if old or isinstance(document.get(key), tomlkit.items.InlineTable):
+            document[key].setdefault(server.name, tomlkit.inline_table()).update(changed)
+            text = document.as_string()
+        else:  # at the end, because tomlkit would put it between the next table and the comment above that
+            text = f"{text.rstrip()}\n\n{tomlkit.dumps({key: {server.name: changed}})}".lstrip("\n")
+        old.update(changed)
+        return _checked(text, expected)
 
     def drop(text: str, name: str) -> str:
-        own, kept = False, list[str]()
-        for line in text.splitlines(keepends=True):
-            if line.lstrip().startswith("["):
-                own = line.strip() in (f"[{key}.{name}]", f"[{key}.{json.dumps(name)}]")
-            if not own:
-                kept.append(line)
-        return _checked("".join(kept).rstrip("\n") + "\n" * bool(kept), text, name)
+        import tomlkit
 
-    def _checked(new: str, old: str, name: str) -> str:
-        """Nothing else has changed."""
-        both = []
-        for text in (new, old):
-            data = tomllib.loads(text)
-            data[key] = {n: entry for n, entry in data.get(key, {}).items() if n != name}
-            both.append(data)
-        if both[0] != both[1]:
+        document: Any = tomlkit.parse(text)
+        expected = tomllib.loads(text)
+        del document[key][name], expected[key][name]
+        return _checked(_with_comments(document.as_string(), text), expected)
+
+    def _checked(text: str, expected: Settings) -> str:
+        if {key: {}, **tomllib.loads(text)} != expected:
             raise ValueError(f"its {key} cannot be changed automatically")
-        return new
+        return text
 
     return listed, put, drop
+
+
+def _with_comments(new: str, old: str) -> str:
+    """Put back the comments above a table that follows a removed one. To tomlkit they are part of the removed table."""
+    before, lines = old.splitlines(keepends=True), list[str]()
+    after = new.splitlines(keepends=True)
+    for kind, start, end, new_start, new_end in SequenceMatcher(None, before, after, autojunk=False).get_opcodes():
+        lines += after[new_start:new_end]
+        if kind == "delete":
+            last = takewhile(lambda line: line.lstrip()[:1] in ("", "#"), reversed(before[start:end]))
+            lines += "".join(reversed(list(last))).lstrip("\n")
+    text = "".join(lines)
+    return text.rstrip("\n") + "\n" if text.strip() else ""
 
 
 HostName = Literal["jupyter-ai", "claude-code", "codex", "cursor", "vscode"]

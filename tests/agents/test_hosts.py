@@ -127,6 +127,76 @@ def test_jupyter_ai_takes_the_nearest_settings_and_jupyters_own_folder_is_none(t
     assert hosts.added("jupyter-ai", inside, "claude", command(LAB), LAB).path.parent.parent == tmp_path
 
 
+def test_jupyter_ai_gets_no_settings_above_its_root_and_its_personas_stay_visible(tmp_path, monkeypatch):
+    root, inside = tmp_path / "project", tmp_path / "project" / "notebooks"
+    inside.mkdir(parents=True)
+    file("jupyter-ai", tmp_path).write_text("{}")
+    monkeypatch.setenv("JUPYTER_RUNTIME_DIR", str(tmp_path))
+
+    def place():
+        return hosts.added("jupyter-ai", inside, "claude", command(LAB), LAB).path.parents[1]
+
+    with monkeypatch.context() as patch:
+        patch.setenv("HOME", str(tmp_path))
+        assert place() == inside
+    (tmp_path / "jpserver-1.json").write_text(json.dumps({"pid": os.getpid(), "root_dir": str(root)}))
+    assert place() == inside
+    (root / ".jupyter" / "personas").mkdir(parents=True)
+    assert place() == root
+
+
+COMMENTED = [
+    ("vscode", '{\n  // our servers\n  "servers": {\n    "files": {"url": "http://127.0.0.1/"}, // Marie\n  },\n}\n'),
+    ("vscode", '/* ours */ {\n\t"servers": {\n\t\t"a": {} // "b": {},\n\t\t/* } */\n\t}\n}'),
+    ("vscode", '{\n  "servers": {\n    // none yet\n  }\n}\n'),
+    ("jupyter-ai", '{\n "mcp_servers": [\n  {"name": "é"} // ours\n ]\n}\n'),
+    ("codex", '# ours\n[mcp_servers.files] # Marie\ncommand = "files"\n\n# ask first\n[sandbox]\nnetwork = false\n'),
+    ("codex", 'model = "o" # mine\n'),
+    ("codex", 'mcp_servers = {files = {command = "files"}} # mine\n'),
+]
+
+
+@pytest.mark.parametrize(("bom", "line_end"), [("", "\n"), ("\ufeff", "\r\n")])
+@pytest.mark.parametrize(("host", "text"), COMMENTED)
+def test_a_withdrawal_leaves_the_file_as_it_was_before_the_invitation(host, text, bom, line_end, tmp_path):
+    path, before = file(host, tmp_path), (bom + text.replace("\n", line_end)).encode()
+    path.write_bytes(before)
+    hosts.added(host, tmp_path, "claude", [*command(LAB), "/data/🧪"], LAB).write()
+    invited = path.read_bytes().decode()
+    assert hosts.HOSTS[host].listed(invited.removeprefix(bom))["hexdag-claude"][-1] == "/data/🧪"
+    assert invited.count("\n") == invited.count(line_end)
+    hosts.removed(host, tmp_path, "claude", LAB).write()
+    assert path.read_bytes() == before
+
+
+def test_a_second_invitation_keeps_the_users_own_keys(host, tmp_path):
+    hosts.added(host, tmp_path, "claude", command(LAB), LAB).write()
+    path, own = file(host, tmp_path), "# slow\ntimeout = 600\n" if host == "codex" else '// slow\n"timeout": 600,\n'
+    word = "command =" if host == "codex" else '"command"'
+    path.write_text(edited := path.read_text().replace(word, own + word))
+    again = hosts.added(host, tmp_path, "claude", ["python3", *command(LAB)[1:]], LAB)
+    assert again.after == edited.replace('"python"', '"python3"')
+
+
+@pytest.mark.parametrize("last", [False, True])
+def test_a_withdrawal_takes_along_what_codex_has_stored_for_the_server(last, tmp_path):
+    hosts.added("codex", tmp_path, "claude", command(LAB), LAB).write()
+    path, rest = file("codex", tmp_path), "# ask Marie first\n[sandbox]\nnetwork = false\n"
+    allowed = '[mcp_servers."hexdag-claude".tools.edit]\napproval_mode = "approve"\n'
+    path.write_text("\n".join([path.read_text(), *((rest, allowed) if last else (allowed, rest))]))
+    assert hosts.removed("codex", tmp_path, "claude", LAB).after == rest
+
+
+def test_codex_is_told_to_pass_on_the_variables_for_stores_but_not_their_values(tmp_path, monkeypatch):
+    monkeypatch.setattr(os, "environ", {"AWS_PROFILE": "sales", "SSL_CERT_FILE": "/ca.pem", "EDITOR": "vi"})
+    hosts.added("codex", tmp_path, "claude", command(LAB), LAB).write()
+    path = file("codex", tmp_path)
+    path.write_text(path.read_text().replace('"AWS_PROFILE"', '"MINE"'))
+    after = hosts.added("codex", tmp_path, "claude", command(LAB), LAB).after
+    assert tomllib.loads(after)["mcp_servers"]["hexdag-claude"]["env_vars"] == ["MINE", "SSL_CERT_FILE", "AWS_PROFILE"]
+    assert "ca.pem" not in after
+
+
 def skills_in(folder):
     return sorted(path.relative_to(folder).parts[0] for path in folder.glob("*/skills/hexdag-study/SKILL.md"))
 
