@@ -5,10 +5,13 @@ from __future__ import annotations
 import os
 import select
 import sys
-import termios
 import time
+from contextlib import suppress
 from types import TracebackType
 from typing import Any
+
+with suppress(ImportError):  # on Windows, the commands must get far enough to name WSL
+    import termios
 
 
 class Keyboard:

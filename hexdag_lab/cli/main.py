@@ -10,6 +10,7 @@ import threading
 from collections.abc import Sequence
 
 from ..core.base.errors import HexdagError, RunFailed
+from ..runtime.process_ids import check_system
 from .commands import (
     audit,
     decisions,
@@ -50,8 +51,10 @@ def _execute(options: argparse.Namespace) -> int:
     if threading.current_thread() is threading.main_thread():  # clean up after `kill` as after Ctrl-C
         signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
+        check_system()
         code: int = options.command(options)
-        sys.stdout.flush()
+        if not sys.stdout.closed:  # release 1 of `mcp` closes it
+            sys.stdout.flush()
     except RunFailed as error:
         print(f"hexdag-lab: {error}", file=sys.stderr)
         return 1

@@ -41,6 +41,7 @@ from ..runtime.journal.agent_keys import Keys
 from ..runtime.journal.journal import drafts_of
 from ..runtime.leader.store_retry import Asked
 from ..runtime.pools import checked_regions
+from ..runtime.process_ids import check_system
 from ..runtime.publish.feed import Feed
 from . import runs
 from .agent_bench import bench_of
@@ -153,6 +154,7 @@ class Lab:
         previews: bool = True,
         capabilities: Iterable[str] = (),
     ) -> None:
+        check_system()
         offers = tuple(sorted([capabilities] if isinstance(capabilities, str) else capabilities))
         how: dict[str, Any] = {"region": region, "grouping": grouping, "capabilities": offers}
         given: dict[str, Any] = {"pool": pool, "blobs": blobs, "workers": workers, "threads": threads}

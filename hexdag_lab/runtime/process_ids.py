@@ -4,19 +4,30 @@ from __future__ import annotations
 
 import os
 import socket
+import sys
 from pathlib import Path
+
+from ..core.base.errors import HexdagError
+
+_BOOT = "boot"
+
+
+def check_system() -> None:
+    """Raise `HexdagError` on Windows, which lacks the signals and process groups that a lab needs."""
+    if sys.platform == "win32":
+        raise HexdagError("Windows is not supported; install hexdag-lab inside WSL (`wsl --install`)")
 
 
 def owner_id() -> str:
     """The identity of this process: "host:pid:starttime:pidspace"; a lease may add ":label"."""
     pid = os.getpid()
-    return f"{socket.gethostname()}:{pid}:{_started(pid) or 0}:{_pid_space()}"
+    return f"{socket.gethostname()}:{pid}:{_start_of(pid) or 0}:{_space()}"
 
 
 def process_gone(owner: str) -> bool:
     """Whether an owner was a process of this host that has ended; False if that is unknown."""
     host, pid, started, space, *_ = (*owner.split(":"), "", "", "", "")
-    if space == "0" or space != _pid_space() or host != socket.gethostname():
+    if space == "0" or space != _space() or host != socket.gethostname():
         return False  # another host, or a container with its own process ids; cannot be known
     if not pid.isdecimal() or len(pid) > 10:
         return False
@@ -26,14 +37,37 @@ def process_gone(owner: str) -> bool:
         return True
     except (PermissionError, OverflowError):
         pass  # the process exists, but belongs to another user
-    now = _started(int(pid))
-    return now is not None and now != started
+    if space.startswith(_BOOT):  # a start time that differs proves nothing there: it moves when the clock is set
+        return _start_of(int(pid)) == "ended"
+    return _started(int(pid)) not in (None, started)
 
 
 def process_alive(owner: str) -> bool:
     """Whether an owner is a process of this host that still runs; False if that is unknown."""
     host, pid, started, space, *_ = (*owner.split(":"), "", "", "", "")
-    return host == socket.gethostname() and space == _pid_space() and pid.isdecimal() and _started(int(pid)) == started
+    return host == socket.gethostname() and space == _space() and pid.isdecimal() and _start_of(int(pid)) == started
+
+
+def _space() -> str:
+    """What tells this host's process ids from those of a container, or of another host with the same name."""
+    if (space := _pid_space()) != "0":
+        return space
+    import psutil
+
+    return f"{_BOOT}{psutil.boot_time():.0f}"
+
+
+def _start_of(pid: int) -> str | None:
+    """As `_started`, also on a system without /proc, such as macOS."""
+    if _pid_space() != "0":
+        return _started(pid)
+    import psutil
+
+    try:
+        process = psutil.Process(pid)
+        return "ended" if process.status() == psutil.STATUS_ZOMBIE else f"{process.create_time():.2f}"
+    except (psutil.Error, OverflowError):
+        return None
 
 
 def _started(pid: int) -> str | None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import os
 import sqlite3
+import sys
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
@@ -43,7 +44,8 @@ ADVICE = (
 class SqliteStore:
     """A store in one file. A relative path is resolved immediately; `open` creates missing directories."""
 
-    durability: Durability = Durability(crash=True, power=True, failover=False)
+    # On macOS, fsync leaves data in the drive's cache.
+    durability: Durability = Durability(crash=True, power=sys.platform != "darwin", failover=False)
     limits: Limits = Limits(LARGEST)
 
     def __init__(self, path: str | os.PathLike[str]) -> None:

@@ -1,8 +1,8 @@
 """The SQLite file of a `SqliteStore`: its schema, and every read and write. Only one thread uses it.
 
 A commit is one `BEGIN IMMEDIATE` transaction in WAL mode with synchronous=FULL. It costs about one fsync, and saved
-data survives a crash and a power cut. WAL needs shared memory, so the file must be on a local disk, and cannot be
-shared by several hosts.
+data survives a crash, and on Linux a power cut. WAL needs shared memory, so the file must be on a local disk,
+and cannot be shared by several hosts.
 """
 
 from __future__ import annotations
