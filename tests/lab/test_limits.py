@@ -65,6 +65,13 @@ def test_the_items_of_inner_lists_count(monkeypatch):
         hx.NodeSpec("load", load, params={"text": {"rows": [[1, 2], [3, 4, 5]]}})
 
 
+@pytest.mark.parametrize("value", [["12345678"], [("1234",), {b"5678"}], {"a": {"b": "123456"}}, {"12345678": 1}])
+def test_the_texts_inside_a_parameter_count(value, monkeypatch):
+    monkeypatch.setattr(limits, "MOST_PARAM", 7)
+    with pytest.raises(hx.DagError, match="a length of at least 8; the limit is 7"):
+        hx.NodeSpec("load", load, params={"text": value})
+
+
 def test_a_run_that_was_stored_before_there_was_a_limit_opens(url, monkeypatch):
     with hx.Lab(pool="inline", store=url) as lab:
         lab.start(hx.Dag.of(hx.NodeSpec("load", load, params={"text": "x" * 8})), run_id="old").wait(10)

@@ -236,6 +236,16 @@ def test_a_newer_format_says_so(home: Path, tmp_path: Path) -> None:
     assert "it has format 7, and this hexdag_lab reads up to 1; upgrade hexdag-lab" in refusal(other(tmp_path), file)
 
 
+@pytest.mark.parametrize(
+    ("limit", "words"), [("MOST_JOURNALS", "its journals have"), ("MOST_BLOB", "of its blobs has")]
+)
+def test_a_file_beyond_a_limit_is_refused(home, tmp_path, monkeypatch, limit, words):
+    monkeypatch.setattr(export_import, limit, 100)
+    said = refusal(other(tmp_path), home / "r.hexdag")
+    assert words in said
+    assert "the limit is 100" in said
+
+
 def test_a_file_of_something_else_or_none_says_so(tmp_path: Path) -> None:
     text = tmp_path / "letter.txt"
     text.write_text("Dear Marie")

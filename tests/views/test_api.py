@@ -217,6 +217,28 @@ def test_a_request_that_is_too_large_or_too_deep_is_refused(lab: hx.Lab, route: 
     assert large.json()["error"] == "the request has 33,554,433 bytes; the limit is 33,554,432"
 
 
+@pytest.mark.parametrize("with_length", [True, False])
+def test_a_request_beyond_tornados_own_limit_gets_a_413_and_casts_no_vote(
+    lab: hx.Lab, run: hx.Run, with_length: bool
+) -> None:
+    proposal = proposed(run)
+    parts = [json.dumps({"proposal": proposal.id, "choice": "approve"}).encode(), *[b" " * 2**20] * 101]
+
+    async def chunks():
+        for part in parts:
+            yield part
+
+    (answer,) = answers(lab, ("dana", "vote", b"".join(parts) if with_length else chunks()))
+    assert (answer.status_code, proposal.state) == (413, "OPEN")
+    assert answer.json()["error"].endswith("the limit is 33,554,432")
+
+
+def test_a_ballot_without_a_valid_token_is_not_read(lab: hx.Lab, run: hx.Run) -> None:
+    proposal = proposed(run)
+    (answer,) = answers(lab, ("nobody", "vote", json.dumps({"proposal": proposal.id, "choice": "approve"})))
+    assert (answer.status_code, proposal.state) == (401, "OPEN")
+
+
 def test_the_same_state_has_the_same_tag_and_another_one_has_another() -> None:
     state = {"agent": "dana", "runs": [], "inbox": []}
     assert api.tag_of(state) == api.tag_of(dict(state))

@@ -18,6 +18,8 @@ MOST_SOURCE = 20_000  #: characters of a function that is proposed as text
 MOST_OPEN = 2_000  #: open proposals in a run
 MOST_CHANGE = 128 * 2**20  #: bytes of a change, or of a first graph, in any store; 200,000 nodes take 75 MB
 MOST_FILE = 256 * 2**20  #: bytes of a graph's text, of a draft, and of any other text file
+MOST_JOURNALS = 2 * 2**30  #: bytes of an export without its blobs, unpacked; an import reads them into memory
+MOST_BLOB = 16 * 2**30  #: bytes of one blob in an export, unpacked
 MOST_ANSWER = 64 * 2**10  #: characters of the answer to a question, as JSON
 MOST_BODY = 32 * 2**20  #: bytes of an HTTP request; the longest reason fits, however it is escaped
 MOST_REQUESTS = 6_000  #: HTTP requests of one agent to one route within a minute
@@ -26,6 +28,7 @@ MOST_PROPOSALS = 1_000  #: of one agent in one run, unless its `Caps` say otherw
 MOST_PROPOSED = 200  #: nodes in one proposal of an agent, unless its `Caps` say otherwise
 
 _CONTAINERS = (list, tuple, dict, set, frozenset)
+_TEXTS = (str, bytes, bytearray)
 
 
 class RateLimit:
@@ -62,17 +65,20 @@ def check_params(node: str, params: Mapping[str, Any]) -> None:
 
 
 def _length(value: Any) -> int:
-    """The length of a text, or the items on all levels of a container. Counting stops beyond the limit."""
+    """The length of a text, or the items or the characters on all levels of a container, whichever are more.
+
+    Counting stops beyond the limit."""
     if not isinstance(value, _CONTAINERS):
-        return len(value) if isinstance(value, str | bytes) else 0
-    level, length = [value], 0
+        return len(value) if isinstance(value, _TEXTS) else 0
+    level, items, characters = [value], 0, 0
     for _ in range(MOST_DEPTH):  # a list can contain itself
-        length += sum(map(len, level))
-        if not level or length > MOST_PARAM:
+        items += sum(map(len, level))
+        if not level or max(items, characters) > MOST_PARAM:
             break
-        items = (item for each in level for item in (each.values() if isinstance(each, dict) else each))
-        level = [item for item in items if isinstance(item, _CONTAINERS)]
-    return length
+        inner = [item for each in level for item in ((*each, *each.values()) if isinstance(each, dict) else each)]
+        characters += sum(len(item) for item in inner if isinstance(item, _TEXTS))
+        level = [item for item in inner if isinstance(item, _CONTAINERS)]
+    return max(items, characters)
 
 
 def long_reason(reason: str) -> Refused | None:

@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from ...core.base.errors import Refused, SchemaError, StoreUnavailable
+from ...core.base.limits import MOST_BLOB, MOST_JOURNALS
 from ...core.machine.state import RunState
 from ...core.votes.study import MARK, is_study, parent_of
 from ...ports import Blobs, CommitRefused, Row, Store
@@ -161,7 +162,21 @@ def opened(path: Path) -> Package:
         raise SchemaError(f"{path} is damaged: {error}; {FIX}") from error
 
 
+def _check_sizes(archive: zipfile.ZipFile) -> None:
+    """Refuse a file that would fill the memory, before anything is unpacked."""
+    blobs = [info.file_size for info in archive.infolist() if info.filename.startswith("blobs/")]
+    journals = sum(info.file_size for info in archive.infolist()) - sum(blobs)
+    sizes = (("its journals have", journals, MOST_JOURNALS), ("one of its blobs has", max(blobs, default=0), MOST_BLOB))
+    for what, size, most in sizes:
+        if size > most:
+            raise SchemaError(
+                f"{what} {size:,} bytes when unpacked; the limit is {most:,}; "
+                "check that it is the right file, or copy the store and its blobs instead"
+            )
+
+
 def _checked(archive: zipfile.ZipFile) -> Package:
+    _check_sizes(archive)
     text = archive.read("manifest.json")
     digest = hashlib.sha256(text).hexdigest()
     if archive.read("manifest.sha256") != digest.encode():

@@ -11,12 +11,14 @@ import asyncio
 import hashlib
 import json
 import secrets
+import sys
 import time
 from collections import defaultdict
 from collections.abc import Mapping
 from typing import Any
 
-from tornado.web import RequestHandler
+from tornado.http1connection import HTTP1Connection
+from tornado.web import RequestHandler, stream_request_body
 
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.base.limits import MOST_BODY, MOST_REQUESTS, RateLimit
@@ -38,6 +40,7 @@ def routes(lab: Lab, tokens: Mapping[str, str]) -> list[Any]:
     return [(r"/api/state", _State, given), (r"/api/vote", _Vote, given), (r"/api/answer", _Answer, given)]
 
 
+@stream_request_body  # otherwise Tornado reads a body of any request into memory, or drops the connection
 class _JsonHandler(RequestHandler):
     """Answers in JSON, and only to requests with a valid token."""
 
@@ -45,20 +48,41 @@ class _JsonHandler(RequestHandler):
         self.lab, self.tokens, self.rates = lab, tokens, rates
 
     def prepare(self) -> None:
+        if isinstance(self.request.connection, HTTP1Connection):
+            self.request.connection.set_max_body_size(sys.maxsize)
+        self.body, self.refused = bytearray(), False
         given = self.request.headers.get("Authorization", "").removeprefix("Bearer ").encode()
         found = [agent for token, agent in self.tokens.items() if secrets.compare_digest(token.encode(), given)]
         if not found:
             fix = "send the header Authorization: Bearer TOKEN, with a token from `hexdag-lab serve`"
-            self.refuse(401, "the token is missing or not valid", fix)
+            self._refuse_unread(401, "the token is missing or not valid", fix)
             return
-        self.agent, route, size = found[0], self.request.path, len(self.request.body)
+        self.agent, route, size = found[0], self.request.path, self.request.headers.get("Content-Length", "")
         if wait := self.rates[self.agent, route].admit(time.monotonic()):  # by route: polling cannot block a vote
             self.set_header("Retry-After", wait)
             fix = f"wait {wait} s; /api/state?after=TAG waits for a change in one request"
-            self.refuse(429, f"{self.agent} has sent {MOST_REQUESTS:,} requests to {route} within a minute", fix)
-        elif size > MOST_BODY:
-            fix = "shorten it, and link to the rest"
-            self.refuse(413, f"the request has {size:,} bytes; the limit is {MOST_BODY:,}", fix)
+            text = f"{self.agent} has sent {MOST_REQUESTS:,} requests to {route} within a minute"
+            self._refuse_unread(429, text, fix)
+        elif size.isdecimal() and int(size) > MOST_BODY:
+            self._too_large(f"{int(size):,}")
+
+    def data_received(self, chunk: bytes) -> None:
+        if not self.refused:
+            self.body += chunk
+            if len(self.body) > MOST_BODY:  # it is sent in chunks, without a length
+                self._too_large(f"at least {len(self.body):,}")
+
+    def _too_large(self, size: str) -> None:
+        text = f"the request has {size} bytes; the limit is {MOST_BODY:,}"
+        self._refuse_unread(413, text, "shorten it, and link to the rest")
+
+    def _refuse_unread(self, status: int, error: str, fix: str) -> None:
+        """Answer at once, and discard the rest of the body. A client that is cut off would not read the answer."""
+        self.refused = True
+        setattr(self, str(self.request.method).lower(), lambda: None)  # Tornado calls it when the body has ended
+        self.set_header("Connection", "close")
+        self.refuse(status, error, fix)
+        self.flush()
 
     def check_xsrf_cookie(self) -> None:
         """Not needed: the token identifies the user, not a cookie."""
@@ -66,7 +90,8 @@ class _JsonHandler(RequestHandler):
     def tell(self, **data: Any) -> None:
         self.set_header("Content-Type", "application/json; charset=utf-8")
         self.set_header("Cache-Control", "no-store")
-        self.finish(json.dumps(data, ensure_ascii=False))
+        self.write(text := json.dumps(data, ensure_ascii=False).encode())
+        self.set_header("Content-Length", len(text))
 
     def refuse(self, status: int, error: str, fix: str = "") -> None:
         self.set_status(status)
@@ -101,7 +126,7 @@ class _Vote(_JsonHandler):
         takes   `proposal`, `choice`, `reason`, `seen`, `renew`
         gives   `state`, `tally`"""
         try:
-            asked = json.loads(self.request.body)
+            asked = json.loads(self.body)
             words = {key: asked[key] for key in ("proposal", "choice")}
             words |= {key: asked.get(key, "") for key in ("reason", "seen")}
             if not all(isinstance(word, str) for word in words.values()):
@@ -139,7 +164,7 @@ class _Answer(_JsonHandler):
         takes   `question`, `value`, `seen`
         gives   `state`"""
         try:
-            asked = json.loads(self.request.body)
+            asked = json.loads(self.body)
             question, value, seen = asked["question"], asked["value"], asked.get("seen", 0)
             if not isinstance(question, str) or type(seen) is not int:
                 raise TypeError("question must be a string, and seen a whole number")
