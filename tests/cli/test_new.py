@@ -8,6 +8,7 @@ import sys
 
 import pytest
 
+from hexdag_lab.cli.template.pipeline import load
 from tests.cli.conftest import Shell, shell, until
 
 __all__ = ["shell"]  # the fixture
@@ -72,3 +73,34 @@ def test_its_notebook_runs_to_the_end_once_its_owner_approves_elsewhere(shell: S
         notebook.kill()
         notebook.wait()
     assert "'count': 239" in (shell.home / "notebook.ipynb").read_text()
+
+
+@pytest.mark.parametrize(
+    "saved",
+    [
+        b"hour;value\r\n0;19,74\r\n1;-2\r\n;\r\n",
+        b"\xef\xbb\xbfValue,hour\n19.74,0\n-2,1\n\n",
+        b'"hour"\t"value"\n"0"\t"19.74"\n"1"\t"-2"',
+        b"Gr\xf6\xdfe, value\r0, 1.974E+01\r1, -2\r",
+    ],
+)
+def test_its_load_reads_a_file_as_spreadsheets_save_it(saved, tmp_path):
+    (tmp_path / "m.csv").write_bytes(saved)
+    assert load(str(tmp_path / "m.csv")) == [19.74, -2]
+
+
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        ("hour,value\n0,19,74", "line 2"),
+        ('hour,value\n0,1\n1,"1,974"', "line 3"),
+        ("hour;value\n0;1.974", "a value like 19,74"),
+        ("hour,value\n0,", "line 2"),
+        ("0,19.74", "no column 'value'"),
+        ("", "no column 'value'"),
+    ],
+)
+def test_its_load_refuses_what_it_could_misread(text, words, tmp_path):
+    (tmp_path / "m.csv").write_text(text)
+    with pytest.raises(ValueError, match=words):
+        load(str(tmp_path / "m.csv"))

@@ -190,6 +190,22 @@ def test_a_change_is_shown_and_proposed_only_when_that_is_said(notebook: Noteboo
     assert (notebook.names["p"].state, notebook.names["p"].reason) == ("APPLIED", "the tail is long")
 
 
+@pytest.mark.parametrize(
+    ("line", "by", "reason"),
+    [
+        ("--yes the tail isn't short, and isn't long", "dana", "the tail isn't short, and isn't long"),
+        ("--yes -5% or -x, not --by scout yet", "dana", "-5% or -x, not --by scout yet"),
+        ('--by=scout --yes 3" of C:\\rain #2', "scout", '3" of C:\\rain #2'),
+        ("'more trees' --by 'scout' --yes", "scout", "more trees"),
+    ],
+)
+def test_a_reason_is_any_words(notebook: Notebook, line: str, by: str, reason: str) -> None:
+    run = notebook.started()
+    notebook.run("lab.add_agent(hx.Agent('scout', role='executor'))")
+    notebook.run(f"%%propose {line}\nchange.add_node(hx.NodeSpec('more', load))")
+    assert [(p.by, p.reason) for p in run.proposals.values()] == [(by, reason)]
+
+
 def test_with_yes_it_is_proposed_at_once(notebook: Notebook) -> None:
     run = notebook.started()
     notebook.run("lab.add_agent(hx.Agent('scout', role='executor'))")

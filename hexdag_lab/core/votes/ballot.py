@@ -91,8 +91,8 @@ def choice_of(value: object) -> Choice:
     """The choice for a bool or a word; ValueError for anything else."""
     if isinstance(value, bool):
         return Choice.APPROVE if value else Choice.REJECT
-    if isinstance(value, str) and value in CHOICES:
-        return Choice(value)
+    if isinstance(word := plain_word(value), str) and word in CHOICES:
+        return Choice(word)
     raise ValueError(f"a vote must be one of {', '.join(CHOICES)}, not {value!r}")
 
 

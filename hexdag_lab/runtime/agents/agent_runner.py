@@ -31,7 +31,7 @@ from ...core.machine.messages import Message
 from ...core.machine.proposals.proposals import REST
 from ...core.machine.state import RunState
 from ...core.votes.agent import Seat
-from ...core.votes.ballot import Ballot, Choice, ceiling, choice_of, plain_word
+from ...core.votes.ballot import Ballot, Choice, ceiling, choice_of
 from ...core.votes.calls import Call
 from ...core.votes.proposal import Proposal, ProposalState, Request
 from ...ports import StoreAway
@@ -391,7 +391,7 @@ def _text(error: Exception) -> str:
 
 def _cast(ballot: Ballot, proposal: str, agent: str) -> ms.CastBallot:
     """The message for the ballot that an agent's function has returned. Raises an error if the lab would refuse it."""
-    choice = choice_of(plain_word(builtin(ballot.choice)))  # agents pass on the answers of models
+    choice = choice_of(builtin(ballot.choice))
     reason = encodable(str(ballot.reason))
     if (refused := long_reason(reason)) is not None:
         raise refused

@@ -107,7 +107,7 @@ class Magics:
             change = self._made(run, cell)
         if change is None:
             return None
-        self._names()[CHANGE] = change = change.because(" ".join(asked.reason)) if asked.reason else change
+        self._names()[CHANGE] = change = change.because(asked.reason) if asked.reason else change
         return _asked(run, change, asked.by, asked.yes)
 
     def _made(self, run: Run, cell: str) -> Changeset | None:
@@ -234,6 +234,11 @@ def _why(lab: Lab, name: str) -> Iterator[str]:
 # -- %%propose
 
 _LAST = "_hexdag_change"
+_OPTION = r"""--(?:by?|r(?:un?)?|a(?:sk?)?)[\s=]+(?:"[^"]*"|'[^']*'|[^\s"']+)|--y(?:es?)?"""
+#: Options stand before or after the reason, which is taken as it is. An unknown option at the start is an error.
+_OPTIONS_AND_REASON = re.compile(
+    rf"(?P<before>(?:(?:{_OPTION}|--[\w-]+)(?:\s+|$))*)(?P<reason>.*?)(?P<after>(?:\s+(?:{_OPTION}))*)", re.DOTALL
+)
 
 
 def _proposal_of(line: str) -> Any:
@@ -242,8 +247,12 @@ def _proposal_of(line: str) -> Any:
     parser.add_argument("--run", default=None)
     parser.add_argument("--ask", default=None)
     parser.add_argument("--yes", action="store_true")
-    parser.add_argument("reason", nargs="*")
-    return parser.parse_args(shlex.split(line))
+    parts = _OPTIONS_AND_REASON.fullmatch(line.strip())
+    assert parts is not None  # the reason matches any text
+    asked = parser.parse_args(shlex.split(f"{parts['before']} {parts['after']}"))
+    quoted = re.fullmatch(r""""([^"]*)"|'([^']*)'""", parts["reason"])
+    asked.reason = (quoted[1] or quoted[2]) if quoted else parts["reason"]
+    return asked
 
 
 class _Words(argparse.ArgumentParser):

@@ -113,6 +113,13 @@ class TestAValue:
             assert read(text) == dag
 
 
+@pytest.mark.parametrize("member", [Bare.A, Rights.READ | Rights.WRITE, Level.HIGH])
+def test_a_member_of_any_enum_arrives_from_a_graph_file(member):
+    dag = hx.Dag.of(hx.NodeSpec("x", step, params={"v": member}))
+    for text, read in ((dag.to_json(), hx.Dag.from_json), (dag.to_yaml(), hx.Dag.from_yaml)):
+        assert read(text, hx.Catalog(step)).nodes["x"].params["v"] is member
+
+
 def test_objects_are_those_of_the_classes_that_the_function_knows():
     def is_known(settings, mode):
         return isinstance(settings, Settings) and mode is Mode.FAST

@@ -49,6 +49,7 @@ CHANGE = Changeset.on(DAG).add_node(spec("b"))
     [
         (True, Choice.APPROVE), (False, Choice.REJECT), ("approve", Choice.APPROVE), ("reject", Choice.REJECT),
         ("abstain", Choice.ABSTAIN), ("request_changes", Choice.REQUEST_CHANGES), (Choice.REJECT, Choice.REJECT),
+        ("Approve", Choice.APPROVE), ("reject\n", Choice.REJECT), ("Request changes", Choice.REQUEST_CHANGES),
     ],
 )  # fmt: skip
 def test_a_vote_is_a_bool_or_a_word(said: object, choice: Choice) -> None:

@@ -201,7 +201,7 @@ class _Fit:
         scope = ChainMap(cells_of(inner) if isinstance(inner, FunctionType) else {}, getattr(inner, "__globals__", {}))
         first, *rest = value.name.split(".")
         found = known.get(value.name) or reduce(lambda found, part: getattr(found, part, None), rest, scope.get(first))
-        if not (isinstance(found, type) and is_value(found)):
+        if not (isinstance(found, type) and (issubclass(found, Enum) or is_value(found))):
             raise SchemaError(f"cannot find the class of {value!r}; annotate the parameter with it")
         return found
 
