@@ -6,6 +6,7 @@ Because of this file's name, warnings skip its frames like those of importlib, a
 
 from __future__ import annotations
 
+import gc
 import sys
 import time
 from collections.abc import Callable
@@ -14,6 +15,8 @@ from functools import cache
 from typing import Any
 
 from .ship import is_own
+
+YOUNG = 100_000  #: objects between two garbage collections during an import, which makes many and little garbage
 
 
 class ImportClock:
@@ -63,13 +66,19 @@ def _is_users(name: str) -> bool:
 
 @cache
 def install() -> None:
-    """Let the clocks of this process run. Only for processes that belong to the lab."""
+    """Let the clocks of this process run, and make its imports quicker. Only for processes that belong to the lab."""
     bootstrap: Any = sys.modules["_frozen_importlib"]
     load: Any = getattr(bootstrap, "_find_and_load", None)
 
     def find_and_load(name: str, *arguments: Any) -> Any:
-        running = clock.get()
-        return load(name, *arguments) if running is None else running._time(name, load, arguments)
+        running, young = clock.get(), gc.get_threshold()[0]
+        if raises := 0 < young < YOUNG:
+            gc.set_threshold(YOUNG)
+        try:
+            return load(name, *arguments) if running is None else running._time(name, load, arguments)
+        finally:
+            if raises and gc.get_threshold()[0] == YOUNG:  # unless the module has set its own
+                gc.set_threshold(young)
 
     if load is not None:
         bootstrap._find_and_load = find_and_load

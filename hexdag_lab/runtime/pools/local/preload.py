@@ -6,7 +6,6 @@ under way, unless that hangs, and no other import begins until the worker is idl
 
 from __future__ import annotations
 
-import gc
 import os
 import pickle
 import sys
@@ -96,9 +95,6 @@ class Preloader:
             set_environment({key: value for key, value in variables.items() if key not in _DISPLAYS})
             for descriptor in self._outputs:
                 undo.enter_context(_into_log(descriptor))
-            if gc.isenabled():  # an import makes many objects and little garbage
-                gc.disable()
-                undo.callback(gc.enable)
             self._importing = undo.pop_all()
         return True
 

@@ -159,6 +159,8 @@ def _settings(directory: str) -> None:
             "distributed.comm.timeouts.connect": "10s",
             "distributed.worker.memory.spill": False,
             "distributed.worker.profile.enabled": False,  # only for the Dask dashboard, which is off
+            "distributed.scheduler.http.routes": [],  # nobody asks for these pages, and they are slow to import
+            "distributed.worker.http.routes": [],
             "distributed.admin.tick.interval": "500ms",  # checks for a blocked loop; 20 ms would wake idle processes
         }
     )
