@@ -92,7 +92,7 @@ def test_a_result_that_nobody_uses_goes(monkeypatch):
 def test_the_limit_of_a_container_counts_without_its_cached_files(tmp_path, monkeypatch):
     for name, text in {"max": "1000\n", "current": "950\n", "stat": "active_file 40\ninactive_file 60\n"}.items():
         (tmp_path / f"memory.{name}").write_text(text)
-    monkeypatch.setattr(recent, "_CGROUP", tmp_path)
+    monkeypatch.setattr(recent, "control_groups", lambda: [str(tmp_path)])
     monkeypatch.setattr("psutil.virtual_memory", lambda: type("Memory", (), {"available": 8000, "total": 8000}))
     assert recent.headroom() == -100
     (tmp_path / "memory.max").write_text("max\n")

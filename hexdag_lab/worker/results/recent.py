@@ -10,11 +10,10 @@ import threading
 import time
 from collections import OrderedDict
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass
-from pathlib import Path
 
 from ...core.runs.value import Kept
+from ..system_memory import Memory, control_groups
 from .original import Original
 
 SHARE = 1 / 8  #: of a worker's memory that they may take
@@ -23,21 +22,11 @@ SMALLEST = 2**20  #: bytes; smaller results are fetched fast enough
 MOST = 64  #: results; each holds a file descriptor
 IDLE_SECONDS = 3600.0  #: after which an unused one is dropped
 POLL_INTERVAL = 0.1  #: seconds between two looks at the free memory
-_CGROUP = Path("/sys/fs/cgroup")
 
 
 def headroom() -> float:
     """Return the free bytes beyond the reserve, on this machine or in its container. Negative if memory is short."""
-    import psutil
-
-    machine = psutil.virtual_memory()
-    room: float = machine.available - RESERVE * machine.total
-    with suppress(OSError, ValueError, LookupError):  # no container, or its limit is "max"
-        limit, used = (int((_CGROUP / f"memory.{name}").read_bytes()) for name in ("max", "current"))
-        stat = dict(map(bytes.split, (_CGROUP / "memory.stat").read_bytes().splitlines()))
-        used -= int(stat[b"inactive_file"]) + int(stat[b"active_file"])
-        room = min(room, limit - used - RESERVE * limit)
-    return room
+    return min(room.free - RESERVE * room.limit for room in Memory(control_groups()).rooms())
 
 
 @dataclass(slots=True)

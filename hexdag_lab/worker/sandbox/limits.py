@@ -11,6 +11,7 @@ from typing import Literal
 import psutil
 
 from ...core.runs.sandbox import GB
+from ..system_memory import Memory, control_groups
 
 MOST_PROCESSES, MOST_THREADS = 64, 4096
 MOST_FILE, MOST_DISK, MOST_FILES = 2 * GB, 4 * GB, 100_000  #: bytes of one file and of all, and their number
@@ -23,11 +24,7 @@ Limit = Literal["time", "memory", "processes", "disk", "result", "printed"]
 
 def default_memory() -> int:
     """Return the bytes that an attempt may use if its sandbox does not say: half of the machine's memory."""
-    total: int = psutil.virtual_memory().total
-    for file in ("memory.max", "memory/memory.limit_in_bytes"):  # a container may have less
-        with suppress(OSError, ValueError):
-            total = min(total, int(Path("/sys/fs/cgroup", file).read_text("ascii")))
-    return total // 2
+    return min(room.limit for room in Memory(control_groups()).rooms()) // 2  # a container may have less
 
 
 class GroupUsage:

@@ -20,10 +20,10 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from ....worker.dask.resources import offered
+from ....worker.system_memory import control_groups
 from ....worker.thread_limits import cores
 from ...temporary_folders import owned, remove_folder
 from .libraries import LibraryList
-from .memory import control_groups
 from .printed_output import Echo
 from .processes import Child, Processes
 

@@ -20,8 +20,8 @@ from pathlib import Path
 
 from ....worker.surroundings.process import set_environment
 from ....worker.surroundings.settings import BACKEND
+from ....worker.system_memory import Memory
 from .libraries import FILE, Wanted
-from .memory import Memory
 from .processes import Child
 
 INTERVAL = 0.2  #: seconds between two looks for more libraries, and for which a worker must have been idle

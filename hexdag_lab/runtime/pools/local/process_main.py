@@ -28,9 +28,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from ....worker.system_memory import Memory, be_killed_first
 from ...interpreter_tuning import garbage
 from ...temporary_folders import remove_folder
-from .memory import Memory, be_killed_first
 
 PARENT_POLL_INTERVAL = 1.0  #: seconds between two checks for the parent
 

@@ -7,10 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from functools import cache
 from pathlib import Path
 from typing import NamedTuple
-
-import psutil
 
 _LIMIT_AND_USE = (("memory.max", "memory.current"), ("memory.limit_in_bytes", "memory.usage_in_bytes"))  # v2, v1
 _CACHES = (("total_active_file", "total_inactive_file"), ("active_file", "inactive_file", "slab_reclaimable"))  # v1, v2
@@ -24,6 +23,7 @@ class Room(NamedTuple):
     limit: int
 
 
+@cache
 def control_groups() -> list[str]:
     """Return the folders of this process's control group for memory and of those above it, the nearest first."""
     with suppress(OSError):
@@ -43,15 +43,19 @@ class Memory:
 
     def room(self) -> Room:
         """Return the room under the tightest limit. Free swap counts."""
-        machine = psutil.virtual_memory()
-        tightest = min([Room(machine.available, machine.total), *self._rooms_of_groups(machine.total)])
+        tightest = min(self.rooms())
         return tightest._replace(free=tightest.free + _numbers(Path("/proc/meminfo")).get("SwapFree:", 0) * 1024)
 
-    def _rooms_of_groups(self, total: int) -> Iterator[Room]:
+    def rooms(self) -> Iterator[Room]:
+        """Yield the room under each limit, without swap."""
+        import psutil
+
+        machine = psutil.virtual_memory()
+        yield Room(machine.available, machine.total)
         for group in self._groups:
             for limit_file, use_file in _LIMIT_AND_USE:
                 with suppress(OSError, ValueError):  # the other version, or "max"
-                    if (limit := int((group / limit_file).read_bytes())) < total:
+                    if (limit := int((group / limit_file).read_bytes())) < machine.total:
                         used, stat = int((group / use_file).read_bytes()), _numbers(group / "memory.stat")
                         caches = max(sum(stat.get(name, 0) for name in names) for names in _CACHES)
                         yield Room(limit - used + caches, limit)
