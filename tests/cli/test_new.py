@@ -78,6 +78,7 @@ def test_its_notebook_runs_to_the_end_once_its_owner_approves_elsewhere(shell: S
 @pytest.mark.parametrize(
     "saved",
     [
+        b"hour;value\n0;19.74\n1;-2",
         b"hour;value\r\n0;19,74\r\n1;-2\r\n;\r\n",
         b"\xef\xbb\xbfValue,hour\n19.74,0\n-2,1\n\n",
         b'"hour"\t"value"\n"0"\t"19.74"\n"1"\t"-2"',
@@ -94,7 +95,8 @@ def test_its_load_reads_a_file_as_spreadsheets_save_it(saved, tmp_path):
     [
         ("hour,value\n0,19,74", "line 2"),
         ('hour,value\n0,1\n1,"1,974"', "line 3"),
-        ("hour;value\n0;1.974", "a value like 19,74"),
+        ("hour;value\n0;1.974", "without thousands separators"),
+        ("hour,value\n", "no rows"),
         ("hour,value\n0,", "line 2"),
         ("0,19.74", "no column 'value'"),
         ("", "no column 'value'"),

@@ -14,24 +14,30 @@ from pathlib import Path
 
 import hexdag_lab as hx
 
+NUMBER = re.compile(r"[-+]?\d*[.,]?\d+([eE][-+]?\d+)?")
+
 
 @hx.node
 def load(path: str = "measurements.csv") -> list[float]:
-    """The column `value` of a CSV file. With semicolons between columns, numbers have a decimal comma."""
+    """The column `value` of a CSV file. Semicolons and decimal commas are fine."""
     lines = Path(path).read_text("utf-8-sig", errors="replace").splitlines() or [""]
     delimiter = max(",;\t", key=lines[0].count)
     header, *rows = csv.reader(lines, delimiter=delimiter)
     names = [name.strip().lower() for name in header]
     if "value" not in names:
         raise ValueError(f"{path} has no column 'value' in its first line; name it so, and save the file as CSV UTF-8")
-    decimal, values = "," if delimiter == ";" else ".", []
+    thousands = re.compile(r"\d\.\d{3}$" if delimiter == ";" else r"\d,\d{3}$")  # could be 1974 or 1.974
+    values = []
     for number, row in enumerate(rows, start=2):
         if not "".join(row).strip():
             continue
         text = row[names.index("value")].strip() if len(row) == len(names) else ""
-        if not re.fullmatch(rf"[-+]?\d*[{decimal}]?\d+([eE][-+]?\d+)?", text):
-            raise ValueError(f"{path}, line {number}: {row} needs {len(names)} cells and a value like 19{decimal}74")
+        if not NUMBER.fullmatch(text) or thousands.search(text):
+            wanted = f"{len(names)} cells, and a number without thousands separators"
+            raise ValueError(f"{path}, line {number}: {row} must have {wanted}")
         values.append(float(text.replace(",", ".")))
+    if not values:
+        raise ValueError(f"{path} has no rows below its first line")
     return values
 
 
