@@ -135,6 +135,8 @@ class ProposalHandle(ProposalView):
         proposal = state.proposals[self._id]
         if proposal.version is None or proposal.effect is None or proposal.version < 2:
             return None
+        if proposal.version > len(state.versions):  # the event of its version has not arrived yet
+            return None
         return receipt(RunView(state, self._connection.client.reader(self._run_id)), proposal.version)
 
     @property

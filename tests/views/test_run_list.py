@@ -66,6 +66,17 @@ def test_a_proposal_is_marked_only_for_those_who_are_needed(lab: hx.Lab) -> None
     finished(lab, model, evaluate).set_params("model", {"depth": 3}, by="critic")
     assert waits(lab) == [("1 proposal waits for you", "warn")]
     assert waits(lab, "") == [("1 proposal waits for dana", "")]
+    assert RunList(lab, "dana").page(lab.runs())["rows"][0]["word"] == "Waits for a vote"
+
+
+def test_a_proposal_has_no_receipt_until_its_version_has_arrived(lab: hx.Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    run = finished(lab, model, evaluate)
+    p = run.set_params("model", {"depth": 3})
+    p.wait(30)
+    assert p.receipt is not None
+    state = run.feed.state
+    monkeypatch.setattr(type(p), "_state", state._replace(versions=state.versions[:1]))
+    assert p.receipt is None
 
 
 def test_stale_nodes_are_counted_and_marked_among_the_results(lab: hx.Lab) -> None:
