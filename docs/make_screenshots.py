@@ -89,7 +89,7 @@ def shoot(page: Any, address: str) -> None:
     page.get_by_role("searchbox").fill("fit_05")
     page.get_by_role("searchbox").press("Enter")
     page.get_by_role("searchbox").press("Escape")
-    page.get_by_role("button", name="Fit").click()
+    page.get_by_role("button", name="Fit", exact=True).click()
     page.wait_for_timeout(1000)
     page.screenshot(path=IMAGES / "run.png")
     turn(page, "Compare")
