@@ -77,7 +77,7 @@ def diagram(transitions: Mapping[State, frozenset[State]]) -> str:
 
 def errors() -> str:
     """The public errors, each with its fix, as their docstrings have it."""
-    lines = [_row(("error", "kind of", "means", "what to do")), _row(["---"] * 4)]
+    lines = [_row(("error", "base", "meaning", "fix")), _row(["---"] * 4)]
     for kind in _below(HexdagError):
         means, fix = (" ".join(part.split()) for part in inspect.cleandoc(kind.__doc__ or "").split("\n\n")[:2])
         bases = ", ".join(f"`{base.__name__}`" for base in kind.__bases__)

@@ -45,7 +45,7 @@ class HexdagError(Exception):
 
 
 class DagError(HexdagError, ValueError):
-    """The graph or change that was described cannot exist. Raised before anything runs.
+    """The graph or change is invalid. Raised before anything runs.
 
     Change the graph."""
 
@@ -68,37 +68,37 @@ class CycleError(DagError):
 
 
 class UnknownNode(DagError):
-    """A name that is not a node of the graph.
+    """The graph has no node with this name.
 
     Use one of the names that the message lists."""
 
 
 class DuplicateNode(DagError):
-    """A node name that is already taken.
+    """The node name is already taken.
 
-    Give the second node of one function a name of its own: `fit.as_node("fit_5", depth=5)`."""
+    Give the second node its own name: `fit.as_node("fit_5", depth=5)`."""
 
 
 class InvalidName(DagError):
-    """A node name that cannot be used.
+    """The node name is not valid.
 
     Use letters, digits, `_` and `-`; for a lambda write `hx.NodeSpec("name", lambda …)`."""
 
 
 class UnboundParameter(DagError):
-    """A parameter or input that matches nothing, or a required one that has no value.
+    """A parameter or input matches nothing, or a required one has no value.
 
     Add an edge, `params=`, or an entry in `lab.start(dag, inputs={…})`."""
 
 
 class TypeMismatch(DagError):
-    """Two ends of an edge whose types do not fit.
+    """The types at the two ends of an edge do not match.
 
     Change one of the two annotations, or put a node between them."""
 
 
 class SchemaError(DagError):
-    """Data or code that cannot be shipped, stored or read.
+    """Data or code cannot be shipped, stored or read.
 
     Return plain data, arrays or frames; open connections, locks and files inside the function."""
 
@@ -133,13 +133,13 @@ def _rebuild_refused(kind: type[Refused], message: str, rule: str, fix: str) -> 
 
 
 class NotAllowed(Refused):
-    """This agent may not do this: it is a stranger, an observer or the proposer, or its signature is not valid.
+    """The agent is unknown, an observer or the proposer, or its signature is invalid.
 
-    `lab.add_agent(…)`, ask an orchestrator, or use the right key."""
+    Call `lab.add_agent(…)`, ask an orchestrator, or use the right key."""
 
 
 class AlreadyDecided(Refused):
-    """The proposal or the run has ended, or the run rests and has nothing to pause, move or cancel.
+    """The proposal or the run has ended, or a resting run has nothing to pause, move or cancel.
 
     Propose the change again; `run.fork()` continues a finished run as a new one."""
 
@@ -147,23 +147,23 @@ class AlreadyDecided(Refused):
 class StaleBase(Refused):
     """The change is not based on a version of this run.
 
-    Begin it with `hx.Changeset.on(run.dag)`."""
+    Start it with `hx.Changeset.on(run.dag)`."""
 
 
 class FrozenNode(Refused):
-    """The change touches a node that runs or has finished.
+    """The change touches a running or finished node.
 
-    Say in the change what becomes of its work: `running=` or `finished=`."""
+    Choose what happens to its work with `running=` or `finished=`."""
 
 
 class InvalidAnswer(Refused, SchemaError):
-    """An answer that is not what its question asks for.
+    """The answer does not fit its question.
 
     Answer again; the message says what is wrong."""
 
 
 class WouldBlock(Refused):
-    """Waiting here would never end: a person has to decide, and their click needs this thread.
+    """The wait would never end, because it blocks the click of the person who must decide.
 
     End the cell and use `await`, or vote in code."""
 
@@ -171,7 +171,7 @@ class WouldBlock(Refused):
 class RunFailed(HexdagError):
     """A node failed after its last attempt, or the run was cancelled.
 
-    `run.why(node)` says why; `run.reload(fn)` with the corrected function, or `run.retry()`, continues the run.
+    See `run.why(node)`, then continue with `run.reload(fn)` or `run.retry()`.
 
     Attributes:
         results: The result of each finished node.
@@ -192,9 +192,9 @@ class StaleWarning(UserWarning):
 
 
 class NoRetry(HexdagError):
-    """A node raises it to say that another attempt would fail as well: `raise hx.NoRetry(error)`, or with a text.
+    """A node raises `hx.NoRetry(error)`, with an exception or a text, to fail without retries.
 
-    Correct the cause that it names: the node has failed with that error, and its retries are not used."""
+    Fix the error that it names."""
 
     def __init__(self, error: BaseException | str) -> None:
         self.error = error if isinstance(error, BaseException) else None
@@ -202,10 +202,9 @@ class NoRetry(HexdagError):
 
 
 class NotFinished(HexdagError):
-    """The result is not there yet, or was only in the memory of workers and is lost.
+    """The result is not ready, or was lost before it was saved.
 
-    `run.wait()`, which makes lost results again; `@hx.node(durable=True)` stores a result before the node counts as
-    finished."""
+    Call `run.wait()`, which recomputes lost results. `@hx.node(durable=True)` prevents the loss."""
 
 
 class PoolUnavailable(HexdagError):
