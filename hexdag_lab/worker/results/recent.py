@@ -29,6 +29,10 @@ def headroom() -> float:
     return min(room.free - RESERVE * room.limit for room in Memory(control_groups()).rooms())
 
 
+def _key(kept: Kept) -> tuple[str, ...]:
+    return kept.codec, *kept.blobs
+
+
 @dataclass(slots=True)
 class _Entry:
     original: Original
@@ -42,17 +46,17 @@ class Recent:
 
     def __init__(self, limit: float, room: Callable[[], float] = headroom) -> None:
         self._limit, self._room = limit, room
-        self._entries: OrderedDict[tuple[str, ...], _Entry] = OrderedDict()  # by their blobs, the latest last
+        self._entries: OrderedDict[tuple[str, ...], _Entry] = OrderedDict()  # the latest last
         self._lock = threading.Lock()
         self._tended = False
 
     def get(self, kept: Kept) -> Original | None:
         """Return a result if it is here. Use it only through `copy`."""
         with self._lock:
-            entry = self._entries.get(kept.blobs)
+            entry = self._entries.get(_key(kept))
             if entry is None:
                 return None
-            self._entries.move_to_end(kept.blobs)
+            self._entries.move_to_end(_key(kept))
             entry.used = time.monotonic()
             return entry.original
 
@@ -62,8 +66,8 @@ class Recent:
         if not kept.blobs or not SMALLEST <= size <= self._limit or self._room() < 0:
             return False
         with self._lock:
-            self._entries.setdefault(kept.blobs, _Entry(original, size, time.monotonic()))
-            self._entries.move_to_end(kept.blobs)
+            self._entries.setdefault(_key(kept), _Entry(original, size, time.monotonic()))
+            self._entries.move_to_end(_key(kept))
             while len(self._entries) > MOST or sum(entry.size for entry in self._entries.values()) > self._limit:
                 self._entries.popitem(last=False)
             if not self._tended:

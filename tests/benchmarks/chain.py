@@ -1,16 +1,13 @@
-"""A chain of large arrays, or frames, that stay in a worker's memory, beside raw Dask: time and peak memory.
-
-    python -m tests.benchmarks.frames [MiB each] [how many] [rounds] [--write]
+"""A chain of large arrays, or frames, that stay in a worker's memory, beside raw Dask. `real_data` publishes the rows.
 
 Each node makes a new one of the one before, and the node in the middle fails once, after its work. Ours is
 `durable=False`; raw Dask is one graph with every node a future, since a run can be asked for each of its results. One
 worker, so that nothing is copied between processes; a cluster for each chain, all kinds in turns, medians. Memory is
-the most that the worker's process had over what it has when idle. `--write` puts the table into docs/benchmarks.md.
+the most that the worker's process had over what it has when idle.
 """
 
 from __future__ import annotations
 
-import argparse
 import os
 import statistics
 import tempfile
@@ -27,10 +24,9 @@ import psutil
 from distributed import Client
 
 import hexdag_lab as hx
-from tests.benchmarks.page import machine, publish
+from tests.benchmarks.cores import Row
 
 COLUMNS = 8
-TARGET = "at most 1.25 in time, 1.30 in memory"
 
 
 def array(size: int) -> Any:
@@ -127,38 +123,15 @@ def measured(way: Callable[..., float], first: Callable[[int], Any], size: int, 
             return found
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("mib", type=int, nargs="?", default=1024, help="MiB of an array or frame")
-    parser.add_argument("count", type=int, nargs="?", default=6, help="how many, all in memory at the end")
-    parser.add_argument("rounds", type=int, nargs="?", default=3)
-    parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
-    options = parser.parse_args()
-    before = os.getloadavg()[0]
+def rows(rounds: int, size: int = 2**30, count: int = 6) -> list[Row]:
+    """Measure a row for arrays and one for frames."""
     found: dict[Any, list[tuple[float, int]]] = {way: [] for way in product((array, frame), (raw, ours))}
-    for number in range(options.rounds):
+    for number in range(rounds):
         for first, way in [*found][:: 1 if number % 2 else -1]:
-            found[first, way].append(measured(way, first, options.mib * 2**20, options.count))
-    lines = [
-        f"{machine(before)}; {options.count} of {options.mib:,} MiB each, {options.rounds} rounds.",
-        "",
-        "| | seconds, median [min-max] | peak memory of the worker, median |",
-        "| --- | --- | --- |",
-    ]
+            found[first, way].append(measured(way, first, size, count))
+    made = []
     for first in (array, frame):
-        middle = {}
-        for way, label in ((raw, "raw Dask, one graph"), (ours, "hexdag_lab, `durable=False`")):
-            seconds, memory = zip(*found[first, way], strict=True)
-            time_, bytes_ = middle[way] = statistics.median(seconds), statistics.median(memory)
-            spread = f"[{min(seconds):.2f}-{max(seconds):.2f}]"
-            lines.append(f"| {first.__name__}s: {label} | {time_:.2f} {spread} | {bytes_ / 2**20:,.0f} MiB |")
-        ratios = [mine / theirs for mine, theirs in zip(middle[ours], middle[raw], strict=True)]
-        lines.append(f"| {first.__name__}s: ratio (target: {TARGET}) | {ratios[0]:.2f} | {ratios[1]:.2f} |")
-    text = "\n".join(lines)
-    print(text)
-    if options.write:
-        publish("frames", text)
-
-
-if __name__ == "__main__":
-    main()
+        theirs, mine = ([*map(statistics.median, zip(*found[first, way], strict=True))] for way in (raw, ours))
+        what = f"chain of {count} {first.__name__}s of {size / 2**30:g} GiB against raw Dask"
+        made.append(Row(f"{what}, in {mine[1] / theirs[1]:.2f}x its memory", theirs[0], mine[0], goal=1.25))
+    return made
