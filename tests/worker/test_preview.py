@@ -229,3 +229,14 @@ def test_a_grid_of_seaborn_is_a_picture():
     import seaborn
 
     assert preview_of(seaborn.relplot(x=[1, 2], y=[2, 1])).kind == "image"
+
+
+def test_a_huge_table_is_not_read_for_its_ranges(monkeypatch):
+    import pandas as pd
+
+    monkeypatch.setattr("hexdag_lab.worker.results.preview_tables.MOST_CELLS", 6)
+    for make in (np.asarray, pd.DataFrame):
+        small, huge = (preview_of(make(np.ones((rows, 2)))).data for rows in (3, 4))
+        assert "max" in small["columns"][0]
+        assert "max" not in huge["columns"][0]
+        assert huge["rows"][0] == [1, 1]

@@ -18,6 +18,7 @@ from ..timeout import Stopped
 ROWS, COLUMNS = 10, 30  #: the part of a table that is shown
 CELL = 60  #: characters that are shown of a cell
 STATISTICS = 0.5  #: seconds of processor time; later columns of a huge table get no range and no count
+MOST_CELLS = 2**25  #: a larger table gets none at all: reading it would take as long as many nodes do
 UNREAD = "…"  #: a cell that is lazy or cannot be read
 
 
@@ -90,7 +91,7 @@ def _described(column: _Column, *, measure: bool = True) -> dict[str, Any]:
 def _table(shape: Sequence[int], length: int, columns: Iterable[_Column], width: int, size: str = "") -> TablePreview:
     """A table of `length` rows and `width` columns. `size` replaces the shape in its text."""
     heads, cells, rows = [], [], min(length, ROWS)
-    deadline = time.thread_time() + STATISTICS
+    deadline = time.thread_time() + STATISTICS if length * min(width, COLUMNS) <= MOST_CELLS else 0
     for column in islice(columns, COLUMNS):
         heads.append(_described(column, measure=time.thread_time() < deadline))
         cells.append([UNREAD] * rows)
@@ -130,7 +131,7 @@ def of_numpy(array: Any) -> TablePreview:
     corner = array[:ROWS, :COLUMNS] if array.ndim == 2 else [array[:COLUMNS]] if array.ndim == 1 else []
     data = {
         "shape": list(array.shape),
-        "columns": [_described(_Column("array", array.dtype, list, statistics))],
+        "columns": [_described(_Column("array", array.dtype, list, statistics), measure=array.size <= MOST_CELLS)],
         "rows": [[_cell(value) for value in row] for row in corner],
     }
     return TablePreview(shortened(f"{' x '.join(map(str, array.shape))} {array.dtype}", 200), data)
