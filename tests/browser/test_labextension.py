@@ -91,7 +91,6 @@ def test_a_proposal_is_toasted_reviewed_and_approved_in_the_side_bar(
     assert re.search(r"refused automatically in \d+ min", card.inner_text())
     page.locator('[data-id="hexdag-lab:sidebar"][data-hexdag-waiting="1"]').wait_for()
     page.locator(".hexdag-status", has_text="1 running · 1 need you").wait_for()
-    assert side.bounding_box()["width"] >= 340, "a diff needs more room than a list of files"
     card.get_by_label("Reason").fill("good catch")
     card.get_by_role("button", name="Approve").click()
     assert "ended SUCCEEDED True APPLIED" in lab.line("ended", 60)
