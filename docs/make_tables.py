@@ -35,9 +35,9 @@ def states() -> str:
         state: "; ".join(
             text
             for text, states in (
-                ("nothing more happens by itself", SETTLED),
-                ("work was spent on it", STARTED),
-                ("what depends on it may go on", PASSED),
+                ("settled", SETTLED),
+                ("started", STARTED),
+                ("downstream nodes may run", PASSED),
             )
             if state in states
         )
@@ -46,29 +46,25 @@ def states() -> str:
     parts = [
         "### A proposal",
         diagram(TRANSITIONS),
-        table(("state", "meaning", "may become"), TRANSITIONS, MEANING),
+        "\n".join(f"- `{state}`: {MEANING[state]}" for state in TRANSITIONS),
         "### A node in a run",
-        table(("state", "what holds in it", "may become"), NODE_TRANSITIONS, node_facts),
+        table(("state", "properties", "may become"), NODE_TRANSITIONS, node_facts),
         "### A run",
         diagram(RUN_TRANSITIONS),
-        table(("state", "may become"), RUN_TRANSITIONS),
     ]
     return "\n\n".join(parts)
 
 
-def table(
-    head: tuple[str, ...], transitions: Mapping[State, frozenset[State]], facts: Mapping[State, str] | None = None
-) -> str:
+def table(head: tuple[str, ...], transitions: Mapping[State, frozenset[State]], facts: Mapping[State, str]) -> str:
     """One row for each state, in the order of the code."""
     lines = [_row(head), _row("---" for _ in head)]
     for state, following in transitions.items():
-        after = ", ".join(sorted(following)) or "(the end)"
-        lines.append(_row((state, after) if facts is None else (state, facts[state], after)))
+        lines.append(_row((state, facts[state], ", ".join(sorted(following)))))
     return "\n".join(lines)
 
 
 def diagram(transitions: Mapping[State, frozenset[State]]) -> str:
-    """The same as a Mermaid diagram, which forges draw."""
+    """The transitions as a Mermaid diagram, which forges draw."""
     ends = sorted(state for state, following in transitions.items() if not following)
     lines = [f"    {state} --> {after}" for state, following in transitions.items() for after in sorted(following)]
     lines += [f"    {state} --> [*]" for state in ends]
