@@ -79,7 +79,7 @@ def test_a_package_that_is_too_old_or_not_there_is_named(monkeypatch: pytest.Mon
     monkeypatch.setattr(doctor.metadata, "version", version)
     found = next(iter(doctor._packages()))
     assert found.found == "panel is 0.1, but it has to be >=1.8; rich is not installed"
-    assert found.fix.endswith("-m pip install --upgrade hexdag-lab")
+    assert found.fix.endswith("-m pip install .")
 
 
 def test_an_extra_that_is_not_there_is_no_fault(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -89,7 +89,7 @@ def test_an_extra_that_is_not_there_is_no_fault(monkeypatch: pytest.MonkeyPatch)
     monkeypatch.setattr(doctor.metadata, "version", version)
     extras = {finding.what: finding for finding in doctor._packages()}
     assert not extras["extra redis"].fix
-    assert "pip install 'hexdag-lab[redis]'" in extras["extra redis"].found
+    assert "pip install '.[redis]'" in extras["extra redis"].found
 
 
 @pytest.mark.slow

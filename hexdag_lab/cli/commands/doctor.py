@@ -42,7 +42,7 @@ class CheckResult(NamedTuple):
 
 def add(commands: Commands) -> None:
     """Add it to the parser."""
-    doctor = commands.add("doctor", _doctor, "check whether this machine can run a lab, and how to fix problems")
+    doctor = commands.add("doctor", _doctor, "check whether this machine can run a lab, and suggest fixes")
     doctor.add_argument(
         "--pool", default=None, metavar="ADDRESS", help="also compare the versions of this scheduler's workers"
     )
@@ -95,11 +95,11 @@ def _python() -> CheckResult:
 def _packages() -> Iterator[CheckResult]:
     """The required packages, and each extra. A missing extra is not a problem."""
     lacking = list(_lacking(""))
-    fix = f"{sys.executable} -m pip install --upgrade {PACKAGE}" if lacking else ""
+    fix = f"in a clone, run {sys.executable} -m pip install ." if lacking else ""
     yield CheckResult("packages", "; ".join(lacking) or "all requirements are met", fix)
     for extra in metadata.metadata(PACKAGE).get_all("Provides-Extra") or ():
         if extra != "dev":
-            text = f"not installed; to install it: pip install '{PACKAGE}[{extra}]'"
+            text = f"not installed; in a clone, run pip install '.[{extra}]'"
             yield CheckResult(f"extra {extra}", text if list(_lacking(extra)) else "installed")
 
 

@@ -29,13 +29,13 @@ def add(commands: Commands) -> None:
         (
             "rerun",
             lambda run, o: run.rerun(o.node, o.by, o.reason),
-            "run a node again that has a result",
+            "rerun a finished node",
             ("node",),
         ),
         (
             "run-stale",
             lambda run, o: run.run_stale(o.by, o.reason),
-            "run the nodes again whose results are older than their code or inputs",
+            "rerun the nodes whose results are older than their code or inputs",
             (),
         ),
         (
