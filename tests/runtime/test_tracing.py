@@ -146,5 +146,5 @@ def test_without_the_extra_it_says_what_to_install(monkeypatch: pytest.MonkeyPat
     with hx.Lab(pool="inline", store="memory://") as lab:
         run = lab.start(hx.Dag.of(load))
         run.wait(20)
-        with pytest.raises(hx.HexdagError, match=r"pip install 'hexdag-lab\[otel\]'"):
+        with pytest.raises(hx.HexdagError, match=r"pip install '\.\[otel\]'"):
             run.trace()

@@ -45,7 +45,7 @@ class TracedSpans:
         try:
             from opentelemetry import trace
         except ImportError as error:
-            raise HexdagError("spans need OpenTelemetry: pip install 'hexdag-lab[otel]'") from error
+            raise HexdagError("spans need OpenTelemetry: in a clone, run pip install '.[otel]'") from error
         self._api, self._tracer = trace, trace.get_tracer(NAME, tracer_provider=provider)
         self._flush = getattr(provider or trace.get_tracer_provider(), "force_flush", None)
         self._ended = 0  # spans

@@ -86,7 +86,7 @@ def _behind_a_server(url: str, extra: str, name: str) -> Store:
         if error.name is not None and error.name.startswith(__name__):
             raise
         package = str(error.name).partition(".")[0]
-        text = f"a store in {extra} needs the package {package}: pip install 'hexdag-lab[{extra}]'"
+        text = f"a store in {extra} needs the package {package}: in a clone, run pip install '.[{extra}]'"
         raise StoreUnavailable(text) from error
     store: Store = getattr(module, name)(url)
     return store

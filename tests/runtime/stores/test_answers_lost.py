@@ -229,7 +229,7 @@ def test_a_client_that_is_not_installed_is_named_with_the_line_that_installs_it(
     for name in [name for name in sys.modules if name.startswith(("hexdag_lab.runtime.stores.", f"{client}."))]:
         monkeypatch.delitem(sys.modules, name)
     monkeypatch.setitem(sys.modules, client, None)
-    with pytest.raises(StoreUnavailable, match=rf"needs the package {client}: pip install 'hexdag-lab\[{scheme}\]'"):
+    with pytest.raises(StoreUnavailable, match=rf"needs the package {client}: .* pip install '\.\[{scheme}\]'"):
         store_of(f"{scheme}://127.0.0.1")
 
 
