@@ -33,7 +33,7 @@ try:
     from mcp.client import streamable_http
     from mcp.server.stdio import stdio_server
 except ModuleNotFoundError as error:
-    raise HexdagError("external agents need the package mcp; pip install 'hexdag-lab[mcp]'") from error
+    raise HexdagError("external agents need the package mcp; in a clone, run pip install '.[mcp]'") from error
 
 PATH = "/mcp"  #: the path that the package `mcp` uses
 READS = tuple(name for name, tool in TOOLS.items() if tool.reads)

@@ -47,7 +47,7 @@ class MissingExtra(HexdagError, ImportError):
 def check_extra() -> None:
     """Raise `MissingExtra` if the packages for language models are not installed."""
     if any(find_spec(package) is None for package in ("pydantic_ai", "openai")):
-        raise MissingExtra("an agent with a language model needs the extra llm; pip install 'hexdag-lab[llm]'")
+        raise MissingExtra("an agent with a language model needs the extra llm; in a clone, run pip install '.[llm]'")
 
 
 @dataclass(frozen=True)

@@ -37,5 +37,5 @@ def test_without_the_extra_the_error_has_the_install_line(monkeypatch: pytest.Mo
         return None if name == "pydantic_ai" else found(name, *more)
 
     monkeypatch.setattr("hexdag_lab.agents.model_config.find_spec", without)
-    with pytest.raises(ImportError, match=r"needs the extra llm; pip install 'hexdag-lab\[llm\]'"):
+    with pytest.raises(ImportError, match=r"needs the extra llm; in a clone, run pip install '\.\[llm\]'"):
         hx.LLMAgent("reviewer", model="openai:gpt-5-mini")

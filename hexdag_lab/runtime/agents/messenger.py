@@ -27,7 +27,7 @@ class Messenger:
 
     def __post_init__(self) -> None:
         if find_spec("apprise") is None:
-            raise HexdagError("messages need the package apprise: pip install 'hexdag-lab[notify]'")
+            raise HexdagError("messages need the package apprise; in a clone, run pip install '.[notify]'")
         if self._service() is None:
             text = f"{self.host!r} is not a service that apprise supports, or its address is incomplete"
             raise SchemaError(f"{text}; see https://appriseit.com/services")

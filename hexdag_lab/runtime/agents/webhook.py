@@ -55,7 +55,7 @@ class Webhook:
 
     def __post_init__(self) -> None:
         if find_spec("httpx") is None:
-            raise HexdagError("a webhook needs the package httpx: pip install 'hexdag-lab[webhook]'")
+            raise HexdagError("a webhook needs the package httpx; in a clone, run pip install '.[webhook]'")
         if not _VARIABLE.fullmatch(self.secret):
             raise SchemaError("secret is the name of an environment variable, not the secret: secret='HOOK_SECRET'")
         try:
