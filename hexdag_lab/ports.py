@@ -227,6 +227,13 @@ class BatchStore(Store, Protocol):
         """Return the value of each key, or None. The values may be of different revisions."""
 
 
+class DroppingStore(Store, Protocol):
+    """A store that can remove a whole stream. In any other store, the id of a deleted run cannot be used again."""
+
+    async def drop(self, stream: str) -> None:
+        """Delete all rows of a stream that nobody appends to. Its next row has the `seq` 1. Repeating is harmless."""
+
+
 class ListedBlob(NamedTuple):
     """A blob in a list, with its size in bytes and the time of its last write in unix seconds."""
 

@@ -38,6 +38,7 @@ ACTED = (
     ev.RunPaused,
     ev.RunResumed,
     ev.RunClosed,
+    ev.ResultsPruned,
 )
 NO_RIGHT = re.compile(r"may not|may no longer|is not one of this study's|only a person|not signed in|token is missing")
 
@@ -136,7 +137,13 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
                 study.opening.wait(30)
                 if verb in ("finish-study", "propose_experiment"):
                     study.submit(params={"fit": {"depth": 2}}).wait(30)
-        elif verb == "finish":
+        elif verb == "prune":
+            text = hx.NodeSpec("text", lambda k=1: str(k) * 70_000, durable=True)
+            run = lab.start(hx.Dag.of(text), run_id="r", policy="solo")
+            run.wait(30)
+            run.set_params("text", {"k": 2}).wait(30)
+            run.wait(30)
+        elif verb in ("finish", "delete"):
             run = lab.start(hx.Dag.of(load), run_id="r")
             run.wait(30)
         else:
@@ -229,6 +236,8 @@ IN_A_TERMINAL = {
     "judge": ["r/p3 good"],
     "answer": ["r/ok.1 yes"],
     "finish": ["r"],
+    "prune": ["r --keep 1"],
+    "delete": ["r"],
 }
 
 
@@ -327,7 +336,7 @@ def test_each_role_can_do_what_the_table_says_and_nothing_else(
             for caller in callers:
                 before, studies = run.seq, progress_of_studies(run)
                 told = TRIES[where][0](lab, caller, name, arguments)
-                acted = any(isinstance(event, ACTED) for event in run.events(before))
+                acted = not lab.runs() or any(isinstance(event, ACTED) for event in run.events(before))
                 acted = acted or progress_of_studies(run) != studies
                 done = acted or bool(drained) or (draft is not None and not draft.conflicts)
                 assert done == (allowed[caller] and not looks), f"{caller}: {told}"

@@ -58,7 +58,8 @@ from .drafts.draft import SharedDraft
 from .file_check import check_files
 from .inputs import check_start
 from .kernel import current_shell, in_kernel
-from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, shell_here, stop_following
+from .notebook.follower import following_notebook
+from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of, shell_here, stop_following
 from .notebook.own_run import own_run
 from .notifiers import Notifiers
 from .plumbing import public_names
@@ -68,6 +69,7 @@ from .run import Run
 from .run_index import GOING_ON, RunRow, checked_id, run_ids, run_rows
 from .study.experimenters import keep_experimenting
 from .study.study import Study
+from .tools import disk
 from .waiting import told_left, undecided
 
 if TYPE_CHECKING:
@@ -343,6 +345,35 @@ class Lab:
         connection.check_open()
         here = {*connection.held.ids(), *connection.client.runs()} if connection.leads else None
         return connection.run(run_rows(connection.store, here))
+
+    def delete(self, run_id: str, *, by: Agent | str | None = None) -> int:
+        """Remove a run that has ended, with its journal and its studies, and free its disk space.
+
+        Results that other runs use stay. The store records who deleted it, and when.
+
+        Args:
+            run_id: The run's name, as `runs` lists it.
+            by: A person who steers the run. Defaults to the lab's owner.
+
+        Returns:
+            The freed bytes of its blobs.
+
+        Raises:
+            Refused: If there is no such run, if it or one of its studies is at work, or if a notebook follows it.
+            NotAllowed: If `by` is an agent, or may not steer the run.
+
+        Example:
+            >>> lab.delete("run-1")
+        """
+        connection = self._connection
+        runs.refuse_study(run_id)
+        notebook = connection.in_store(partial(following_notebook, run_id=checked_id(run_id)))
+        if notebook and not connection.read(run_id).finished:
+            text = f"the notebook {notebook} follows run {run_id}, so it is not deleted"
+            raise Refused(text, rule="followed", fix="run.finish() first, or shut that kernel down")
+        if (live := live_graph_of(connection, run_id)) is not None:
+            live.stop()
+        return disk.delete(connection, run_id, name_of(by or self.owner))
 
     def open_studies(self) -> list[RunRow]:
         """Return a row for each study of this store that has not come to its end.

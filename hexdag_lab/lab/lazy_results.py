@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Any, SupportsIndex
-from weakref import WeakSet
+from weakref import WeakKeyDictionary
 
 from ..core.base.errors import HexdagError
 
@@ -34,20 +34,20 @@ class UnreadResults:
     """The results that a lab has handed out, and that somebody may still use."""
 
     def __init__(self) -> None:
-        self._promised = WeakSet[Unread]()
+        self._promised = WeakKeyDictionary[Unread, tuple[str, int]]()
         self._lock = threading.Lock()
 
-    def promise(self, read: Callable[[], Any]) -> Unread:
-        """Return a placeholder for the value of `read()`."""
+    def promise(self, read: Callable[[], Any], run: str, version: int) -> Unread:
+        """Return a placeholder for the value of `read()`, a result in a version of a run."""
         unread = Unread(read)
         with self._lock:
-            self._promised.add(unread)
+            self._promised[unread] = run, version
         return unread
 
-    def load(self) -> None:
-        """Load them all, because their blobs or workers may go away. Errors are raised where the result is used."""
+    def load(self, which: Callable[[str, int], bool] = lambda run, version: True) -> None:
+        """Load them, because their blobs or workers may go away. Errors are raised where the result is used."""
         with self._lock:
-            promised = list(self._promised)
+            promised = [unread for unread, origin in self._promised.items() if which(*origin)]
         for unread in promised:
             with suppress(HexdagError, OSError):
                 unread.value()

@@ -11,10 +11,11 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from ..core.base.errors import HexdagError, NotFinished, RunFailed, StaleWarning, UnknownNode
+from ..core.base.errors import HexdagError, NotFinished, RunFailed, StaleWarning, StoreUnavailable, UnknownNode
 from ..core.base.safe_text import safe
 from ..core.machine import messages as ms
 from ..core.machine.execution.lost_results import lost
+from ..core.machine.execution.pruning import is_pruned
 from ..core.machine.state import RunState
 from ..core.runs.run import SETTLED, Failure, NodeState, RunStatus
 from ..core.runs.value import Kept
@@ -42,7 +43,8 @@ def results_of(connection: Connection, view: RunView, *, readable: bool = False)
         if rec.state is not NodeState.SUCCEEDED:
             continue
         if rec.result is not None and rec.result.size >= LAZY and _stays(connection, state, name, rec.result):
-            found[name] = connection.unread.promise(partial(_read, connection, view.id, name, rec.fence, rec.result))
+            read = partial(_read, connection, view.id, name, rec.fence, rec.result)
+            found[name] = connection.unread.promise(read, view.id, state.version)
         else:
             with suppress(*((HexdagError, OSError) if readable else ())):
                 found[name] = view.result(name)
@@ -58,8 +60,15 @@ def _stays(connection: Connection, state: RunState, name: str, result: Kept) -> 
 
 def _read(connection: Connection, run_id: str, name: str, fence: int, result: Kept) -> Any:
     read = partial(connection.client.reader(run_id), name, fence, result)
-    with suppress(NotFinished):
-        return read()
+    try:
+        with suppress(NotFinished):
+            return read()
+    except StoreUnavailable:  # another process may have pruned it
+        for version in connection.feed(run_id).state.versions:
+            rec = version.nodes.get(name)
+            if rec and rec.result and rec.result.sha256 == result.sha256 and is_pruned(rec):
+                return connection.shipping.read(rec.result, f"the result of {name}")
+        raise
 
     def written(state: RunState) -> bool:
         return (name, fence) not in (item[:2] for item in state.unstored)

@@ -31,8 +31,9 @@ from ..core.dag.options import Amount, exact
 from ..core.dag.source.literals import literal, whole_value
 from ..core.dag.source.names import new_packages
 from ..core.machine import messages as ms
-from ..core.machine.events import AnyEvent
+from ..core.machine.events import AnyEvent, ResultsPruned
 from ..core.machine.evolve import replayed
+from ..core.machine.execution import pruning
 from ..core.machine.execution.lost_results import lost
 from ..core.machine.explain.causal_order import OrderedEvent, chronicle
 from ..core.machine.explain.code import version_code
@@ -70,6 +71,7 @@ from .source_change import TextEditor, source_of, stored_functions, with_params
 from .study.opening import agents_for, open_study
 from .study.study import Study, studies_of
 from .study.terms import StudyRequest
+from .tools import disk
 from .waiting import await_previews, awaited, people_only, wait
 
 if TYPE_CHECKING:
@@ -751,7 +753,7 @@ class Run:
     ) -> ProposalHandle:
         """Propose to go back to a version: to its graph, and to the results that it had.
 
-        No node runs again, except for results that were only in the memory of workers.
+        No node runs again, except for results that were pruned, or only in the memory of workers.
 
         Args:
             to: The number of the version.
@@ -868,6 +870,27 @@ class Run:
         """
         self._connection.command(self.id, ms.Finish(time.time(), name_of(by or self._connection.owner)))
 
+    def prune(self, keep: int = pruning.KEEP, *, by: Agent | str | None = None) -> int:
+        """Drop the large results that only old versions have, and free their disk space.
+
+        The journal, code, metrics and previews stay, and going back makes the results again. Values set by hand,
+        results of nodes with `effects=True`, and all that other runs use stay too.
+
+        Args:
+            keep: The number of latest versions whose results stay.
+            by: A person who steers the run. Defaults to the lab's owner.
+
+        Returns:
+            The freed bytes.
+
+        Raises:
+            NotAllowed: If `by` is an agent, or may not steer the run.
+
+        Example:
+            >>> run.prune(keep=1)
+        """
+        return disk.prune(self._connection, self.id, keep, name_of(by or self._connection.owner))
+
     def fork(
         self,
         at: int | Changeset | Dag | NodeLike | None = None,
@@ -983,7 +1006,10 @@ class Run:
         events = self.events()
         if not 1 <= seq <= len(events):
             raise ValueError(f"run {self.id} has events 1 to {len(events)}, and no {seq}")
-        return self._view_of(replayed(events[:seq]))
+        state = replayed(events[:seq])
+        for later in events[seq:]:
+            state = pruning.results_pruned(state, later) if isinstance(later, ResultsPruned) else state
+        return self._view_of(state)
 
     def diff(self, old: int, new: int) -> Diff:
         """Return the differences between two versions of the graph.
@@ -1146,7 +1172,10 @@ class Run:
         :meta private:"""
         if (live := live_graph_of(self._connection, self.id)) is not None and in_cell():
             live.update()
-        return self._connection.feed(self.id)
+        feed = self._connection.feed(self.id)
+        if feed.deleted and feed.broken is not None:
+            raise feed.broken.with_traceback(None)
+        return feed
 
     @property
     def state(self) -> RunState:
@@ -1214,6 +1243,8 @@ class Run:
         return hash(self.id)
 
     def __repr__(self) -> str:
+        if self._connection.feed(self.id).deleted:
+            return f"<Run {self.id}: deleted>"
         state = self.state
         done = sum(rec.state == "SUCCEEDED" for rec in state.nodes.values())
         return f"<Run {self.id}: {state.status}, v{state.version}, {done}/{len(state.nodes)} nodes>"

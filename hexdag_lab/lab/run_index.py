@@ -14,6 +14,7 @@ from ..core.votes.trust import Lesson
 from ..ports import Store
 from ..runtime.journal import store_schema
 from ..runtime.journal.journal import Journal, values_of
+from ..runtime.journal.run_list import deletions, listed_runs, no_such_run
 
 GOING_ON = ("RUNNING", "PAUSED")
 
@@ -44,8 +45,7 @@ class RunRow(NamedTuple):
 
 async def run_ids(store: Store, *, studies: bool = False) -> list[str]:
     """The ids of all runs, the latest last."""
-    found = (row.data.decode() for row in await store.read(store_schema.RUNS, 0, 1_000_000))
-    return [id_ for id_ in found if studies or not is_study(id_)]
+    return [id_ for id_ in await listed_runs(store) if studies or not is_study(id_)]
 
 
 async def run_rows(store: Store, here: set[str] | None, *, studies: bool = False) -> list[RunRow]:
@@ -82,9 +82,10 @@ async def lessons_of(store: Store, journal: Journal, here: Mapping[str, tuple[Le
 
 
 async def free_id(store: Store) -> str:
-    """The next name "run-N" that no run has."""
-    number = len(await run_ids(store)) + 1
-    while await store.get(store_schema.summary(f"run-{number}")) is not None:
+    """The next name "run-N" that no run has, or had."""
+    deleted = await deletions(store)
+    number = len({*await run_ids(store), *deleted}) + 1
+    while f"run-{number}" in deleted or await store.get(store_schema.summary(f"run-{number}")) is not None:
         number += 1
     return f"run-{number}"
 
@@ -107,6 +108,6 @@ async def summary_of(store: Store, run: str) -> dict[str, Any]:
     """A run's summary. Raises `Refused` where there is no such run."""
     found = await store.get(store_schema.summary(run))
     if found is None:
-        raise Refused(f"there is no run {run!r} in this store", rule="unknown-run", fix="see lab.runs()")
+        raise await no_such_run(store, run)
     summary: dict[str, Any] = json.loads(found.data)
     return summary

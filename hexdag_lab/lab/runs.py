@@ -11,6 +11,7 @@ from ..core.base.errors import Refused, SchemaError
 from ..core.base.frozen import FrozenDict
 from ..core.dag.dag import Dag
 from ..core.machine import messages as ms
+from ..core.machine.execution.pruning import to_make_again
 from ..core.machine.proposals.other_results import restored
 from ..core.machine.proposals.voter_outcomes import lessons
 from ..core.machine.state import RunState
@@ -22,7 +23,9 @@ from ..core.votes.budget import Budget
 from ..core.votes.policy import Policy
 from ..core.votes.study import is_study, parent_of
 from ..core.votes.trust import Lesson, Standing, Trust, standing
+from ..runtime.follower import Remote
 from ..runtime.journal import store_schema
+from ..runtime.journal.run_list import check_not_being_deleted, deletions
 from .agents.invitation import seat_guests
 from .agents.seats import seats_of
 from .agents.shared_catalog import share_catalog
@@ -52,6 +55,7 @@ def start(
     connection.shipping.check_python(run_id or "to start", to_run)
     if run_id is not None and connection.run(connection.store.get(store_schema.summary(checked_id(run_id)))):
         raise Refused(f"run {run_id} already exists", rule="run-exists", fix="choose another run_id, or attach it")
+    fence = 0 if run_id is None else _after_deleted(connection, run_id)
     seat_guests(connection)
     with suppress(SchemaError):  # only invited assistants need it, and `invite` warns
         share_catalog(connection)
@@ -74,6 +78,7 @@ def start(
             trust=trust,
             operations=connection.catalog.listed,
             known=FrozenDict(known or {}),
+            fence=fence,
         )
         connection.surroundings.start(id_)
         try:
@@ -88,6 +93,21 @@ def start(
     return id_
 
 
+def _after_deleted(connection: Connection, run_id: str) -> int:
+    """Prepare for a run whose id a deleted one may have had. Returns the fence after which its attempts count.
+
+    Workers may still run an attempt of the deleted run, and its result must not be taken for one of the new run."""
+    deletion = connection.run(deletions(connection.store)).get(run_id)
+    if deletion is None:
+        return 0
+    connection.run(check_not_being_deleted(connection.store, run_id))
+    if isinstance(connection.client, Remote):
+        connection.run(connection.client.deleted(deletion))
+    connection.forget(run_id)
+    connection.run(connection.client.look(run_id))  # its feed has ended
+    return deletion.fence
+
+
 def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
     """Start a run with the graph, inputs and finished results of a state, and return its id."""
     connection.must_be_led("start a run")
@@ -96,6 +116,9 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         for name, rec in state.nodes.items()
         if rec.state is NodeState.SUCCEEDED and rec.result is not None and rec.result.where != "pool"
     }
+    gone = [name for name, kept in done.items() if not connection.shipping.renew(kept)]
+    for name in to_make_again(state.dag, state.nodes, gone):
+        done.pop(name, None)
     return start(
         connection,
         state.dag.numbered(1),

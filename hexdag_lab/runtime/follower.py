@@ -33,6 +33,7 @@ from .journal import store_schema
 from .journal.agent_keys import Keys
 from .journal.event_list import Past
 from .journal.hmac_key import Seal
+from .journal.run_list import Deletion
 from .journal.store_schema import LeaderRequest
 from .leader.health import health
 from .leader.leader_lease import LEASE_SECONDS, holding, led
@@ -159,6 +160,10 @@ class Remote:
     async def look(self, run: str) -> None:
         """Read a run again if its journal was damaged, because it may have been repaired."""
         await self._runs.look(run)
+
+    async def deleted(self, deletion: Deletion) -> None:
+        """Stop reading a deleted run now, without waiting for the news from the store."""
+        await self._runs.deleted(deletion)
 
     def handed_over(self) -> AbstractContextManager[dict[str, Feed]]:
         """Give the feeds to a controller of this process. The agents of this process are still called here."""

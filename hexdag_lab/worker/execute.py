@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from contextvars import copy_context
 from dataclasses import replace
+from functools import partial
 from typing import Any, NamedTuple
 
 from ..core.base.errors import HexdagError, SchemaError
@@ -74,7 +75,7 @@ class Services(NamedTuple):
     """The services of a process for its attempts.
 
     fetch    read a blob by its SHA-256;  keep  write a blob; None if this process cannot
-    dag      get the graph of a version of a run;  later  run a function in the background
+    dag      get the graph of a version of a task's run;  later  run a function in the background
     answers  the lab's answers to attempts at safe points; None: they always continue
     stray    called when a thread does not stop after its timeout; returns a sentence on what happens with it
     hold     takes the value that a node has returned into the pool
@@ -85,7 +86,7 @@ class Services(NamedTuple):
     worker: str
     fetch: Callable[[str], bytes]
     keep: Callable[[bytes], str] | None
-    dag: Callable[[str, int], Dag]
+    dag: Callable[[Task, str, int], Dag]
     later: Callable[[Callable[[], None]], None]
     answers: Answers | None = None
     stray: Callable[[], str] = lambda: "it continues until it ends"
@@ -137,8 +138,8 @@ def execute(
 
                 asked = loaded.fn.fn if isinstance(loaded.fn, Given) else None
                 ctx = RunContext(
-                    task, world.worker, arguments, restored, printed.before(say), world.dag, save, asked=asked,
-                    returns=loaded.out_model, metrics=metrics,
+                    task, world.worker, arguments, restored, printed.before(say), partial(world.dag, task), save,
+                    asked=asked, returns=loaded.out_model, metrics=metrics,
                 )  # fmt: skip
                 with imports, Watch(task) as watch:
                     value = _called(loaded, task, arguments, ctx, world, watch)

@@ -26,23 +26,23 @@ class Versions:
 
     def __init__(self, fetch: Callable[[str, int], Dag | Changeset]) -> None:
         self._fetch = fetch
-        self._dags: OrderedDict[tuple[str, int], Dag] = OrderedDict()
+        self._dags: OrderedDict[tuple[str, int, int], Dag] = OrderedDict()
         self._lock = threading.Lock()
 
-    def dag(self, run: str, version: int) -> Dag:
-        """The graph of a version."""
+    def dag(self, run: str, version: int, first_fence: int = 0) -> Dag:
+        """The graph of a version. `first_fence` tells the run from a deleted one with the same id."""
         with self._lock:
-            found = self._dags.get((run, version))
+            found = self._dags.get(key := (run, first_fence, version))
             if found is None:
-                found = self._dags[run, version] = self._made(run, version)
-            self._dags.move_to_end((run, version))
+                found = self._dags[key] = self._made(*key)
+            self._dags.move_to_end(key)
             while len(self._dags) > REMEMBERED:
                 self._dags.popitem(last=False)
             return found
 
-    def _made(self, run: str, version: int) -> Dag:
+    def _made(self, run: str, first_fence: int, version: int) -> Dag:
         changes = list[Changeset]()
-        while (dag := self._dags.get((run, version))) is None:
+        while (dag := self._dags.get((run, first_fence, version))) is None:
             value = self._fetch(run, version)
             if isinstance(value, Dag):
                 dag = value.numbered(version)

@@ -291,6 +291,7 @@ def messages(lab, run, proposal):
         ms.Judge(now, proposal, "dana", True),
         ms.Withdraw(now, proposal, "dana"),
         *(kind(now, "dana") for kind in (ms.Pause, ms.Resume, ms.Finish, ms.Attach)),
+        ms.Prune(now, "dana", 3),
         ms.Want(now, "dana", ("held",)),
         ms.MarkFiles(now, (("held", 1, 1, "a.csv changed"),)),
         ms.PoolChanged(now, 4),

@@ -87,7 +87,7 @@ def test_an_attempt_whose_upstream_has_no_value_ends_without_a_word() -> None:
     assert said == []
 
 
-WORLD = Services("w0", lambda sha: b"", None, lambda run, version: None, lambda work: None)
+WORLD = Services("w0", lambda sha: b"", None, lambda *_: None, lambda work: None)
 
 # -- models
 

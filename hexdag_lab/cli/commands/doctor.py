@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 from ...core.base.errors import HexdagError
 from ...ports import Store
 from ...runtime.journal import missing_blobs, store_schema
-from ...runtime.journal.journal import rows_of
+from ...runtime.journal.run_list import listed_runs
 from ...runtime.stores import store_of, where
 from ...worker.sandbox.confine import obstacle
 from ..parser import Commands, screen
@@ -218,7 +218,7 @@ async def _blobs(url: str) -> list[CheckResult]:
         async with depot_of(url) as depot:
             if depot.unknown_place:
                 return [CheckResult("blobs", f"not checked: {depot.unknown_place}")]
-            for run in [row.data.decode() for row in await rows_of(depot.store, store_schema.RUNS)]:
+            for run in await listed_runs(depot.store):
                 try:
                     missing = missing_blobs.missing_blobs(await depot.journal.rows(run), depot.blobs)
                 except HexdagError as error:

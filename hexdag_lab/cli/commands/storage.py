@@ -1,4 +1,4 @@
-"""Commands for the maintenance of a store: `export`, `import`, `compact`, `gc`."""
+"""Commands for the maintenance of a store: `export`, `import`, `compact`, `gc`, `du`, `prune`, `delete`."""
 
 from __future__ import annotations
 
@@ -8,8 +8,14 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from ...core.base.errors import Refused, SchemaError, StoreUnavailable
+from ...core.base.sizes import size
+from ...core.machine.execution.pruning import KEEP
+from ...lab.lab import connection_of
+from ...lab.runs import refuse_study
+from ...lab.tools import disk
 from ...runtime.journal.missing_blobs import Reference, listed
-from ..parser import Commands, must_exist
+from ..parser import Commands, must_exist, watched
 
 
 def add(commands: Commands) -> None:
@@ -30,6 +36,16 @@ def add(commands: Commands) -> None:
     gc.add_argument(
         "--forget", action="append", default=[], metavar="URL", help="a lab that used these blobs and no longer exists"
     )
+    du = commands.add("du", _du, "show what takes the disk space of the lab")
+    prune = commands.add("prune", _prune, "drop the large results that only old versions have")
+    prune.add_argument("run", nargs="*", help="the ids of the runs; default: all runs of the store")
+    for command in (du, prune):
+        command.add_argument(
+            "--keep", type=_versions, default=KEEP, metavar="N", help=f"the latest versions that stay; default: {KEEP}"
+        )
+    delete = commands.add("delete", _delete, "remove a run that has ended, with its journal and results", "run")
+    for command in (prune, delete):
+        command.add_argument("--by", default=None, help="the person who does it; default: your login name")
     for command in (export, into, compact, gc):
         command.add_argument(
             "--blobs", default=None, metavar="URL", help="where the blobs are; default: where the store says"
@@ -80,9 +96,8 @@ def _import(options: argparse.Namespace) -> int:
 def _compact(options: argparse.Namespace) -> int:
     from ...core.base.errors import NotAllowed
     from ...lab.tools.storage_admin import depot_of
-    from ...runtime.journal import store_schema
     from ...runtime.journal.compaction import Compaction
-    from ...runtime.journal.journal import rows_of
+    from ...runtime.journal.run_list import listed_runs
 
     async def work() -> None:
         async with depot_of(options.store, options.blobs) as depot:
@@ -91,7 +106,7 @@ def _compact(options: argparse.Namespace) -> int:
                 raise NotAllowed(text, rule="no-key", fix="run the command where the lab is, or copy the key file")
             await depot.place.claim_for_command()
             compaction = Compaction(depot.store, depot.blobs, depot.seal)
-            for run in options.run or [row.data.decode() for row in await rows_of(depot.store, store_schema.RUNS)]:
+            for run in options.run or await listed_runs(depot.store):
                 done = await compaction.compact(run)
                 saved = f", snapshot saved at event {done.saved}" if done.saved else ""
                 print(f"{run}: {done.rows} rows moved into blobs{saved}")
@@ -112,11 +127,66 @@ def _gc(options: argparse.Namespace) -> int:
             found = await swept(first.swept, stores, options.older_than * 3600, options.dry_run)
         for blob in found.gone if options.dry_run else ():
             print(f"{blob.sha256}  {blob.size:>12,} bytes")
-        size = sum(blob.size for blob in found.gone)
+        freed = sum(blob.size for blob in found.gone)
         verb = "can be deleted" if options.dry_run else "deleted"
         young = f", {found.young} are younger than {options.older_than:g} h" if found.young else ""
-        return f"{len(found.gone)} blobs of {size:,} bytes {verb}; {found.named} are in use{young}"
+        return f"{len(found.gone)} blobs of {freed:,} bytes {verb}; {found.named} are in use{young}"
 
     must_exist(options.store)
     print(asyncio.run(work()))
+    return 0
+
+
+def _versions(text: str) -> int:
+    if not text.isdecimal() or int(text) < 1:
+        raise argparse.ArgumentTypeError(f"give a number of versions, at least 1, not {text!r}")
+    return int(text)
+
+
+def _du(options: argparse.Namespace) -> int:
+    from ...lab.tools.disk_usage import LabUsage, usage
+    from ...lab.tools.storage_admin import depot_of
+
+    async def work() -> LabUsage:
+        async with depot_of(options.store) as depot:
+            if depot.unknown_place:
+                raise StoreUnavailable(depot.unknown_place)
+            return await usage(depot, options.keep)
+
+    must_exist(options.store)
+    found = asyncio.run(work())
+    rows: list[tuple[str, ...]] = [("run", "versions", "current", "replaced", "other", "journal")]
+    rows += [(run, str(versions), *map(size, sizes)) for run, versions, *sizes in found.runs]
+    width = max(len(row[0]) for row in rows)
+    for first, *others in rows:
+        print(first.ljust(width), *(cell.rjust(9) for cell in others))
+    store = "" if found.store is None else f", the store's file {size(found.store)}"
+    print(f"\nblobs take {size(found.blobs)}{store}")
+    if replaced := sum(run.replaced for run in found.runs):
+        keep = "" if options.keep == KEEP else f" --keep {options.keep}"
+        print(f"`hexdag-lab prune{keep}` frees the {size(replaced)} of replaced results")
+    if found.unused:
+        print(f"this lab does not use {size(found.unused)} of the blobs; see `hexdag-lab gc --dry-run`")
+    return 0
+
+
+def _prune(options: argparse.Namespace) -> int:
+    with watched(options.store) as lab:
+        connection, ids, pruned = connection_of(lab), options.run or [row.id for row in lab.runs()], []
+        for run in ids:
+            try:
+                refuse_study(run)
+                disk.mark_pruned(connection, run, options.keep, options.by or lab.owner.id)
+                pruned.append(run)
+            except (Refused, SchemaError) as error:  # such as the run of somebody else; the others are still pruned
+                print(f"hexdag-lab: {error}", file=sys.stderr)
+        if pruned or not ids:
+            which = pruned[0] if len(pruned) == 1 else f"{len(pruned)} runs"
+            print(f"{which}: {size(disk.collect(connection, f'{which}: pruned'))} freed")
+    return 0 if len(pruned) == len(ids) else 2
+
+
+def _delete(options: argparse.Namespace) -> int:
+    with watched(options.store) as lab:
+        print(f"{options.run} is deleted: {size(lab.delete(options.run, by=options.by))} freed")
     return 0

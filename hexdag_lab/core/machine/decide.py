@@ -19,7 +19,7 @@ from . import effects as ef
 from . import events as ev
 from . import messages as ms
 from .budget import budget_requests
-from .execution import attempt_failures, attempts, changed_files, locks, lost_results, run_control
+from .execution import attempt_failures, attempts, changed_files, locks, lost_results, pruning, run_control
 from .proposals import agent_suspension, apply_proposal, proposals, signatures, voter_outcomes
 from .questions import questions
 from .questions.questions import unanswered
@@ -116,7 +116,7 @@ def _start(step: Step, m: ms.StartRun) -> None:
     step.emit(
         ev.RunStarted, run=m.run, dag=m.dag, inputs=m.inputs, policy=policy, seats=m.seats, owner=m.owner, by=m.by,
         schedule=m.schedule, budget=m.budget, done=m.done, trust=m.trust, operations=m.operations,
-        known=m.known,
+        known=m.known, fence=m.fence,
     )  # fmt: skip
     step.act(ef.Publish(1, step.state.dag))
     return step.reply(m.run)
@@ -185,6 +185,15 @@ def _finish(step: Step, m: ms.Finish) -> None:
     step.reply(refused or True)
 
 
+def _prune(step: Step, m: ms.Prune) -> None:
+    if (refused := pruning.may_drop(step.state, m.by, "prune")) is not None:
+        return step.reply(refused)
+    found = pruning.prunable(step.state, max(1, m.keep), pruning.MOST_BLOBS)
+    if found.results:
+        step.emit(ev.ResultsPruned, by=m.by, keep=m.keep, results=found.results, blobs=found.blobs)
+    return step.reply(len(found.results))
+
+
 def _no_study(step: Step, m: ms.Message) -> None:
     step.reply(Refused(f"{step.state.run} is a run, not a study", rule="study", fix="open one with run.improve(…)"))
 
@@ -214,6 +223,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.Pause: _pause,
     ms.Resume: _resume,
     ms.Finish: _finish,
+    ms.Prune: _prune,
     ms.Want: lost_results.want,
     ms.MarkFiles: changed_files.mark_files,
     ms.Propose: proposals.propose,

@@ -89,6 +89,7 @@ class RunStarted(Event):
     Attributes:
         done: The finished results that a fork takes over.
         known: Their durations and previews, and whether they are stale or set by hand.
+        fence: The number after which its attempts count, because a deleted run with the same id has used the others.
     """
 
     run: str
@@ -104,6 +105,7 @@ class RunStarted(Event):
     trust: Trust = Trust()
     operations: FrozenDict[Listed] = FrozenDict()
     known: FrozenDict[Outcome] = FrozenDict()
+    fence: int = 0
 
 
 @record
@@ -177,6 +179,21 @@ class RunClosed(Event):
     """A person has finished the run: it takes no further changes."""
 
     by: str
+
+
+@record
+class ResultsPruned(Event):
+    """A person has dropped the large results that only versions before the latest `keep` had.
+
+    Attributes:
+        results: Their digests.
+        blobs: The blobs that the run no longer needs.
+    """
+
+    by: str
+    keep: int
+    results: tuple[str, ...]
+    blobs: tuple[str, ...]
 
 
 @record
@@ -296,12 +313,12 @@ AnyEvent = (
     | ProposalWithdrawn | VersionCommitted | AnswerMissing | QuestionAnswered | QuestionAsked | NodeTried | TrialStarted
     | FilesMarked | NodePreviewed | StudyOpened | StudyAttached | ExperimentSubmitted | EvaluationChanged
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
-    | EvaluationsDropped
+    | EvaluationsDropped | ResultsPruned
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,
-    NodeCheckpointed, ResultsLost, AnswerMissing, SeatLeft, FilesMarked, NodePreviewed,
+    NodeCheckpointed, ResultsLost, AnswerMissing, SeatLeft, FilesMarked, NodePreviewed, ResultsPruned,
 )  # fmt: skip

@@ -21,6 +21,7 @@ from .execution.concurrency import queued, taken_out
 from .execution.evolve_control import node_checkpointed, node_moved, node_moving, on_their_way
 from .execution.evolve_locks import lease_awaited, lease_held, leases_claimed, without_ended
 from .execution.evolve_previews import with_preview
+from .execution.pruning import results_pruned
 from .execution.readiness import counted_below, lacks, recounted, with_downs
 from .proposals.evolve_agents import AGENTS, seated
 from .proposals.evolve_proposals import PROPOSALS
@@ -68,7 +69,7 @@ def _run_started(state: RunState, e: ev.RunStarted) -> RunState:
         run=e.run, owner=e.owner, policy=e.policy, schedule=e.schedule, budget=budget_of(e.budget), inputs=e.inputs,
         dag=dag, trust=e.trust, ranks=ranked(dag), operations=e.operations,
         versions=(Version(1, dag, e.by, "started", None, e.at, inputs=e.inputs),), slots=state.slots,
-        lookahead=state.lookahead, capabilities=state.capabilities, cleanups=cleanups_in(dag),
+        lookahead=state.lookahead, capabilities=state.capabilities, cleanups=cleanups_in(dag), fence=e.fence,
     )  # fmt: skip
     for seat in e.seats:
         state = seated(state, seat, 0)
@@ -78,7 +79,7 @@ def _run_started(state: RunState, e: ev.RunStarted) -> RunState:
         open_ups = sum(w.up not in e.done for w in entry.wires)
         node = NodeState.SUCCEEDED if kept else NodeState.WAITING if open_ups else NodeState.READY
         why = "taken over from the run it was forked from" if kept else ""
-        records[name] = NodeRecord(node, why, unmet=open_ups, unsent=open_ups, result=kept)
+        records[name] = NodeRecord(node, why, e.fence, unmet=open_ups, unsent=open_ups, result=kept)
         if (known := e.known.get(name)) is not None:
             records[name] = records[name]._replace(
                 why=known.why if known.by else why, seconds=known.seconds, code=known.code, stale=known.stale,
@@ -233,7 +234,8 @@ def _node_succeeded(state: RunState, e: ev.NodeSucceeded) -> RunState:
     if e.node in held:
         held = FrozenDict({name: item for name, item in held.items() if name != e.node})
     nodes = state.nodes.update(changed)
-    state = state._replace(nodes=nodes, outstanding=state.outstanding - 1, left=state.left - 1, held=held, **paid)
+    outstanding, left, produced = state.outstanding - 1, state.left - 1, state.produced + e.result.size
+    state = state._replace(nodes=nodes, outstanding=outstanding, left=left, held=held, produced=produced, **paid)
     return queued(state, met)
 
 
@@ -377,6 +379,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.NodeKept: node_kept,
     ev.NodePreviewed: with_preview,
     ev.ResultsLost: _results_lost,
+    ev.ResultsPruned: results_pruned,
     ev.ResultsSought: results_sought,
     ev.ResultsMissed: results_missed,
     ev.NodeReused: node_reused,

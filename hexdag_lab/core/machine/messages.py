@@ -55,6 +55,7 @@ class StartRun:
     trust: Trust = Trust()
     operations: FrozenDict[Listed] = FrozenDict()
     known: FrozenDict[Outcome] = FrozenDict()
+    fence: int = 0
 
 
 @record
@@ -160,6 +161,16 @@ class Judge:
     by: str
     good: bool
     reason: str = ""
+
+
+@record
+class Prune:
+    """Drop the large results that only versions before the latest `keep` have. The answer is the number of dropped
+    results. One commit may not take them all, so repeat this until it is 0."""
+
+    at: float
+    by: str
+    keep: int
 
 
 @record
@@ -533,7 +544,7 @@ class Dispatch:
 Message = (
     StartRun | Join | Propose | CastBallot | AnswerQuestion | TryOut | Judge | Withdraw | Pause | Resume | Finish | Want
     | Attach | Leave | MarkFiles | SubmitExperiment | EndStudy | ExperimenterAbsent | StartStudy | ProposeFinding
-    | ExperimenterDone
+    | ExperimenterDone | Prune
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | Called | Tick | Dispatch

@@ -126,6 +126,7 @@ class RunState(NamedTuple):
     cleanups     clean-up of the head version -> a node above it that is not settled; empty: none is known
     ending       how the run will rest when its clean-up has run, and who says so
     study        makes this the unlisted run of a study
+    fence        the number after which the attempts of its nodes count;  produced  the bytes of all their results
     """
 
     run: str = ""
@@ -182,6 +183,8 @@ class RunState(NamedTuple):
     cleanups: FrozenDict[str] = FrozenDict()
     ending: Ending | None = None
     study: StudyState | None = None
+    fence: int = 0
+    produced: int = 0
 
     @property
     def started(self) -> bool:

@@ -77,6 +77,7 @@ class Task(NamedTuple):
     in_notebook: bool = False  # its output is recorded for a cell
     confined: Confined | None = None  # its code belongs to a study, and nobody has approved it
     spending: Spending | None = None  # of the agent that runs it
+    first_fence: int = 0  # of its run, which tells that from a deleted run with the same id
 
     @property
     def id(self) -> AttemptId:

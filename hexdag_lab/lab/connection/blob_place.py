@@ -54,6 +54,11 @@ class BlobPlace:
         self.blobs, self._explicit = blobs, explicit
         self._default = FileBlobs(home / "blobs")
 
+    @property
+    def url(self) -> str:
+        """The store's URL without a password, or "" if no other process can open it."""
+        return self._url
+
     # -- readers
 
     async def find(self) -> None:
@@ -110,7 +115,7 @@ class BlobPlace:
         if not self._url:
             if self._explicit and isinstance(self.blobs, FileBlobs):
                 with suppress(StoreUnavailable):  # reported when the first blob is written
-                    await asyncio.to_thread(self.blobs.add_lab, self._private_user().dumps())
+                    await asyncio.to_thread(self.blobs.add_lab, self.private_user().dumps())
             return None
         if self._explicit:
             if (old := await self._old_place()) is not None:
@@ -150,9 +155,10 @@ class BlobPlace:
         """Unregister a lab that ends with this process."""
         if not self._url and self._explicit and isinstance(self.blobs, FileBlobs):
             with suppress(StoreUnavailable):
-                self.blobs.remove_lab(self._private_user().dumps())
+                self.blobs.remove_lab(self.private_user().dumps())
 
-    def _private_user(self) -> BlobUser:
+    def private_user(self) -> BlobUser:
+        """Return the entry under which a lab registers that only this process can read."""
         return BlobUser("", f"{owner_id()}:{self._home.name}")  # each such lab has a temporary folder of its own
 
     def _check_reachable(self, recorded: FileBlobs) -> None:

@@ -156,13 +156,13 @@ class Entrance(NamedTuple):
         """Prepare the store for a leader with this key and these blobs."""
         if self.temporary is not None:
             return await self.place.claim()
-        await self._check_key()
+        await self.check_key()
         await self.place.claim()
         if await self.store.get(store_schema.LAB) is None:
             await self.store.commit({store_schema.LAB: 0}, {store_schema.LAB: self.shipping.key.fingerprint})
-        return await self._check_key()  # another process may have been faster
+        return await self.check_key()  # another process may have been faster
 
-    async def _check_key(self) -> None:
+    async def check_key(self) -> None:
         """Check that this process has the lab's key. Two labs of the same name would refuse each other's results and
         commands."""
         known = await self.store.get(store_schema.LAB)

@@ -113,15 +113,15 @@ class Connection:
             self.thread.run(entrance.store.close())
             self._end()
             raise
-        self.site = entrance.site
+        self.site, self.place, self.check_key = entrance.site, entrance.place, entrance.check_key
         announced.made(self.leads)
         if not self.leads:
             self.thread.submit(entrance.place.follow(lambda: self.leads))
         self.outlook = Outlook(entrance.store, entrance.region) if entrance.region else None
         self._later: StoreRetry | Outlook = self.outlook or StoreRetry(entrance.store)
-        self.surroundings = SharedSurroundings(self.in_store, lambda: self.client, entrance.shipping.key)
+        self.surroundings = SharedSurroundings(self.in_store, lambda: self.client, entrance.shipping.key, self.held)
         self.names = OwnerNames(self.in_store, self.in_store_apart if address else None)
-        self.thread.submit(self.surroundings.keep_warning(self.held, entrance.store))
+        self.thread.submit(self.surroundings.keep_warning(entrance.store))
         if entrance.launch is not None and not self.leads:  # start the leader again if it ends while runs are active
             self.thread.submit(entrance.look_after(lambda: bool(self.held.active()), self.client.fail))
         if self.outlook is not None:  # check whether this region is cut off, and publish the events seen here
@@ -135,6 +135,13 @@ class Connection:
     def feed(self, run: str) -> Feed:
         """Return the published states of a run."""
         return self.client.feed(run)
+
+    def forget(self, run: str) -> None:
+        """Forget what this process knows of a deleted run, whose id may be used again."""
+        self.held.remove(run)
+        self.names.forget(run)
+        self.given.pop(run, None)
+        self._succession.discard(run)
 
     def run(self, work: Coroutine[Any, Any, T], timeout: float | None = None) -> T:
         """The result of something that is done on the connection's own loop."""

@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 
 from ...core.machine.state import RunState
-from ...core.votes.study import is_study
+from ...core.votes.study import is_study, parent_of
 from ...runtime.publish.feed import Feed, Pin
 
 KEPT_FOR = 60.0  #: seconds that a finished run stays in memory, so that its last notice is sent
@@ -29,6 +29,12 @@ class HeldRuns:
                 del self._finished[run]
         self._pins[run_id] = self._feed(run_id).pin()
 
+    def remove(self, run_id: str) -> None:
+        """Stop holding a deleted run and its studies."""
+        for run in [run for run in self._pins if parent_of(run) == run_id]:
+            del self._pins[run]
+            self._finished.pop(run, None)
+
     def ids(self) -> set[str]:
         """Return all runs that were ever added."""
         return set(self._pins)
@@ -39,7 +45,11 @@ class HeldRuns:
 
     def unfinished(self) -> tuple[str, ...]:
         """Return the runs that can still change, without those of studies."""
-        return tuple(run for run, state in self.states().items() if not state.finished and not is_study(run))
+        return tuple(
+            run
+            for run, state in self.states().items()
+            if not (state.finished or is_study(run) or self._feed(run).deleted)
+        )
 
     def active(self) -> tuple[str, ...]:
         """Return the runs that do not rest, and the open studies."""

@@ -66,6 +66,11 @@ class OwnerNames:
             self._stored[run] = data
             self._apart(partial(self._store, run))
 
+    def forget(self, run: str) -> None:
+        """Forget the names of a deleted run."""
+        for known in (self._live, self._stored, self._contents):
+            known.pop(run, None)
+
     async def _store(self, run: str, asked: Asked) -> None:
         async def write(store: Store) -> None:
             if len(data := self._stored.get(run, b"")) <= store.limits.value:

@@ -51,6 +51,10 @@ class Succession:
         with suppress(StoreUnavailable):  # tried again in the background
             await self.check()
 
+    def discard(self, run: str) -> None:
+        """Undo `add`."""
+        self._asked.pop(run, None)
+
     async def resume(self, run: str) -> None:
         """Ask the leader once to continue a run that an earlier leader has left. Raises `Refused` if it cannot."""
         leader = await self._store.holder(store_schema.LEADER)
@@ -65,7 +69,7 @@ class Succession:
             leader, term = await self._store.holder(store_schema.LEADER), await last_term(self._store)
         if term is None or term.owner != leader or self._client().leads:
             return
-        for run in [run for run, asked in self._asked.items() if asked != term]:
+        for run in [run for run, asked in list(self._asked.items()) if asked != term]:
             try:
                 await self._ask(run, term.owner)
             except Refused as refused:

@@ -30,6 +30,7 @@ from ...worker.surroundings.seeds import is_seeded
 from ...worker.surroundings.settings import remember_main_thread
 from ..kernel import current_shell
 from .client import LabClient
+from .disk_notice import DiskNotice
 from .held_runs import HeldRuns
 
 T = TypeVar("T")
@@ -48,8 +49,9 @@ class InStore(Protocol):
 class SharedSurroundings:
     """The holder's side of `artifacts.surroundings`. `client` returns the lab's current client."""
 
-    def __init__(self, in_store: InStore, client: Callable[[], LabClient], seal: Seal) -> None:
-        self._in_store, self._client, self._seal = in_store, client, seal
+    def __init__(self, in_store: InStore, client: Callable[[], LabClient], seal: Seal, held: HeldRuns) -> None:
+        self._in_store, self._client, self._seal, self._held = in_store, client, seal, held
+        self._disk = DiskNotice()
         self._process = owner_id()
         self._runs: set[str] = set()  # started or attached here
         self._heard: set[str] = set()
@@ -129,6 +131,8 @@ class SharedSurroundings:
 
     async def _fetch(self, run: str, store: Store) -> None:
         self._pending.extend((run, notice) for notice in await notices_for(store, run, self._process))
+        if text := await self._disk.due(store, self._held.states()):
+            self._pending.append((run, RunNotice(text, text)))
 
     def show(self) -> None:
         """Show the notices that were fetched, unless they were shown before."""
@@ -144,7 +148,7 @@ class SharedSurroundings:
                     # The caller may be a thread, so no line of the user's is the place of the warning.
                     warnings.warn_explicit(notice.text, UserWarning, f"run {run}", 0)
 
-    async def keep_warning(self, held: HeldRuns, store: Store) -> None:
+    async def keep_warning(self, store: Store) -> None:
         """Show the notices of runs that nobody waits for. Runs until it is cancelled.
 
         A notebook gets them at the end of a cell, because a thread's output would stand below a cell that ran long ago.
@@ -153,7 +157,7 @@ class SharedSurroundings:
         while True:
             await asyncio.sleep(POLL_INTERVAL)
             with suppress(HexdagError):  # the store is unavailable
-                now = {run: state.seq for run, state in held.states().items() if run in self._runs}
+                now = {run: state.seq for run, state in self._held.states().items() if run in self._runs}
                 for run, _ in now.items() - seen.items():
                     await self._fetch(run, store)
                 seen = now

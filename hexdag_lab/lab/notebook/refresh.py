@@ -13,6 +13,7 @@ from ...core.base.frozen import FrozenDict
 from ...core.dag.changeset import Changeset, Handling
 from ...core.dag.code_change import same_node
 from ...core.dag.dag import Dag
+from ...core.machine.execution.pruning import is_pruned
 from ...core.machine.proposals.other_results import restored
 from ...core.machine.state import RunState, Version
 from ...core.runs.inputs import inputs_after, readers, taken
@@ -141,7 +142,7 @@ def _restorable(
 
     def fits(version: Version, name: str) -> bool:
         entry, then, rec = dag.entries[name], version.dag.entries.get(name), version.nodes.get(name)
-        if then is None or rec is None or rec.state not in PASSED or rec.stale or _in_pool(rec):
+        if then is None or rec is None or rec.state not in PASSED or rec.stale or _in_pool(rec) or is_pruned(rec):
             return False
         if (entry.spec.effects or rec.set_by or is_set_by_hand(state.nodes.get(name))) and _value(rec) != values.get(
             name

@@ -97,11 +97,19 @@ async def depots_of(
         StoreUnavailable: If one of the labs cannot be read, because it may need any of the blobs.
         Refused: If a lab of `gone` still exists, or is not registered.
     """
-    given, forgotten = {key_of(url): url for url in (*also, store)}, {_name_of(url) for url in gone}
+    async with depot_of(store, blobs) as first, sharing_with(first, also, gone=gone, dry=dry) as depots:
+        yield depots
+
+
+@asynccontextmanager
+async def sharing_with(
+    first: Depot, also: Iterable[str] = (), *, gone: Iterable[str] = (), dry: bool = False
+) -> AsyncIterator[list[Depot]]:
+    """Open the labs that share the blobs of an open one, as `depots_of` does."""
+    given, forgotten = {key_of(url): url for url in also}, {_name_of(url) for url in gone}
     async with AsyncExitStack() as stack:
-        first = await stack.enter_async_context(depot_of(store, blobs))
-        users = await _users(first, key_of(store))
-        others, errors = {key_of(store): first}, dict[str, Exception]()
+        users = await _users(first)
+        others, errors = {first.place.url: first}, dict[str, Exception]()
         for url in sorted({*given, *(user.store for user in users if user.store)} - others.keys()):
             try:
                 others[url] = await stack.enter_async_context(_sharing(given.get(url, url), first))
@@ -131,19 +139,20 @@ def check_not_own(path: Path, store: str) -> None:
         raise ValueError(f"{path} is a file of the lab itself, and would be overwritten; choose another name")
 
 
-async def _users(depot: Depot, url: str) -> list[BlobUser]:
+async def _users(depot: Depot) -> list[BlobUser]:
     """The labs that use the blobs of a depot. The depot's own entry is brought up to date first."""
     blobs = depot.swept
     await depot.place.find()
     await asyncio.to_thread(users_of, blobs)  # a damaged entry may be that of another lab
     there = await asyncio.to_thread(lambda: any(True for _ in blobs.listed()))
     if there and await depot.place.is_recorded():
-        await blob_users.register(depot.store, url, blobs)
+        await blob_users.register(depot.store, depot.place.url, blobs)
     users = await asyncio.to_thread(users_of, blobs)
-    if there and not users:
+    if there and not users and depot.place.url:
         text = f"nothing is deleted, because no lab is registered as a user of {blobs!r}"
         raise Refused(text, rule="other-blobs", fix="open each lab that keeps its blobs there once")
-    return [user for user in users if user.store or not process_gone(user.id)]
+    others = (user for user in users if user != depot.place.private_user())
+    return [user for user in others if user.store or not process_gone(user.id)]
 
 
 def _is_read(user: BlobUser, entries: dict[str, BlobUser | None], blobs: Blobs) -> bool:

@@ -20,15 +20,17 @@ from ...ports import Store
 from ...worker.files.stamps import Disk, working_directory
 from ..journal import store_schema
 from ..journal.journal import Journal
+from ..journal.run_list import all_deletions
 from .shipping import Shipping
 
 _log = logging.getLogger(__name__)
 
 
-def entries(run: str, index: Index) -> dict[str, bytes]:
+def entries(run: str, started: float, index: Index) -> dict[str, bytes]:
     """The store entries for a result: one to find it by its action key, and one to explain later misses."""
     row: dict[str, Any] = {
         "run": run,
+        "started": started,
         "seq": index.seq,
         "node": index.node,
         "version": index.version,
@@ -85,6 +87,9 @@ class Cache:
         if row is None:
             return None
         run, node = str(row["run"]), str(row["node"])
+        deleted = [one.started for one in await all_deletions(self._store) if one.run == run]
+        if deleted and row.get("started", deleted[0]) in deleted:  # a later run with this id has other rows
+            return None
         found = await self._journal.row(run, int(row["seq"]))
         event: NodeSucceeded | NodeKept | None = None if found is None else loads(found.data)
         if event is None or event.node != node:
@@ -97,7 +102,8 @@ class Cache:
             files = files if changed is not None else None
         preview = loads(row["preview"]) if "preview" in row else None
         made = Made(run, node, int(row["version"]), float(row["seconds"]), event.result, preview)
-        here = await asyncio.to_thread(self._shipping.has, made.result, f"the cached result of {node}")
+        self._shipping.key.check_value(made.result, f"the cached result of {node}")
+        here = await asyncio.to_thread(self._shipping.renew, made.result)
         output = loads(row["output"]) if "output" in row else None
         return Found(wanted, key, made, files=files, output=output) if here else None
 

@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from ...core.base.errors import HexdagError, Refused, SchemaError, StoreUnavailable
+from ...core.base.errors import HexdagError, NotFinished, Refused, SchemaError, StoreUnavailable
 from ...core.base.frozen import FrozenDict
 from ...core.base.limits import check_params
 from ...core.dag.changeset import Changeset, Handling, NodeChange
@@ -22,6 +22,7 @@ from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec, all_current, current
 from ...core.dag.source.capture import source_of_node
 from ...core.dag.source.definitions import NodeSource
+from ...core.machine.execution.pruning import PRUNED
 from ...core.runs.attempt import Task
 from ...core.runs.value import Kept
 from ...core.votes.policies.custom import named, own_parts
@@ -29,6 +30,7 @@ from ...core.votes.policy import Policy
 from ...ports import Blobs
 from ...worker.agent_node import Given
 from ...worker.results import stored
+from ...worker.results.blobs import FileBlobs
 from ...worker.ship import Loaded, classes_of, load, other_python, pack, pack_value, unpack
 from ..journal.hmac_key import Seal
 
@@ -236,13 +238,15 @@ class Shipping:
         """Sign a value from one of the lab's workers."""
         return self._seal.value(kept)
 
-    def has(self, kept: Kept, what: str = "this value") -> bool:
-        """Whether a stored value still exists. Raises `NotAllowed` like `read`."""
-        self._seal.check_value(kept, what)
-        return kept.inline is not None or (kept.where == "blob" and all(map(self.blobs.has, kept.blobs)))
+    def renew(self, kept: Kept) -> bool:
+        """Whether a stored value still exists. If so, no collection deletes it before a journal can name it."""
+        renew = self.blobs.renew if isinstance(self.blobs, FileBlobs) else self.blobs.has
+        return kept.inline is not None or (kept.where == "blob" and all(map(renew, kept.blobs)))
 
     def read(self, kept: Kept, what: str = "this value") -> Any:
         """Read a stored value. Raises `NotAllowed` if it is a pickle that is not signed with the lab's key."""
+        if kept.where == PRUNED:
+            raise NotFinished(f"{what} was pruned; run.revert(to=…) or run.fork(version=…) makes it again")
         self._seal.check_value(kept, what)
         try:
             return stored.read(kept, self.blobs.get)

@@ -45,6 +45,7 @@ from .agent_keys import good
 from .hash_chain import Link
 from .journal import Journal
 from .missing_blobs import missing_blobs
+from .run_list import check_not_being_deleted, no_such_run
 from .run_summary import summary
 
 UNSIGNED = "the seat has no key"
@@ -114,10 +115,11 @@ async def audited(
     read."""
     if is_study(run):
         raise Refused(f"{run} is a study", rule="study", fix=f"audit {parent_of(run)}, which includes its studies")
+    await check_not_being_deleted(store, run)
     audit = _Audit(run)
     report = await _report(audit, store, lab_key, saved, blobs)
     if report is None:
-        raise Refused(f"there is no run {run!r} in this store", rule="unknown-run", fix="hexdag-lab runs")
+        raise await no_such_run(store, run, "hexdag-lab runs")
     for id_ in opened(audit.state):
         study = _Audit(id_)
         if (part := await _report(study, store, lab_key, None, blobs)) is None:

@@ -1,8 +1,10 @@
 """Removes blobs that are no longer used.
 
 A blob is in use if its name occurs anywhere in the journals and archives of all runs, in drafts, or in waiting
-commands, unless a study has dropped it since. To be safe, every text that looks like a name counts. Blobs that are
-younger than a grace period are kept, because they may be used soon.
+commands, unless that journal has given it up since. To be safe, every text that looks like a name counts.
+
+A blob is written before a journal names it. So an unused one is kept for a grace period, unless it was *released*: a
+person has pruned it or deleted its run, and nobody has written it since the last row that named it.
 """
 
 from __future__ import annotations
@@ -11,25 +13,38 @@ import asyncio
 import json
 import re
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from math import inf
 from typing import NamedTuple
 
+from ...core.base.errors import StoreUnavailable
 from ...core.replica.packing import unpack
-from ...ports import ListedBlob, ListedBlobs, Store
+from ...ports import Blobs, ListedBlob, ListedBlobs, Store
+from ...worker.results.blobs import FileBlobs
 from . import store_schema
-from .journal import Journal, drafts_of, rows_of
+from .journal import Journal, drafts_of, rows_of, values_of
 from .missing_blobs import dropped_by
+from .run_list import all_deletions, listed_runs
 
+GRACE = 24 * 3600.0  #: seconds for which an unused blob stays, by default
 _NAME = re.compile(rb"(?<![0-9a-f])[0-9a-f]{64}(?![0-9a-f])")
 
 
 class Swept(NamedTuple):
-    """The result of a collection: the number of used blobs, of young ones, and those that were (or would be)
-    removed."""
+    """The result of a collection.
+
+    Attributes:
+        named: The number of blobs in use.
+        young: The number of unused blobs that stay for now.
+        gone: The blobs that were removed, or would be.
+        rewritten: The released blobs that stay, because they were written again.
+    """
 
     named: int
     young: int
     gone: tuple[ListedBlob, ...]
+    rewritten: tuple[ListedBlob, ...] = ()
 
 
 def names_of(texts: Iterable[bytes]) -> set[str]:
@@ -37,42 +52,104 @@ def names_of(texts: Iterable[bytes]) -> set[str]:
     return {name.decode() for text in texts for name in _NAME.findall(text)}
 
 
-def names_in_journal(rows: Iterable[bytes]) -> set[str]:
-    """All possible names of the blobs that one journal still uses."""
-    found = set[str]()
+def names_in_journal(rows: Iterable[bytes], released: dict[str, float] | None = None) -> set[str]:
+    """All possible names of the blobs that one journal still uses.
+
+    `released` gets those that it has given up, each with the time of the last row that used it."""
+    last = dict[str, bytes]()
     for row in rows:
-        found |= names_of([row])
-        found.difference_update(dropped_by(row))
+        dropped = dropped_by(row)
+        for name in dropped if released is not None else ():
+            if name in last and released is not None:
+                released[name] = max(released.get(name, 0.0), time_of(last[name]))
+        last |= dict.fromkeys(names_of([row]), row)
+        for name in dropped:
+            last.pop(name, None)
+    return set(last)
+
+
+def time_of(row: bytes) -> float:
+    """When a row was journaled, in unix seconds; 0 if it is damaged."""
+    try:
+        return float(json.loads(row)["at"])
+    except (ValueError, LookupError, TypeError, RecursionError):
+        return 0.0
+
+
+async def names_in(store: Store, journal: Journal, released: dict[str, float] | None = None) -> set[str]:
+    """All possible names of blobs in a store. Raises `StoreUnavailable` if something cannot be read."""
+    found = await names_outside_runs(store)  # first, because a command that is answered meanwhile is in a journal
+    for run in await listed_runs(store):
+        found |= await names_in_run(store, journal, run, released)
     return found
 
 
-async def names_in(store: Store, journal: Journal) -> set[str]:
-    """All possible names of blobs in a store. Raises `StoreUnavailable` if something cannot be read."""
-    found = names_of(row.data for row in await rows_of(store, store_schema.INBOX))
-    for row in await rows_of(store, store_schema.RUNS):
-        run = row.data.decode()
-        archive = await store.get(store_schema.archive(run))
-        found |= names_of([archive.data] if archive is not None else [])
-        found |= names_in_journal(row.data for row in await journal.rows(run))
+async def names_in_run(store: Store, journal: Journal, run: str, released: dict[str, float] | None = None) -> set[str]:
+    """All possible names of the blobs that a run uses."""
+    archive = await store.get(store_schema.archive(run))
+    rows = [row.data for row in await journal.rows(run)]
+    return names_of([archive.data] if archive else []) | await asyncio.to_thread(names_in_journal, rows, released)
+
+
+async def names_outside_runs(store: Store) -> set[str]:
+    """All possible names of blobs in drafts, and in commands that wait for their answer."""
+    commands = [row.data for row in await rows_of(store, store_schema.INBOX)]
+    answers = await values_of(store, [store_schema.reply_key(store_schema.address_of(data)[0]) for data in commands])
+    found = names_of(data for data, answer in zip(commands, answers, strict=True) if answer is None)
     for draft in await drafts_of(store):
         rows = await rows_of(store, store_schema.draft(draft))
         found |= names_of(json.dumps(unpack(row.data)).encode() for row in rows)
     return found
 
 
-async def swept(blobs: ListedBlobs, stores: Iterable[tuple[Store, Journal]], grace: float, dry: bool) -> Swept:
+def release(blobs: Blobs, last_used: Mapping[str, float]) -> str:
+    """Store the list of the values that a deleted run gives up, and return its name."""
+    return blobs.put(json.dumps(last_used, sort_keys=True).encode()) if last_used else ""
+
+
+def _released(blobs: Blobs, name: str) -> dict[str, float]:
+    with suppress(StoreUnavailable):  # its values are then removed after the grace period
+        found: dict[str, float] = json.loads(blobs.get(name))
+        return found
+    return {}
+
+
+async def swept(
+    blobs: ListedBlobs,
+    stores: Iterable[tuple[Store, Journal]],
+    grace: float,
+    dry: bool,
+    settled: Iterable[ListedBlob] = (),
+) -> Swept:
     """Remove the blobs that none of these stores uses; with `dry`, only list them.
 
-    A process that is about to use an old blob first writes it again, which makes it young. So the age is checked again
-    right before the removal."""
+    A process that is about to use an old blob first renews it. So its time is checked again as it is removed.
+    `settled` are rewritten blobs of an earlier collection, whose writers are known to have ended."""
     before = {blob.sha256: blob for blob in await asyncio.to_thread(lambda: list(blobs.listed()))}
-    named = set[str]()
+    named, released, lists = set[str](), dict[str, float](), dict[str, dict[str, float]]()
     for store, journal in stores:
-        named |= await names_in(store, journal)
-    old = {name for name, blob in before.items() if blob.at < time.time() - grace}
+        named |= await names_in(store, journal, released)
+        for name in {one.released for one in await all_deletions(store)} & before.keys():
+            lists[name] = await asyncio.to_thread(_released, blobs, name)
+    for name, at in (item for values in lists.values() for item in values.items()):
+        released[name] = max(at, released.get(name, 0.0))
+    old, ended = time.time() - grace, set(settled)
+    unused = [blob for name, blob in before.items() if name not in named]
+    due = {blob for blob in unused if blob.at < old or blob.at <= released.get(blob.sha256, -inf) or blob in ended}
     now = await asyncio.to_thread(lambda: list(blobs.listed()))
-    gone = tuple(blob for blob in now if blob.sha256 in old - named and blob.at == before[blob.sha256].at)
+    gone = [blob for blob in now if blob in due]
     if not dry:
-        for blob in gone:
-            await asyncio.to_thread(blobs.remove, blob.sha256)
-    return Swept(len(before.keys() & named), len(before.keys() - named - old), gone)
+        gone = await asyncio.to_thread(_remove, blobs, gone)
+    left = {blob.sha256 for blob in unused} - {blob.sha256 for blob in gone}
+    done = [blob for blob in now if blob.sha256 in left & lists.keys() and left.isdisjoint(lists[blob.sha256])]
+    gone += done if dry else await asyncio.to_thread(_remove, blobs, done)  # last, so that a repeat still has them
+    rewritten = tuple(blob for blob in now if blob.sha256 in left and blob.sha256 in released)
+    return Swept(len(before) - len(unused), len(unused) - len(gone), tuple(gone), rewritten)
+
+
+def _remove(blobs: ListedBlobs, listed: list[ListedBlob]) -> list[ListedBlob]:
+    if isinstance(blobs, FileBlobs):
+        return [blob for blob in listed if blobs.remove_unless_renewed(blob)]
+    for blob in listed:
+        blobs.remove(blob.sha256)
+    return listed

@@ -28,7 +28,8 @@ from ...ports import Blobs, CommitRefused, Row, Store
 from ..stores.segments import packed, unpacked
 from . import missing_blobs, store_schema
 from .blob_collection import names_in_journal
-from .journal import Journal, folded, rows_of
+from .journal import Journal, folded
+from .run_list import check_not_being_deleted, listed_runs, no_such_run
 
 FORMAT = 1
 _WHAT = "hexdag-lab run"
@@ -84,13 +85,13 @@ async def exported(
         raise Refused(f"{run} is a study", rule="study", fix=f"export {parent_of(run)}, which includes its studies")
     whole = await journal.whole(run)
     if whole.summary is None:
-        raise Refused(f"there is no run {run!r} in this store", rule="unknown-run", fix="hexdag-lab runs")
+        raise await no_such_run(store, run, "hexdag-lab runs")
     lessons = await store.get(store_schema.lessons(run))
     rows = [row.data for row in whole.rows]
     parts = {"journal": packed(rows), "chain": packed(whole.links), "summary": whole.summary}
     if lessons is not None:
         parts["lessons"] = lessons.data
-    journals, ids = [whole.rows], (row.data.decode() for row in await rows_of(store, store_schema.RUNS))
+    journals, ids = [whole.rows], await listed_runs(store)
     studies = [id_ for id_ in ids if is_study(id_) and parent_of(id_) == run]
     for id_ in studies:
         study = await journal.whole(id_)
@@ -229,6 +230,7 @@ async def imported(store: Store, blobs: Blobs, path: Path) -> Moved:
     for copy, rows in zip(copies, journals, strict=True):
         folded(copy.run, RunState(), rows)
         _check_fits(store, copy)
+    await check_not_being_deleted(store, package.run)
     value = await store.get(store_schema.importing(package.run))
     if await store.get(store_schema.summary(package.run)) is not None:
         text = f"run {package.run} already exists in this store"

@@ -16,13 +16,14 @@ from typing import Any, NamedTuple
 from ...core.base.codec import decode
 from ...core.base.errors import SchemaError, StoreUnavailable
 from ...core.base.serial import loads
-from ...core.machine.events import EvaluationsDropped
+from ...core.machine.events import EvaluationsDropped, ResultsPruned
 from ...ports import Blobs, Row
 
 FIX = "restore the files from a copy; or run.reload(function) restores code, and run.rerun(node) a result"
 SHOWN = 5  #: blobs that a message names
 _CODE = re.compile(r"([0-9a-f]{64})\.[0-9a-f]{64}")
 _MAY_REFER = re.compile(rb'"blob"|[0-9a-f]\.[0-9a-f]{64}"')
+_VALUE = "a value"
 _CODE_FIELDS = ("blob", "code", "runs")  # of a node, a custom policy and a seat
 
 
@@ -56,14 +57,23 @@ def missing_blobs(rows: Iterable[Row], blobs: Blobs, *, verify: bool = False) ->
 
 
 def dropped_by(row: bytes) -> tuple[str, ...]:
-    """Return the blobs that a study gives up with this row. Only a later row can need them again."""
-    if EvaluationsDropped.__name__.encode() not in row:
+    """Return the blobs that a run or a study gives up with this row. Only a later row can need them again."""
+    if b"EvaluationsDropped" not in row and b"ResultsPruned" not in row:
         return ()
     try:
         event = loads(row)
     except SchemaError:
         return ()
-    return event.blobs if isinstance(event, EvaluationsDropped) else ()
+    return event.blobs if isinstance(event, EvaluationsDropped | ResultsPruned) else ()
+
+
+def values_in(row: bytes) -> list[str]:
+    """Return the blobs of the values that a row refers to, without those of code."""
+    try:
+        found = _references(json.loads(row), "") if b'"blob"' in row else ()
+        return [sha256 for sha256, what in found if what.startswith(_VALUE)]
+    except (ValueError, TypeError, RecursionError):
+        return []
 
 
 def _is_whole(blobs: Blobs, sha256: str) -> bool:
@@ -84,7 +94,7 @@ def _references(data: Any, owner: str) -> Iterator[tuple[str, str]]:
     match data:
         case {"!": "Kept", "v": [_, _, str(), _, _, "blob", *_]}:
             for sha256 in decode(data).blobs:
-                yield sha256, f"a value of {owner!r}" if owner else "a value"
+                yield sha256, f"{_VALUE} of {owner!r}" if owner else _VALUE
         case list():
             for item in data:
                 yield from _references(item, owner)

@@ -28,6 +28,8 @@ WORKERS = "workers"  #: key: the current workers of the leader
 REGIONS = "regions"  #: key: the regions as last reported by the leader
 INBOX = "inbox"  #: stream of commands
 RUNS = "runs"  #: stream of run ids
+DELETED = "deleted"  #: stream of the runs that people have deleted
+DISK_NOTICE = "disk-notice"  #: key: the lab has said how much room its replaced results take
 DRAFTS = "drafts"  #: stream of the names of drafts, each at least once
 INVITED = "invited"  #: key: the agents that were invited from elsewhere, with an HMAC
 CATALOG = "catalog"  #: key: the pickled operations of the lab, with an HMAC
@@ -81,6 +83,11 @@ def importing(run: str) -> str:
     return f"importing/{run}"
 
 
+def deleting(run: str) -> str:
+    """The key of the ids of a deleted run and its studies, while the store still has their rows."""
+    return f"deleting/{run}"
+
+
 def archive(run: str) -> str:
     """The key of the list of a run's archived rows."""
     return f"archive/{run}"
@@ -131,6 +138,11 @@ def notices(run: str) -> str:
     return f"notices/{run}"
 
 
+def keys_of(run: str) -> list[str]:
+    """All keys that belong to one run."""
+    return [key(run) for key in (summary, archive, lessons, follower, log, surroundings, names, notices)]
+
+
 def reply_key(command: str) -> str:
     """The key of the answer to a command."""
     return f"reply/{command}"
@@ -171,9 +183,24 @@ class NeedSandbox:
     """Asks the leader whether its workers can confine code. It refuses with the reason if one of them cannot."""
 
 
-LeaderRequest = Fetch | Drain | ContinueRun | NeedPackages | NeedSandbox
-#: commands that the leader executes itself, without a journal
-REQUESTS = (Fetch, Drain, ContinueRun, NeedPackages, NeedSandbox)
+@record
+class PruneRun:
+    """Asks the leader to decide a `Prune`, without continuing the run if nobody leads it."""
+
+    by: str
+    keep: int
+
+
+@record
+class DeleteRun:
+    """Asks the leader to remove a run that has ended from the store."""
+
+    by: str
+
+
+LeaderRequest = Fetch | Drain | ContinueRun | NeedPackages | NeedSandbox | PruneRun | DeleteRun
+#: commands that the leader executes itself, outside of its steps
+REQUESTS = (Fetch, Drain, ContinueRun, NeedPackages, NeedSandbox, PruneRun, DeleteRun)
 
 
 class Command(NamedTuple):

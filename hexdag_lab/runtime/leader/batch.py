@@ -79,7 +79,7 @@ class Batch:
             elif isinstance(effect, ef.Send):
                 self.sent.append(Item(effect.run, effect.message))
             elif isinstance(effect, ef.Index):
-                self.found |= cache.entries(run, effect)
+                self.found |= cache.entries(run, state.versions[0].at, effect)
             elif isinstance(effect, ef.Forget):
                 self._forget.setdefault(run, []).extend(effect.attempts)
             else:

@@ -45,6 +45,7 @@ from .batch import Batch
 from .commands import Consumer
 from .effect_handlers import EffectHandlers
 from .health import keep_health, tell_health
+from .housekeeping import Housekeeping
 from .inbox import Inbox, Item, settle
 from .leader_lease import GuardFailed, Lead
 from .led_runs import LedRuns, RunLoader
@@ -82,6 +83,7 @@ class Controller:
         self._census: Census | None = None
         self._down: asyncio.Task[None] | None = None
         self._ended = asyncio.Event()
+        self._turn = asyncio.Lock()  # held during a step, and while a run is deleted
         self.broken: Exception | None = None
 
     # -- life
@@ -295,6 +297,32 @@ class Controller:
         """Another process has sent a command for a run that is not led here."""
         self._task(self._loader.adopt_resting(run, self._lead.owner))
 
+    async def _free_disk(self, item: Item, request: store_schema.PruneRun | store_schema.DeleteRun) -> None:
+        """Prune or delete a run, and answer the request."""
+        run, work = item.run, Housekeeping(self._store, self._shipping, self._lead)
+        try:
+            async with self._loader.locks[run]:
+                if isinstance(request, store_schema.DeleteRun):
+                    answer: int | Refused = await self._delete(work, run, request.by)
+                elif self.has(run):
+                    message = ms.Prune(time.time(), request.by, request.keep)
+                    answer = await asyncio.wrap_future(self.command(run, message))
+                else:
+                    answer = await work.prune(run, request)
+                    await self.look(run)
+        except Exception as error:  # the caller must get an answer, whatever a store or a blob store raises
+            answer = error if isinstance(error, Refused) else Refused(str(error), rule="not-freed")
+        self._inbox.put(item._replace(message=answer))
+
+    async def _delete(self, work: Housekeeping, run: str, by: str) -> bool | Refused:
+        async with self._turn:  # no step may wake the run between the check and the commit
+            if isinstance(deletion := await work.unlist(run, by), Refused):
+                return deletion
+            for id_ in self._runs.delete(run, deletion.refusal()):
+                self._effects.release(id_)
+        await work.clear(run)
+        return True
+
     # -- the loop
 
     async def _steps(self) -> None:
@@ -306,7 +334,8 @@ class Controller:
             if not items:
                 continue
             try:
-                await self._step(items)
+                async with self._turn:
+                    await self._step(items)
             except (HexdagError, OSError) as error:
                 return self.fail(error)
             except Exception as error:  # a bug: better an error for everybody than silence
@@ -344,6 +373,8 @@ class Controller:
     async def _done(self, batch: Batch) -> None:
         """The decisions are in the journal: publish them, and act."""
         self._runs.update(batch.states)
+        for run in batch.started:
+            self._runs.forget_damaged(run)
         for run, events in batch.events.items():
             self.feed(run).publish(batch.state(run), events)
         effects = batch.effects()
@@ -419,7 +450,10 @@ class Controller:
             case store_schema.ContinueRun():
                 self._task(self._loader.adopt_as_asked(item, message, self._lead.owner))
                 return
-            case Refused() | bool():
+            case store_schema.PruneRun() | store_schema.DeleteRun():
+                self._task(self._free_disk(item, message))
+                return
+            case Refused() | int():
                 batch.replies.append((item, message))
                 return
         message = admit(message, item, batch.state(item.run), self._shipping, self._keys)

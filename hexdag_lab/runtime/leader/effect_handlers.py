@@ -71,6 +71,10 @@ class EffectHandlers:
             if attempts:
                 self.queues.add(run, partial(self._perform, run, ef.Forget(tuple(attempts))))
 
+    def release(self, run: str) -> None:
+        """Let the pool delete all data of a deleted run."""
+        self.queues.add(run, partial(self._end, run, RunState()))
+
     async def _perform(self, run: str, effect: ef.Effect) -> None:
         try:
             match effect:

@@ -20,7 +20,7 @@ class Item(NamedTuple):
     the id and the place in the store's inbox of a command that came from another process."""
 
     run: str
-    message: Message | LeaderRequest | Note | Notes | Refused | bool  # the last two are answers to a request
+    message: Message | LeaderRequest | Note | Notes | Refused | int  # the last two are answers to a request
     reply: Future[Any] | None = None
     command: str = ""
     offset: int = 0

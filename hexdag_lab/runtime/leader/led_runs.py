@@ -6,6 +6,7 @@ import asyncio
 import json
 import logging
 import time
+from collections import defaultdict
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 from typing import Any
@@ -24,6 +25,7 @@ from ..journal import store_schema
 from ..journal.event_list import Past
 from ..journal.hash_chain import Link, continued, last_link
 from ..journal.journal import Damaged, Journal
+from ..journal.run_list import check_not_being_deleted
 from ..publish.feed import Feed
 from ..publish.node_output import Log, kept_log
 from .commands import AGAIN, Consumer
@@ -66,9 +68,19 @@ class LedRuns:
             feed.end(why)
 
     def forget_damaged(self, run: str) -> None:
-        """Drop the feed of a run that was damaged when it was looked at, because it may have been repaired."""
+        """Drop the feed of a run that was damaged or deleted, because it may have been repaired or started again."""
         if self._why is None and run in self._feeds and self._feeds[run].broken is not None:
             del self._feeds[run]
+
+    def delete(self, run: str, why: Exception) -> dict[str, RunState]:
+        """Forget a deleted run and its studies, and give their readers the reason. Returns the states that they had."""
+        ids = [id_ for id_ in {run, *self.states, *list(self._feeds)} if parent_of(id_) == run]
+        for id_ in ids:
+            old, self._feeds[id_] = self.feed(id_), Feed()
+            for feed in (old, self._feeds[id_]):
+                feed.end(why)
+            self.links.pop(id_, None)
+        return {id_: self.states.pop(id_) for id_ in ids if id_ in self.states}
 
     def update(self, states: Mapping[str, RunState]) -> None:
         """These are the states of some runs now."""
@@ -111,6 +123,8 @@ class RunLoader:
     ) -> None:  # fmt: skip
         self._store, self._journal, self._shipping, self._runs = store, journal, shipping, runs
         self._consumer, self._desk, self._inbox, self._command = consumer, desk, inbox, command
+        #: by run, held while it is loaded, or changed without being loaded
+        self.locks = defaultdict[str, asyncio.Lock](asyncio.Lock)
 
     async def adopt(self, run: str, by: str) -> None:
         """Continue a run whose controller has ended. A run and its unfinished studies are always led together."""
@@ -133,8 +147,14 @@ class RunLoader:
         return None if summary is None else json.loads(summary.data)["status"] in RESTING
 
     async def _adopt(self, run: str, by: str) -> None:
-        if run in self._runs.states:
-            return
+        async with self.locks[parent_of(run)]:
+            attached = None if run in self._runs.states else await self._load(run, by)
+        if attached is not None:
+            await asyncio.wrap_future(attached)
+
+    async def _load(self, run: str, by: str) -> Future[Any] | None:
+        """Load a run. The future ends when it is attached."""
+        await check_not_being_deleted(self._store, parent_of(run))
         state, past = await self._past(run)
         if not state.started:
             raise Refused(f"there is no run {run!r} in this store", rule="unknown-run", fix="see lab.runs()")
@@ -148,8 +168,8 @@ class RunLoader:
         news = await asyncio.to_thread(lambda: past[unseen:])
         waiting = await self._consumer.waiting(run)  # last, because later commands are the run's own
         if run in self._runs.states:
-            return  # another caller has loaded it in the meantime
-        link = continued(run, link, state.seq)  # not earlier, because the other caller's commits lengthen the chain
+            return None  # it has started in the meantime
+        link = continued(run, link, state.seq)  # not earlier, because the commits of that start lengthen the chain
         self._runs.states[run], self._runs.links[run] = state, link  # after this, nothing may fail
         self._runs.feed(run).show_log(log)
         self._runs.feed(run).begin(state, past)
@@ -162,7 +182,7 @@ class RunLoader:
             self._inbox.put(item)
         if not state.resting:
             self._desk.saw(run, hooks, news)
-        await asyncio.wrap_future(attached)
+        return attached
 
     async def adopt_resting(self, run: str, by: str) -> None:
         """Load a run that another process asks something of, if it rests."""

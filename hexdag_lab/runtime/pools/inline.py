@@ -259,8 +259,8 @@ class InlinePool:
         fetch, keep = (blobs.get, blobs.put) if blobs else (_nowhere, None)
         return Services("inline", fetch, keep, self._dag, self._keeping.do, self._answers)
 
-    def _dag(self, run: str, version: int) -> Dag:
-        return self._versions.dag(run, version)
+    def _dag(self, task: Task, run: str, version: int) -> Dag:
+        return self._versions.dag(run, version, task.first_fence)
 
 
 class _Threads:

@@ -13,6 +13,7 @@ from contextlib import suppress
 from typing import Any
 from weakref import ref
 
+from ...core.base.errors import Refused
 from ...core.machine.events import AnyEvent
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
@@ -54,6 +55,11 @@ class Feed:
                 pin = Pin()
                 self._pin = ref(pin)
             return pin
+
+    @property
+    def deleted(self) -> bool:
+        """Whether it stands in for a run that was deleted. `broken` then says by whom."""
+        return self.ended and not self.state.started and isinstance(self.broken, Refused)
 
     @property
     def needed(self) -> bool:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import json
 import logging
 import threading
 import time
@@ -17,11 +18,14 @@ from typing import Any
 
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.machine.state import RunState
+from ...core.votes.study import parent_of
 from ...ports import Store
 from ..artifacts.shipping import Shipping
 from ..free_memory import return_free_memory
+from ..journal import store_schema
 from ..journal.event_list import Past
 from ..journal.journal import Damaged, Journal, folded
+from ..journal.run_list import Deletion
 from ..thread import submitted
 from .feed import Feed
 from .node_output import kept_log
@@ -51,6 +55,7 @@ class FollowedRuns:
         self._asked: dict[str, float] = {}  # when each of them was last asked for
         self._following: dict[str, Future[None]] = {}
         self._forgetting: Future[None] | None = None
+        self._noticing: Future[None] | None = None
         self._lock = threading.Lock()
         self._why: Exception | None = None
 
@@ -65,9 +70,38 @@ class FollowedRuns:
         if self._why is None:
             self._following[run] = submitted(self._follow(run, feed), self._loop)
             self._forgetting = self._forgetting or submitted(self._forget_often(), self._loop)
+            self._noticing = self._noticing or submitted(self._notice_deletions(), self._loop)
         else:
             feed.end(self._why)
         return feed
+
+    async def _notice_deletions(self) -> None:
+        seen = 0
+        while True:
+            with suppress(HexdagError):  # the readers of journals report a store that does not answer
+                async with aclosing(self._store.watch(store_schema.DELETED, seen)) as news:
+                    async for row in news:
+                        seen = row.seq
+                        await self.deleted(Deletion.unpack(row))
+            await asyncio.sleep(LONGEST_PAUSE)
+
+    async def deleted(self, deletion: Deletion) -> None:
+        """Stop reading a deleted run and its studies, and give their readers the reason."""
+        feed = self._feeds.get(deletion.run)
+        if feed is None or not feed.state.started or feed.state.versions[0].at != deletion.started:
+            return
+        summary = await self._store.get(store_schema.summary(deletion.run))
+        if summary is not None and json.loads(summary.data)["started"] == deletion.started:  # it was imported again
+            return
+        with self._lock:
+            ids = [id_ for id_ in self._feeds if parent_of(id_) == deletion.run and id_ in self._following]
+            feeds = [self._feeds[id_] for id_ in ids]
+            for id_ in ids:
+                self._following[id_].cancel()
+                self._feeds[id_] = Feed()
+                self._feeds[id_].end(deletion.refusal())
+        for feed in feeds:
+            feed.end(deletion.refusal())
 
     async def _forget_often(self) -> None:
         idle = set[str]()
@@ -135,7 +169,7 @@ class FollowedRuns:
     def close(self) -> None:
         """Stop reading."""
         with self._lock:
-            for task in (self._forgetting, *self._following.values()):
+            for task in (self._forgetting, self._noticing, *self._following.values()):
                 if task is not None:
                     task.cancel()
 

@@ -266,6 +266,11 @@ class ConsulStore(ServerStore):
         for begin in range(0, len(old), OPS):
             await self._txn(old[begin : begin + OPS])
 
+    async def _drop(self, stream: str) -> None:
+        name = (await self._head(stream)).name
+        await self._txn([_op("delete-tree", f"{self._lab}log/{name}/"), _op("delete", self._head_key(name))])
+        self._heads.pop(stream, None)
+
     async def _wait_for_rows(self, stream: str, after: int) -> None:
         known = self._heads.get(stream)
         key = self._head_key(plain(stream) if known is None else known.name)

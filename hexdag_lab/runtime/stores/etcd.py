@@ -253,6 +253,11 @@ class EtcdStore(ServerStore):
         begin, end = self._segment(stream, 0), self._segment(stream, max(upto, 0) + 1)
         await self._post("/kv/deleterange", {"key": begin, "range_end": end})
 
+    async def _drop(self, stream: str) -> None:
+        places = (self._place_of_rows(stream, 0), {"key": self._head(stream)})
+        await self._txn([], [{"request_delete_range": place} for place in places])
+        self._heads.pop(stream, None)
+
     async def _new_rows(self, stream: str, after: int) -> AsyncGenerator[list[Row], None]:
         rows, revision = await self._rows_at(stream, after, BATCH)
         yield rows

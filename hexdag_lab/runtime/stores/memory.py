@@ -107,6 +107,11 @@ class MemoryStore:
             if log:
                 del log[: max(min(upto, log[-1].seq - 1) + 1 - log[0].seq, 0)]
 
+    async def drop(self, stream: str) -> None:
+        """Delete a whole stream."""
+        with self._lock:
+            self._streams.pop(stream, None)
+
     async def watch(self, stream: str, after: int = 0) -> AsyncGenerator[Row, None]:
         """The rows after `after`, endlessly."""
         with self._wakeups.of(stream) as grown:

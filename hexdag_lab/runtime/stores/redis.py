@@ -232,6 +232,9 @@ class RedisStore(ServerStore):
     async def _trim(self, stream: str, upto: int) -> None:
         await self._run(TRIM, [f"{self._lab}log/{stream}"], upto)
 
+    async def _drop(self, stream: str) -> None:
+        await self._ask(self._redis.unlink(f"{self._lab}log/{stream}"))
+
     async def _wait_for_rows(self, stream: str, after: int) -> None:
         wait = int(min(WATCH_TIMEOUT, REQUEST_TIMEOUT / 2) * 1000)
         await self._ask(self._redis.xread({f"{self._lab}log/{stream}": f"{after}-0"}, count=1, block=wait))

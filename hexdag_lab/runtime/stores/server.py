@@ -231,6 +231,10 @@ class ServerStore(ABC):
         """Delete the rows up to `upto`, except those that were committed together with later ones."""
         await self._retrying(CALL_TIMEOUT, self._trim, stream, upto)
 
+    async def drop(self, stream: str) -> None:
+        """Delete a whole stream."""
+        await self._retrying(CALL_TIMEOUT, self._drop, stream)
+
     async def watch(self, stream: str, after: int = 0) -> AsyncGenerator[Row, None]:
         """The rows after `after`, endlessly."""
         failures = 0
@@ -321,6 +325,9 @@ class ServerStore(ABC):
 
     @abstractmethod
     async def _trim(self, stream: str, upto: int) -> None: ...
+
+    async def _drop(self, stream: str) -> None:
+        raise NotImplementedError
 
     @abstractmethod
     async def _held(self, name: str) -> ServerLease | None: ...

@@ -141,6 +141,15 @@ class SqliteStore:
         """Delete the rows up to `upto`, but never the last one. The file reuses their space."""
         await self._run(self._file.trim, stream, upto)
 
+    async def drop(self, stream: str) -> None:
+        """Delete a whole stream."""
+        await self._run(self._file.drop, stream)
+
+    async def shrink(self) -> None:
+        """Give the file's free space back to the disk, in steps between which others can commit."""
+        while await self._run(self._file.shrink):  # noqa: ASYNC110 (the pause is for other writers)
+            await asyncio.sleep(BUSY_POLL)
+
     async def watch(self, stream: str, after: int = 0) -> AsyncGenerator[Row, None]:
         """The rows after `after`, endlessly."""
         with self._wakeups.of(stream) as grown:

@@ -25,6 +25,8 @@ BUSY_TIMEOUT = 4.5  # seconds to wait for another writer; `ports.Store` promises
 BATCH = 1000
 AT_ONCE = 256  # rows per INSERT statement; SQLite allows ten times as many
 CHECKPOINT_AFTER = 256  # commits, or 4 MiB
+SHRINK_PAGES = 4096  # that one transaction gives back to the disk
+MOST_REWRITTEN = 128 * 2**20  # bytes; rewriting a larger file could keep other writers waiting until they give up
 LOCK_TIMEOUT = 0.25  # seconds that a checkpoint waits for other writers
 
 TABLES = (
@@ -109,6 +111,8 @@ class SqliteFile:
         finally:
             if db.in_transaction:
                 db.execute("ROLLBACK")
+        if _one(db, "PRAGMA page_count") == 0:  # only possible before the first write
+            _until_free(db, "PRAGMA auto_vacuum = INCREMENTAL")
         mode = _until_free(db, "PRAGMA journal_mode = WAL")
         if mode != "wal":
             raise StoreUnavailable(
@@ -207,6 +211,27 @@ class SqliteFile:
             last = _one(db, "SELECT max(seq) FROM log WHERE stream = ?", stream) or 0
             db.execute("DELETE FROM log WHERE stream = ? AND seq <= ?", (stream, min(upto, last - 1)))
 
+    def drop(self, stream: str) -> None:
+        with self._writing() as db:
+            db.execute("DELETE FROM log WHERE stream = ?", (stream,))
+
+    def shrink(self) -> bool:
+        """Give some free pages back to the disk. Returns whether there are more."""
+        db = self._sql
+        free = _one(db, "PRAGMA freelist_count")
+        if _one(db, "PRAGMA auto_vacuum"):
+            db.executescript(f"PRAGMA incremental_vacuum({SHRINK_PAGES})")  # `execute` would free only one page
+        elif free and (_one(db, "PRAGMA page_count") - free) * _one(db, "PRAGMA page_size") <= MOST_REWRITTEN:
+            db.executescript("PRAGMA auto_vacuum = INCREMENTAL; VACUUM")  # a file of an earlier release
+        self._checkpoint(db)
+        db.execute("PRAGMA journal_size_limit = 0")  # the first commit after a checkpoint cuts the log
+        try:
+            with _transaction(db):
+                _next_rev(db)
+        finally:
+            db.execute("PRAGMA journal_size_limit = -1")
+        return 0 < _one(db, "PRAGMA freelist_count") < free
+
     def heads(self, streams: Iterable[str], seen: int, known: dict[str, int]) -> tuple[int, dict[str, int]]:
         """The last seq of some streams; the `known` ones if no other process has committed since `seen`. The new value
         of `seen` is taken before the read, so that no commit is missed."""
@@ -275,7 +300,7 @@ def _until_free(db: sqlite3.Connection, statement: str) -> object:
     deadline = time.monotonic() + BUSY_TIMEOUT
     while True:
         try:
-            return db.execute(statement).fetchone()[0]
+            return next(iter(db.execute(statement).fetchone() or ()), None)
         except sqlite3.OperationalError as error:
             busy = getattr(error, "sqlite_errorname", "").startswith("SQLITE_BUSY")
             if not busy or time.monotonic() > deadline:

@@ -7,6 +7,7 @@ from __future__ import annotations
 import math
 
 from ...core.base.safe_text import ANSI
+from ...core.base.sizes import size as size
 
 NOT_SIGNED_IN = (
     "You cannot {} because you are not signed in as a member. Open the address that `hexdag-lab serve` printed, or "
@@ -47,15 +48,6 @@ def number(value: float) -> str:
 def ago(passed: float) -> str:
     """How long ago something happened: "3 s ago", "2 min ago"."""
     return f"{duration(passed)} ago"
-
-
-def size(number: float) -> str:
-    """Bytes in powers of 1000: "68 MB", "1.5 GB"."""
-    for unit in ("B", "kB", "MB"):
-        if number < 1000:
-            return f"{number:.0f} {unit}"
-        number /= 1000
-    return f"{number:.1f} GB"
 
 
 def clean(text: str, most: int) -> str:

@@ -311,8 +311,8 @@ class _Reporter:
             await self.worker.scheduler.set_metadata(keys=keys, value=True)
         return bool(begun)
 
-    def _dag(self, run: str, version: int) -> Dag:
-        return self._versions.dag(run, version)
+    def _dag(self, task: Task, run: str, version: int) -> Dag:
+        return self._versions.dag(run, version, task.first_fence)
 
     def _fetch_version(self, run: str, version: int) -> Dag | Changeset:
         """Request a version from the lab, and wait for it."""

@@ -11,9 +11,10 @@ import hashlib
 import os
 import re
 import secrets
+import sys
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from datetime import datetime
 from pathlib import Path
 from typing import Any
@@ -23,6 +24,7 @@ from ...core.base.urls import without_secrets
 from ...ports import Blobs, ListedBlob
 
 _NAME = re.compile("[0-9a-f]{64}")
+_RENEWED = ".renewed"  # an empty file beside a remote blob, whose own time could only be set by a new upload
 _STORES, _LABS = "used-by", "labs"  # folders with one file for each user of the blobs
 
 
@@ -86,8 +88,7 @@ class FileBlobs:
         sha256 = hashlib.sha256(data).hexdigest()
         path = self._path(sha256)
         with suppress(Exception):  # it does not exist, or cannot be read: then write it
-            if self._read(path) == data:
-                self._touch(path)
+            if self._read(path) == data and self.renew(sha256):
                 return sha256
         with self._failing(f"cannot write {len(data):,} bytes", "free some space, or make it writable", "to"):
             self._write(path, data)
@@ -126,7 +127,8 @@ class FileBlobs:
         for path, info in sorted(found.items()):
             name = path.rpartition("/")[2]
             if _NAME.fullmatch(name) and path == self._path(name):
-                yield ListedBlob(name, int(info.get("size") or 0), self._put_at(path, info))
+                at = max(self._put_at(file, found[file]) for file in (path, path + _RENEWED) if file in found)
+                yield ListedBlob(name, int(info.get("size") or 0), at)
 
     def _put_at(self, path: str, info: Mapping[str, Any]) -> float:
         """The modification time of a file; the current time if it is unknown."""
@@ -140,6 +142,32 @@ class FileBlobs:
         """Delete a blob if it exists. Raises `StoreUnavailable` if that is not permitted."""
         with self._failing(f"cannot delete blob {sha256}"), suppress(FileNotFoundError):
             self._fs.rm_file(self._path(sha256))
+            if not self._local:
+                self._fs.rm_file(self._path(sha256) + _RENEWED)
+
+    def renew(self, sha256: str) -> bool:
+        """Mark a blob as about to be used again, so that no collection deletes it. Returns whether it exists."""
+        path = self._path(sha256)
+        with self._failing(f"cannot look for blob {sha256}"):
+            if self._local:
+                with suppress(OSError), _locked(Path(path).parent):
+                    os.utime(path)
+            elif self.has(sha256):
+                self._fs.pipe_file(path + _RENEWED, b"")
+        return self.has(sha256)
+
+    def remove_unless_renewed(self, blob: ListedBlob) -> bool:
+        """Delete a blob unless it was written or renewed since it was listed. Returns whether it was deleted.
+
+        On a disk, nobody can renew it between the check and the deletion. Other places have no locks."""
+        path = self._path(blob.sha256)
+        lock = _locked(Path(path).parent) if self._local else nullcontext()
+        with self._failing(f"cannot delete blob {blob.sha256}"), suppress(FileNotFoundError), lock:
+            files = [path] if self._local or not self._fs.exists(path + _RENEWED) else [path, path + _RENEWED]
+            if max(self._put_at(file, self._fs.info(file)) for file in files) <= blob.at:
+                self.remove(blob.sha256)
+                return True
+        return False
 
     # -- the labs that use these blobs: see `lab.connection.blob_users`
 
@@ -222,14 +250,6 @@ class FileBlobs:
     def _unavailable(self, what: str, error: Exception, fix: str, word: str = "at") -> StoreUnavailable:
         return StoreUnavailable(without_secrets(f"{what} {word} {self.url}: {error}; {fix}", self.url))
 
-    def _touch(self, path: str) -> None:
-        """Set the time of an old blob that is about to be used again, so that a blob collection does not delete it."""
-        if self._local:
-            with suppress(OSError):
-                os.utime(path)
-        else:
-            self._fs.pipe_file(path, self._read(path))
-
     def _path(self, sha256: str) -> str:
         return f"{self._root}/{sha256[:2]}/{sha256}"
 
@@ -259,12 +279,32 @@ def _write_durably(path: Path, data: bytes) -> None:
             file.write(data)
             file.flush()
             os.fsync(file.fileno())
-        temporary.replace(path)
+        with _locked(folder):
+            temporary.replace(path)
     finally:
         temporary.unlink(missing_ok=True)
     _sync_folder(folder)
     if new_folder:
         _sync_folder(folder.parent)
+
+
+@contextmanager
+def _locked(folder: Path) -> Iterator[None]:
+    """Keep other processes from deleting or renewing the blobs of a folder, where the file system has locks."""
+    if sys.platform == "win32":
+        yield
+    else:
+        import fcntl
+
+        handle = os.open(folder, os.O_RDONLY)
+        try:
+            with suppress(OSError):
+                fcntl.flock(handle, fcntl.LOCK_EX)
+            yield
+        finally:
+            with suppress(OSError):
+                fcntl.flock(handle, fcntl.LOCK_UN)  # closing is not enough if another thread has forked
+            os.close(handle)
 
 
 def _sync_folder(folder: Path) -> None:

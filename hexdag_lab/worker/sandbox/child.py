@@ -21,6 +21,7 @@ from typing import Any, NoReturn
 from ...core.base.errors import SchemaError
 from ...core.dag.dag import Dag
 from ...core.machine import messages as ms
+from ...core.runs.attempt import Task
 from ...core.runs.run import Failure
 from ...core.runs.sandbox import GB, Confined
 from ...core.runs.value import Kept
@@ -215,5 +216,5 @@ def _encoded(value: Any, confined: Confined) -> tuple[str, bytes]:
     return "pickle", values.pickled(value)
 
 
-def _no_graph(run: str, version: int) -> Dag:
+def _no_graph(task: Task, run: str, version: int) -> Dag:
     raise SchemaError("the code of a study cannot read the graph")

@@ -87,6 +87,21 @@ def test_an_undo_brings_the_results_back_and_runs_nothing(rated, edit, undo):
     assert rated.attempts() == before
 
 
+def test_an_undo_makes_a_pruned_result_again_and_a_followed_run_is_not_deleted(notebook):
+    text = "@hx.node(durable=True)\ndef text():\n    return '{}' * 100_000"
+    notebook.open()
+    notebook.cells(text.format("a"), "@hx.node\ndef first(text):\n    return text[0]", "run.wait(20)")
+    notebook.cells(text.format("b"), "run.wait(20)")
+    assert notebook.get("run.prune(keep=1)") == 100_002
+    notebook.cells(text.format("a"))
+    assert notebook.get("run.wait(20)") == {"text": "a" * 100_000, "first": "a"}
+    assert notebook.attempts()["text"] == 3
+    with pytest.raises(hx.Refused, match=r"follows run .*run.finish\(\) first"):
+        notebook.get("lab.delete(run.id)")
+    notebook.cells("run.finish()", "lab.delete(run.id)", "run = lab.live(run.id)")
+    assert notebook.get("run.wait(20)['first']") == "a"
+
+
 def test_a_node_that_is_newer_than_an_undone_result_does_not_keep_its_value_silently(rated):
     rated.cells("RATE = 5", SCALED, "@hx.node\ndef late(scaled):\n    return scaled", "run.wait(20)", "RATE = 2")
     assert rated.get("run.result('report')") == 21

@@ -199,7 +199,7 @@ def task_of(state: RunState, name: str) -> Task:
         shares=_shares(spec, rec),
         questions=questions, proposals=_proposals(state, name) if rec.fence > 1 else (),
         bookmark=None if rec.saved is None else rec.bookmark, files=spec.files,
-        in_notebook=_has_cells(state.versions),
+        in_notebook=_has_cells(state.versions), first_fence=state.fence,
     )  # fmt: skip
 
 

@@ -119,6 +119,9 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:
             return f"{event.experiment} is proposed as {event.id}"
         case ev.EvaluationsDropped():
             return "the results of the other experiments are deleted"
+        case ev.ResultsPruned():
+            count = len(event.results)
+            return f"{event.by} pruned {count} large result{'s' * (count != 1)} of old versions"
         case ev.RunWoken():
             return "the run goes on"
         case ev.RunClosed():

@@ -33,7 +33,7 @@ def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
         gone = gone.set(name, rec._replace(state=NodeState.CANCELLED, submitted=False, why=f"removed by {e.by}"))
         nodes = nodes.delete(name)
     for name in e.changeset.added:
-        old = state.gone.get(name) or NodeRecord()  # a name that comes back: fences only rise
+        old = state.gone.get(name) or NodeRecord(fence=state.fence)  # a name that comes back: fences only rise
         fresh = NodeRecord(version=e.version, fence=old.fence, begun=old.begun, earlier=old.earlier)
         nodes = nodes.set(name, fresh)
         gone = gone.delete(name) if name in gone else gone

@@ -14,6 +14,7 @@ from ...dag.changeset import Changeset, Handling
 from ...runs.inputs import differing
 from ...runs.run import NodeRecord, NodeState, Outcome, is_set_by_hand
 from ...runs.value import Kept
+from ..execution.pruning import is_pruned, needs_pruned, to_make_again
 from ..state import RunState
 
 _TO_RETRY = frozenset({NodeState.FAILED, NodeState.CANCELLED})
@@ -90,7 +91,9 @@ def reverted(state: RunState, number: int) -> Changeset:
         raise Refused(f"run {state.run} cannot go back to v{number}: {there}", rule="version", fix="see run.versions")
     version = state.versions[number - 1]
     change = replace(Changeset.between(state.dag, version.dag), inputs=differing(state.inputs, version.inputs))
-    outcomes = {name: restored(rec, version.number) for name, rec in version.nodes.items() if _can_be_had(rec)}
+    pruned = to_make_again(version.dag, version.nodes, (name for name, rec in version.nodes.items() if is_pruned(rec)))
+    had = {name: rec for name, rec in version.nodes.items() if _can_be_had(rec) and name not in pruned}
+    outcomes = {name: restored(rec, version.number) for name, rec in had.items()}
     touched = {*change.nodes, *(down for _, down in change.edges)}
     results = {
         name: outcome for name, outcome in outcomes.items()
@@ -98,6 +101,7 @@ def reverted(state: RunState, number: int) -> Changeset:
     }  # fmt: skip
     touched -= results.keys()
     again = {name for name, rec in version.nodes.items() if _is_gone(state.nodes.get(name), rec)} - touched
+    again |= {name for name in pruned - touched if name in state.nodes and state.nodes[name].state in _HAS_RUN}
     # What has to run again, since its result is gone, takes nothing along that rests on the same as then.
     below = version.dag.below(*(name for name in touched | again if name in version.dag))
     results |= {name: outcomes[name] for name in below if name in outcomes}
@@ -148,6 +152,8 @@ def forged(state: RunState, change: Changeset, by: str) -> str:
     """Why a change may not set these results; empty if it may. Only a person may set a value that no code has returned,
     and a restored result must be the one of that version."""
     seat = state.seats.get(by)
+    if pruned := needs_pruned(state, change):
+        return pruned
     for name, kept in change.inputs.items():
         earlier = any(version.inputs.get(name) == kept for version in state.versions)
         if not earlier and (not isinstance(kept, Kept | None) or seat is None or not seat.human):

@@ -13,6 +13,7 @@ from ...base.limits import many_open
 from ...dag.conflict import Conflict
 from ...votes.agent import Role
 from ...votes.proposal import Proposal, ProposalState
+from ..execution.pruning import needs_pruned
 from ..state import RunState
 from .apply_proposal import MOVED, steering_checks
 from .checks import cap_checks, examine
@@ -72,6 +73,8 @@ def _obstacle(state: RunState, old: Proposal) -> str:
     """What has happened since a proposal was made that rules out its renewal; empty if nothing has."""
     if state.finished or (old.steers is not None and old.opens is None and state.resting):
         return f"run {state.run} has ended"
+    if pruned := needs_pruned(state, old.changeset):
+        return pruned
     seat = state.seats.get(old.by)
     if old.by == MOVED:
         if state.short is None:

@@ -1,0 +1,145 @@
+"""Pruning: a person gives up the large results that only old versions of a run have.
+
+The journal stays as it is. The state marks these results as pruned, and their nodes run again if the run goes back.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterable, Iterator, Mapping
+from dataclasses import replace
+from typing import NamedTuple
+
+from ...base.errors import NotAllowed
+from ...base.frozen import FrozenDict
+from ...base.persistent.overlay import Overlay
+from ...dag.changeset import Changeset
+from ...dag.dag import Dag
+from ...runs.run import NodeRecord, NodeState
+from ...runs.trial import Tried
+from ...runs.value import Kept
+from ...votes.agent import Role
+from .. import events as ev
+from ..state import RunState
+
+KEEP = 3  #: the latest versions whose results stay, by default
+MOST_BLOBS = 1000  #: of one event, so that every store takes it
+PRUNED = "pruned"  #: `Kept.where` of a result that was given up
+
+
+class Prunable(NamedTuple):
+    """The digests of some results, and the blobs that nothing else in their run needs. `size`: of the results."""
+
+    results: tuple[str, ...]
+    blobs: tuple[str, ...]
+    size: int
+
+
+def may_drop(state: RunState, by: str, verb: str) -> NotAllowed | None:
+    """Why somebody may not prune or delete a run; None if they may."""
+    seat = state.seats.get(by)
+    if seat is not None and seat.human and seat.role is Role.ORCHESTRATOR:
+        return None
+    text = f"{by!r} may not {verb} run {state.run}: only a person who steers it may"
+    return NotAllowed(text, rule=verb, fix=f"ask its owner, {state.owner}; `by` says who does it")
+
+
+def is_pruned(rec: NodeRecord | Tried | None) -> bool:
+    """Whether a node had a result, and it was pruned."""
+    return rec is not None and rec.result is not None and rec.result.where == PRUNED
+
+
+def prunable(state: RunState, keep: int, most: int | None = None) -> Prunable:
+    """Return the results that only versions before the latest `keep` have, the oldest first, up to `most` blobs."""
+    used = {kept for kept in _in_use(state, keep) if kept is not None and kept.blobs}
+    needed = {kept.sha256 for kept in used}
+    needed |= {sha256 for tried in _tried(state, open_=True) for _, _, sha256 in tried.inputs}
+    records = (rec for version in state.versions for nodes in (version.nodes, version.remade) for rec in nodes.values())
+    results = [rec.result for rec in records] + [tried.result for tried in _tried(state, open_=False)]
+    sizes, blobs = dict[str, int](), set[str]()
+    for kept in dict.fromkeys(kept for kept in results if kept is not None and kept.blobs):
+        if kept.sha256 in sizes or (kept.sha256 not in needed and (most is None or len(blobs) < most)):
+            sizes[kept.sha256] = kept.size
+            blobs.update(kept.blobs)
+        else:
+            used.add(kept)
+    return Prunable(tuple(sizes), tuple(sorted(blobs - blobs_in(used))), sum(sizes.values()))
+
+
+def blobs_in(values: Iterable[Kept | None]) -> set[str]:
+    """Return the blobs that some values need."""
+    return {name for kept in values if kept is not None for name in kept.blobs}
+
+
+def _in_use(state: RunState, keep: int) -> Iterator[Kept | None]:
+    """All values of a run that are needed, or cannot be made again."""
+    for version in state.versions:
+        yield from version.inputs.values()
+        for nodes in (state.nodes if version.number == state.version else version.nodes, version.remade):
+            for name, rec in nodes.items():
+                yield from (rec.preview, rec.output, rec.saved)
+                latest, effects = version.number > state.version - keep, version.dag.nodes[name].effects
+                if latest or effects or rec.set_by or rec.decisions:
+                    yield rec.result
+                if rec.submitted and (now := state.nodes.get(name)) and now.submitted and now.fence == rec.fence:
+                    yield from (nodes[up].result for up in version.dag.dependencies(name) if up in nodes)
+    yield from (held[2] for held in state.held.values())
+    yield from (tried.result for tried in _tried(state, open_=True))
+    for proposal in state.proposals.values():
+        yield from proposal.changeset.inputs.values()
+        for outcome in proposal.changeset.results.values():
+            if outcome is not None and not (proposal.terminal and outcome.version):
+                yield outcome.result
+        if not proposal.terminal:
+            yield from (made.result for made in proposal.made)
+
+
+def _tried(state: RunState, *, open_: bool) -> list[Tried]:
+    """The nodes in the trials of the open proposals, or of those that have ended."""
+    trials = (trial for id_, trial in state.trials.items() if (id_ in state.open) is open_)
+    return [tried for trial in trials for tried in trial.nodes.values()]
+
+
+def results_pruned(state: RunState, e: ev.ResultsPruned) -> RunState:
+    """Mark results as pruned, wherever the state has them."""
+    results = frozenset(e.results)
+
+    def marked(nodes: Overlay[NodeRecord]) -> Overlay[NodeRecord]:
+        found = {name: rec._replace(result=kept) for name, rec in nodes.items() if (kept := _pruned(rec, results))}
+        return nodes.update(found) if found else nodes
+
+    def tried(one: Tried) -> Tried:
+        return replace(one, result=_pruned(one, results) or one.result)
+
+    versions = tuple(v._replace(nodes=marked(v.nodes), remade=marked(v.remade)) for v in state.versions)
+    trials = {
+        id_: replace(trial, nodes=FrozenDict({name: tried(one) for name, one in trial.nodes.items()}))
+        for id_, trial in state.trials.items()
+    }
+    nodes, gone = marked(state.nodes), marked(state.gone)
+    return state._replace(versions=versions, nodes=nodes, gone=gone, trials=FrozenDict(trials))
+
+
+def _pruned(rec: NodeRecord | Tried, results: Container[str]) -> Kept | None:
+    """The result of a record as a pruned one, if it is among these."""
+    kept = rec.result
+    return kept._replace(where=PRUNED) if kept and kept.where == "blob" and kept.sha256 in results else None
+
+
+def to_make_again(dag: Dag, nodes: Mapping[str, NodeRecord], gone: Iterable[str]) -> set[str]:
+    """Return the nodes whose results are gone, and those whose results were made of them.
+
+    A node may return something else the second time. Values that people have set, and side effects, are not repeated.
+    """
+    stay = {name for name, rec in nodes.items() if name in dag and (rec.set_by or dag.nodes[name].effects)}
+    names = set(gone) - stay
+    below = dag.below(*names, without=stay)
+    return names | {name for name in below if name in nodes and nodes[name].state is NodeState.SUCCEEDED}
+
+
+def needs_pruned(state: RunState, change: Changeset) -> str:
+    """Why a change cannot bring its results back any more; empty if it can."""
+    for name, outcome in change.results.items():
+        number = 0 if outcome is None else outcome.version
+        if 1 <= number <= state.version and is_pruned(state.versions[number - 1].nodes.get(name)):
+            return f"the result that {name} had in v{number} was pruned"
+    return ""

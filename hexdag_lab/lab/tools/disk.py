@@ -1,0 +1,128 @@
+"""Gives disk space back: `prune` and `delete` have the leader journal it, and then collect the blobs."""
+
+from __future__ import annotations
+
+import asyncio
+import warnings
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any
+
+from ...core.base.errors import Refused, StoreUnavailable
+from ...core.base.sizes import size
+from ...core.machine.execution.lost_results import lost
+from ...core.machine.state import RunState
+from ...runtime.artifacts.results import unkept
+from ...runtime.follower import Remote
+from ...runtime.journal import store_schema
+from ...runtime.journal.blob_collection import GRACE, swept
+from ...runtime.journal.run_list import deletions
+from ...runtime.leader.housekeeping import without_leader
+from ...runtime.stores import owner_id
+from ..connection.connection import Connection
+from ..run_index import run_rows
+from ..waiting import answer
+from .storage_admin import Depot, sharing_with
+
+STORED_WITHIN = 30.0  #: seconds to wait for results that workers are still writing
+SETTLE = 2.0  #: seconds in which a process that has written a value also sends its command
+
+
+def prune(connection: Connection, run: str, keep: int, by: str) -> int:
+    """Prune a run, and return the freed bytes."""
+    mark_pruned(connection, run, keep, by)
+    return collect(connection, f"run {run} is pruned")
+
+
+def mark_pruned(connection: Connection, run: str, keep: int, by: str) -> None:
+    """Journal which results of a run are pruned. `collect` then frees their blobs."""
+    if type(keep) is not int or keep < 1:
+        raise ValueError(f"keep is the number of latest versions whose results stay, at least 1; not {keep!r}")
+    _depot(connection)
+    _await_writes(connection, run)
+    connection.unread.load(lambda id_, version: id_ == run and version <= connection.feed(run).state.version - keep)
+    while _asked(connection, run, store_schema.PruneRun(by, keep)):
+        pass
+    if connection.feed(run).state.started:
+        connection.read(run)
+
+
+def delete(connection: Connection, run: str, by: str) -> int:
+    """Delete a run, and return the freed bytes of its blobs."""
+    _depot(connection)
+    _await_writes(connection, run)
+    connection.unread.load(lambda id_, version: id_ == run)
+    _asked(connection, run, store_schema.DeleteRun(by))
+    if isinstance(connection.client, Remote):
+        connection.run(connection.client.deleted(connection.run(deletions(connection.store))[run]))
+    connection.forget(run)
+    return collect(connection, f"run {run} is deleted")
+
+
+def _depot(connection: Connection) -> Depot:
+    """The lab's store and blobs. Raises `SchemaError` if blobs cannot be removed, so call it before journaling."""
+    connection.check_open()
+    depot = Depot(connection.store, connection.shipping.blobs, connection.shipping.key, connection.place)
+    return depot._replace(blobs=depot.swept)
+
+
+def _is_written(state: RunState) -> bool:
+    """Whether the workers have stored all results that they are going to store."""
+    return not state.unstored and {node for _, node, _ in unkept({state.run: state})} <= set(lost(state))
+
+
+def _await_writes(connection: Connection, run: str) -> None:
+    if any(row.id == run and row.led for row in connection.run(run_rows(connection.store, None))):
+        with suppress(TimeoutError):  # the others are freed all the same
+            connection.read(run)
+            connection.feed(run).wait(lambda state: not state.unstored, STORED_WITHIN)
+            connection.feed(run).wait(lambda state: not state.resting or _is_written(state), STORED_WITHIN)
+
+
+def _asked(connection: Connection, run: str, request: store_schema.PruneRun | store_schema.DeleteRun) -> Any:
+    """The leader's answer. Without one, this process takes the lead for a moment, and starts no workers."""
+    if not connection.led:
+        connection.run(connection.check_key())
+        found = connection.run(without_leader(connection.store, connection.shipping, owner_id(), run, request))
+        if isinstance(found, Refused):
+            raise found
+        if found is not None:
+            return found
+    return answer(connection.client.command(run, request), None)
+
+
+def collect(connection: Connection, done: str) -> int:
+    """Remove the released blobs, and return their bytes. `done` says in messages what is journaled already."""
+    try:
+        freed, left = connection.run(_swept(_depot(connection)))
+    except StoreUnavailable as error:
+        raise StoreUnavailable(f"{done}, but `hexdag-lab gc` has to free its disk space: {error}") from error
+    if left:
+        text = f"{done}, but {size(left)} stay for now, because nodes at work may have made the same results again"
+        warnings.warn(f"{text}; repeat this when they have ended", stacklevel=4)
+    return freed
+
+
+async def _swept(first: Depot) -> tuple[int, int]:
+    """Collect the blobs. Returns the bytes that were freed, and those of released blobs that stay."""
+    async with sharing_with(first) as depots:
+        stores = [(depot.store, depot.journal) for depot in depots]
+        found = await swept(first.swept, stores, GRACE, dry=False)
+        gone = found.gone
+        if found.rewritten and not await _at_work(depots):  # copied with a later time, or written in vain
+            await asyncio.sleep(SETTLE)
+            found = await swept(first.swept, stores, GRACE, dry=False, settled=found.rewritten)
+            gone += found.gone
+        await first.store.commit(puts={store_schema.DISK_NOTICE: None})
+    return sum(blob.size for blob in gone), sum(blob.size for blob in found.rewritten)
+
+
+async def _at_work(depots: Sequence[Depot]) -> bool:
+    """Whether a worker of any of these labs may have written a result that is not journaled yet."""
+    for depot in depots:
+        for row in await run_rows(depot.store, None, studies=True):
+            if row.led:
+                state, _ = await depot.journal.state(row.id)
+                if not state.resting or not _is_written(state):
+                    return True
+    return False

@@ -1,0 +1,176 @@
+"""Journals that a run is pruned, and removes a deleted run from the store. Only the holder of the lead does this.
+
+Neither continues a run, nor needs a pool. The process that asked removes the blobs afterwards: see `blob_collection`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+from ...core.base.errors import Refused
+from ...core.machine import messages as ms
+from ...core.machine.execution.pruning import may_drop
+from ...core.machine.state import RunState
+from ...core.runs.run import RESTING
+from ...core.votes.study import parent_of
+from ...ports import Store
+from ..artifacts.shipping import Shipping
+from ..journal import store_schema
+from ..journal.blob_collection import release, time_of
+from ..journal.hash_chain import continued, last_link
+from ..journal.journal import Damaged, Journal, rows_of, values_of
+from ..journal.missing_blobs import values_in
+from ..journal.run_list import Deletion, deletions, listed_runs, no_such_run
+from .batch import Batch
+from .commands import KEYS
+from .inbox import Item
+from .leader_lease import Lead
+
+PER_COMMIT = KEYS - 1  #: keys that are deleted at a time, beside the leader's mark
+
+
+class Housekeeping:
+    """Changes runs that no controller has loaded. `lead` must be held."""
+
+    def __init__(self, store: Store, shipping: Shipping, lead: Lead) -> None:
+        self._store, self._shipping, self._lead = store, shipping, lead
+        self._journal = Journal(store, shipping.blobs, shipping.key)
+
+    async def prune(self, run: str, request: store_schema.PruneRun) -> int | Refused:
+        """Decide and journal one `Prune`. Returns its answer."""
+        summary = await self._store.get(store_schema.summary(run))
+        if summary is None:
+            return await no_such_run(self._store, run)
+        state, _ = await self._journal.state(run)
+        batch, message = Batch({run: state}), ms.Prune(time.time(), request.by, request.keep)
+        batch.apply(run, message, Item(run, message))
+        if batch.events:
+            link = continued(run, await last_link(self._store, run, state.seq), state.seq)
+            last_leader = json.loads(summary.data).get("leader", "")  # this process does not lead the run
+            await self._lead.commit(*batch.writes(last_leader, {run: link}, self._shipping.key))
+        answer: int | Refused = batch.replies[0][1]
+        return answer
+
+    async def unlist(self, run: str, by: str) -> Deletion | Refused:
+        """Journal that a run is deleted, with its studies. From then on they are not listed, and use no blobs.
+
+        Returns the earlier record if the run is deleted already."""
+        found = await self._store.get(store_schema.summary(run))
+        if found is None:
+            return (await deletions(self._store)).get(run) or await no_such_run(self._store, run)
+        summary, state = json.loads(found.data), await self._readable_state(run)
+        ids = [id_ for id_ in await listed_runs(self._store) if parent_of(id_) == run] or [run]
+        if refused := (may_drop(state, by, "delete") if state.started else None) or await self._unfinished(ids):
+            return refused
+        await self._forget_cached(run, state)
+        released = await asyncio.to_thread(release, self._shipping.blobs, await self._values(ids))
+        deletion = Deletion(
+            run=run,
+            by=by,
+            at=time.time(),
+            started=summary["started"],
+            listed=max((row.seq for row in await rows_of(self._store, store_schema.RUNS)), default=0),
+            head=summary.get("head"),
+            fence=1 + max([state.fence, *(rec.fence for nodes in (state.nodes, state.gone) for rec in nodes.values())]),
+            released=released,
+        )
+        puts = {store_schema.summary(run): None, store_schema.deleting(run): json.dumps(ids).encode()}
+        await self._lead.commit(puts, {store_schema.DELETED: [deletion.pack()]})
+        return deletion
+
+    async def clear(self, run: str) -> None:
+        """Remove the rows and keys of an unlisted run. If this is interrupted, it can be repeated."""
+        found = await self._store.get(store_schema.deleting(run))
+        if found is None:
+            return
+        dropped = True
+        for id_ in json.loads(found.data):
+            await self._delete(store_schema.keys_of(id_))
+            for stream in (store_schema.journal(id_), store_schema.chain(id_)):
+                dropped &= await self._drop(stream)
+        if dropped:  # otherwise the last rows stay, so the id cannot be used again
+            await self._delete([store_schema.deleting(run)])
+        if shrink := getattr(self._store, "shrink", None):
+            await shrink()
+
+    async def _drop(self, stream: str) -> bool:
+        """Remove a stream. Returns False if the store can only trim it."""
+        if drop := getattr(self._store, "drop", None):  # `isinstance` would miss a store that forwards it
+            with suppress(NotImplementedError):
+                await drop(stream)
+                return True
+        await self._store.trim(stream, 2**31)
+        return False
+
+    async def _readable_state(self, run: str) -> RunState:
+        try:
+            return (await self._journal.state(run))[0]
+        except Damaged as damaged:
+            return damaged.state
+
+    async def _unfinished(self, ids: Sequence[str]) -> Refused | None:
+        """Why a run with these studies cannot be deleted yet."""
+        summaries = await values_of(self._store, [store_schema.summary(id_) for id_ in ids])
+        for id_, found in zip(ids, summaries, strict=True):
+            if found is not None and (status := json.loads(found.data)["status"]) not in RESTING:
+                if id_ != (run := parent_of(id_)):
+                    text = f"study {id_} is still at work, so run {run} is not deleted"
+                    return Refused(text, rule="running", fix=f"study.stop() first, or: hexdag-lab stop-study {run}")
+                text = f"run {run} is {status}: only a run that has ended can be deleted"
+                return Refused(text, rule="running", fix=f"lab.attach({run!r}), then run.wait() or run.cancel()")
+        return None
+
+    async def _values(self, ids: Sequence[str]) -> dict[str, float]:
+        """The blobs of some runs, each with the time of its last use.
+
+        Code is left to the grace period, because processes remember for a while which code they have stored."""
+        found = dict[str, float]()
+        for id_ in ids:
+            for row in await self._journal.rows(id_):
+                for name in values_in(row.data):
+                    found[name] = max(found.get(name, 0.0), time_of(row.data))
+            archive = (await self._journal.archive(id_)).archive
+            found |= {part.blob: time.time() for part in (*archive.segments, archive.saved) if part is not None}
+        return found
+
+    async def _forget_cached(self, run: str, state: RunState) -> None:
+        """Delete the entries of the cache that refer to a run."""
+        records = (rec for nodes in (state.nodes, *(v.nodes for v in state.versions)) for rec in nodes.values())
+        keys = [store_schema.cached(made.key) for made in {rec.reuse.made for rec in records} if made is not None]
+        own = []
+        for key, entry in zip(keys, await values_of(self._store, keys), strict=True):
+            with suppress(ValueError, LookupError, TypeError):  # a damaged entry is a miss anyway
+                own += [key] if entry is not None and json.loads(entry.data)["run"] == run else []
+        await self._delete(own)
+
+    async def _delete(self, keys: Sequence[str]) -> None:
+        for some in _chunks(keys):
+            await self._lead.commit(dict.fromkeys(some), {})
+
+
+def _chunks(keys: Sequence[str]) -> Iterator[Sequence[str]]:
+    return (keys[at : at + PER_COMMIT] for at in range(0, len(keys), PER_COMMIT))
+
+
+async def without_leader(
+    store: Store, shipping: Shipping, owner: str, run: str, request: store_schema.PruneRun | store_schema.DeleteRun
+) -> int | Refused | None:
+    """Take the lead just for one request, and return the answer. None if another process leads."""
+    lead = Lead(store, owner)
+    if not await lead.take():
+        return None
+    keeping, work = asyncio.create_task(lead.keep()), Housekeeping(store, shipping, lead)
+    try:
+        if isinstance(request, store_schema.PruneRun):
+            return await work.prune(run, request)
+        if isinstance(deletion := await work.unlist(run, request.by), Refused):
+            return deletion
+        await work.clear(run)
+        return True
+    finally:
+        keeping.cancel()
+        await lead.give_back()
