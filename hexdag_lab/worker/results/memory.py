@@ -41,7 +41,7 @@ class Block:
         weakref.finalize(self, release).atexit = False
 
 
-class _File:
+class _Descriptor:
     """A file descriptor that is closed with this object."""
 
     def __init__(self, number: int) -> None:
@@ -52,7 +52,7 @@ class _File:
 class Sealed(NamedTuple):
     """A buffer in a sealed file."""
 
-    file: _File
+    file: _Descriptor
     offset: int
     nbytes: int
 
@@ -87,7 +87,7 @@ def sealed(buffers: Sequence[Any]) -> tuple[Any, ...]:
     import fcntl
 
     try:
-        file, made, end = _File(os.memfd_create("hexdag-result", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)), [], 0
+        file, made, end = _Descriptor(os.memfd_create("hexdag-result", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)), [], 0
         for source in map(bytes_of, buffers):
             made.append(Sealed(file, end + -end % mmap.PAGESIZE, source.nbytes))
             end = made[-1].offset

@@ -10,18 +10,18 @@ from . import values
 from .blobs import FileBlobs
 from .original import Handle, Original, original
 
-Fetch = Callable[[str], bytes]
-Put = Callable[[bytes], str]
+ReadBlob = Callable[[str], bytes]
+WriteBlob = Callable[[bytes], str]
 _LENGTH = 8  #: bytes that give the length of a part which travels inline
 
 
-def keep(value: Any, put: Put) -> Kept:
+def keep(value: Any, put: WriteBlob) -> Kept:
     """Encode a value. A large one is written to the blob store. Raises `SchemaError` if it cannot be encoded."""
     made = original(value)
     return made.kept() if made.size <= values.INLINE else write(made, put)
 
 
-def write(made: Original | Handle, put: Put) -> Kept:
+def write(made: Original | Handle, put: WriteBlob) -> Kept:
     """Write a value to the blob store, and return the reference to it."""
     if isinstance(made, Handle) or not made.buffers:
         return as_blob(made.kept(), put)
@@ -33,20 +33,20 @@ def write(made: Original | Handle, put: Put) -> Kept:
     return Kept(made.codec, size, digest, where="blob", parts=tuple(names))
 
 
-def as_blob(kept: Kept, put: Put) -> Kept:
+def as_blob(kept: Kept, put: WriteBlob) -> Kept:
     """Move the inline bytes of a value to the blob store."""
     put(kept.inline or b"")
     return kept._replace(inline=None, where="blob")
 
 
-def read(kept: Kept, fetch: Fetch) -> Any:
+def read(kept: Kept, fetch: ReadBlob) -> Any:
     """Return a stored value. Raises `SchemaError` if it is damaged, or cannot be read in this process."""
     if kept.inline is not None and not kept.parts:
         return values.decode(kept, kept.inline)
     return fetched(kept, fetch).itself()
 
 
-def fetched(kept: Kept, fetch: Fetch) -> Original:
+def fetched(kept: Kept, fetch: ReadBlob) -> Original:
     """Return the checked bytes of a value in the blob store, in memory of their own."""
     if not kept.parts:
         return Original(kept.codec, _blob(kept.sha256, fetch))
@@ -59,7 +59,7 @@ def fetched(kept: Kept, fetch: Fetch) -> Original:
     return Original(kept.codec, data, tuple(buffers))
 
 
-def carried(kept: Kept, fetch: Fetch) -> Kept:
+def carried(kept: Kept, fetch: ReadBlob) -> Kept:
     """Return a reference with all its bytes inline, for a reader without the blob store. Nothing is unpickled."""
     if kept.inline is not None:
         return kept
@@ -77,6 +77,6 @@ def _unpacked(inline: bytes) -> Iterator[bytes]:
         yield inline[start:end]
 
 
-def _blob(name: str, fetch: Fetch) -> bytes:
+def _blob(name: str, fetch: ReadBlob) -> bytes:
     checks_itself = getattr(fetch, "__func__", None) is FileBlobs.get
     return fetch(name) if checks_itself else values.checked(name, fetch(name))
