@@ -40,7 +40,7 @@ test: install ## what each change has to pass: lint and the quick tests
 	$(call beside,lint,$$(($(CORES) + 1)),not slow)
 
 test-slow: node-modules ## the tests marked slow, such as those with a browser; the notebooks; the documentation; the other Pythons
-	@sh .ci/packages & a=$$!; sh .ci/ipykernel-6 & b=$$!; sh .ci/jupyter-ai & c=$$!; wait $$a && wait $$b && wait $$c
+	@sh .ci/packages & a=$$!; sh .ci/ipykernel-6 & b=$$!; sh .ci/jupyter-ai & c=$$!; sh .ci/s3; wait $$a && wait $$b && wait $$c
 	$(NOTEBOOKS)
 	$(call beside,extension-check docs pythons,logical,slow and not alone and not local_llm)
 	$(BIN)/python -m pytest -m "slow and alone"

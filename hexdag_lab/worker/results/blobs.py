@@ -25,6 +25,8 @@ from ...ports import Blobs, ListedBlob
 
 _NAME = re.compile("[0-9a-f]{64}")
 _RENEWED = ".renewed"  # an empty file beside a remote blob, whose own time could only be set by a new upload
+#: They have no folders, and `makedirs` would create a bucket whose name is misspelt.
+_BUCKETS = frozenset({"abfs", "abfss", "az", "gcs", "gs", "oci", "oss", "s3", "s3a"})
 _STORES, _LABS = "used-by", "labs"  # folders with one file for each user of the blobs
 
 
@@ -88,9 +90,10 @@ class FileBlobs:
         sha256 = hashlib.sha256(data).hexdigest()
         path = self._path(sha256)
         with suppress(Exception):  # it does not exist, or cannot be read: then write it
-            if self._read(path) == data and self.renew(sha256):
+            if self._local and self._read(path) == data and self.renew(sha256):  # a remote one is not downloaded
                 return sha256
-        with self._failing(f"cannot write {len(data):,} bytes", "free some space, or make it writable", "to"):
+        fix = "free some space, or make it writable" if self._local else "check its name and your access, then retry"
+        with self._failing(f"cannot write {len(data):,} bytes", fix, "to"):
             self._write(path, data)
         return sha256
 
@@ -207,7 +210,9 @@ class FileBlobs:
 
     def _add_entry(self, folder: str, text: str) -> None:
         path = self._entry_path(folder, text)
-        with self._failing("cannot register this lab as a user of the blobs", "make that place writable"):
+        with self._failing(
+            "cannot register this lab as a user of the blobs", "check its name, and make that place writable"
+        ):
             with suppress(FileNotFoundError):
                 if self._read(path) == text.encode():
                     return
@@ -261,7 +266,8 @@ class FileBlobs:
             self._made = True
             _write_durably(Path(path), data)
         else:
-            self._fs.makedirs(path.rpartition("/")[0], exist_ok=True)
+            if self.url.rpartition("::")[2].partition("://")[0] not in _BUCKETS:
+                self._fs.makedirs(path.rpartition("/")[0], exist_ok=True)
             self._fs.pipe_file(path, data)
 
     def _read(self, path: str) -> bytes:
