@@ -2,7 +2,8 @@
 
 Functions and classes of the user's own modules are pickled by value, so that workers run the current code and not an
 earlier import. Installed packages are pickled by name. So is a helper module that has something that cannot be pickled,
-such as a lock.
+such as a lock. The files of own modules that the code imports, by name or inside a function, follow the pickle. Workers
+that do not have the user's folders load them from there: see `sent_modules`.
 """
 
 from __future__ import annotations
@@ -10,7 +11,6 @@ from __future__ import annotations
 import inspect
 import io
 import sys
-import sysconfig
 import threading
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Mapping
@@ -18,10 +18,11 @@ from contextvars import ContextVar
 from functools import lru_cache
 from hashlib import sha256
 from textwrap import dedent
-from types import FunctionType, MappingProxyType, ModuleType
+from types import CodeType, FunctionType, MappingProxyType, ModuleType
 from typing import Any, NamedTuple
 
 import cloudpickle
+from cloudpickle import cloudpickle as inner
 
 from ..core.base.errors import SchemaError
 from ..core.base.typed import Typed
@@ -29,11 +30,13 @@ from ..core.dag.code.full_digest import hidden_globals
 from ..core.dag.code.function_code import code_of
 from ..core.dag.code.params import as_given, objects_in
 from ..core.dag.node import Node, NodeSpec
+from . import module_files, sent_modules
 from .results.pickling import Classes, Pickler, Unpickler
 from .safepoint import has_safe_points
 
 _HEADER = b"hexdag-code-1\n"
 _SOURCE = b"hexdag-source-1\n"  #: the last bytes of code that has its text; unpickling ends before the text
+_MODULES = b"hexdag-modules-1\n"  #: the same for the files of modules, which stand before the text
 MOST_SOURCE = 20_000  #: bytes of the text of a function
 _PYTHON = f"{sys.version_info[0]}.{sys.version_info[1]}"
 
@@ -107,16 +110,30 @@ def function_text(fn: Any) -> str:
 def _source_of(fn: Any) -> bytes:
     """The text of a function, to stand after its code; empty if there is none."""
     text = function_text(fn).encode("utf-8", "replace")
-    return text + len(text).to_bytes(8, "big") + _SOURCE if 0 < len(text) <= MOST_SOURCE else b""
+    return _appendix(text, _SOURCE) if len(text) <= MOST_SOURCE else b""
+
+
+def _appendix(part: bytes, mark: bytes) -> bytes:
+    return part + len(part).to_bytes(8, "big") + mark if part else b""
+
+
+def _last_appendix(data: bytes, mark: bytes, end: int) -> tuple[bytes, int]:
+    """The part with this mark that ends at `end`, and where it begins; empty if there is none."""
+    if not data.endswith(mark, 0, end):
+        return b"", end
+    end -= len(mark) + 8
+    start = max(0, end - int.from_bytes(data[end : end + 8], "big"))
+    return data[start:end], start
 
 
 def source_in(data: bytes) -> str:
     """The text of the function in packed code, for people to read; nothing is unpickled for it."""
-    if not data.endswith(_SOURCE):
-        return ""
-    end = len(data) - len(_SOURCE) - 8
-    length = int.from_bytes(data[end : end + 8], "big")
-    return data[max(0, end - length) : end].decode("utf-8", "replace")
+    return _last_appendix(data, _SOURCE, len(data))[0].decode("utf-8", "replace")
+
+
+def modules_in(data: bytes) -> bytes:
+    """The files of the own modules in packed code, as `module_files` writes them."""
+    return _last_appendix(data, _MODULES, _last_appendix(data, _SOURCE, len(data))[1])[0]
 
 
 def classes_of(spec: NodeSpec) -> dict[tuple[str, str], type]:
@@ -163,7 +180,11 @@ def unpack(data: bytes, digest: str, classes: dict[tuple[str, str], type] | None
             "version on both sides"
         )
     try:
-        unpickler = Unpickler(io.BytesIO(data[len(_HEADER) + len(_PYTHON) + 1 :]), scope=scope)
+        file, running = io.BytesIO(data[len(_HEADER) + len(_PYTHON) + 1 :]), sent_modules.current.get()
+        if running is not None and (files := modules_in(data)):
+            unpickler: Unpickler = _Unpickler(file, scope, sent_modules.SentModules.of(running.scope, files))
+        else:
+            unpickler = Unpickler(file, scope=scope)
         found = unpickler.load()
     except Exception as error:  # unpickling imports modules and runs users' code
         raise SchemaError(
@@ -173,6 +194,28 @@ def unpack(data: bytes, digest: str, classes: dict[tuple[str, str], type] | None
     if classes is not None:
         classes |= unpickler.made
     return found
+
+
+class _Unpickler(Unpickler):
+    """Loads code so that it uses the modules that came with it."""
+
+    def __init__(self, file: io.BytesIO, scope: str, modules: sent_modules.SentModules) -> None:
+        super().__init__(file, scope=scope)
+        self._modules = modules
+
+    def find_class(self, module: str, name: str) -> Any:
+        if module in self._modules.files:
+            return self._modules.member(module, name)
+        own = {"subimport": self._modules.module, "_make_function": self._function, "_function_setstate": self._state}
+        return own[name] if module == inner.__name__ and name in own else super().find_class(module, name)
+
+    def _function(self, code: CodeType, names: dict[str, Any], *rest: Any) -> FunctionType:
+        names["__builtins__"] = self._modules.builtins
+        return FunctionType(code, names, *rest)
+
+    def _state(self, fn: FunctionType, state: Any) -> None:
+        inner._function_setstate(fn, state)
+        fn.__globals__["__builtins__"] = self._modules.builtins  # cloudpickle has put Python's own back
 
 
 class RunCode(NamedTuple):
@@ -223,13 +266,17 @@ class _Pickler(Pickler):
     def __init__(self, file: io.BytesIO, given: Any) -> None:
         super().__init__(file, protocol=5)
         self._given = given
+        self.imported: set[str] = set()  #: the modules that the pickle or its functions may import
 
     def reducer_override(self, obj: Any) -> Any:
         if isinstance(obj, Node):  # by value, because the worker may not be able to import its module
             return _rebuild, (obj.__hexdag_fn__, obj._options, obj.name)
         if isinstance(obj, _CACHED) and _is_local(obj):  # `lru_cache` always pickles by name
             return _cached, (obj.__wrapped__, dict(obj.cache_parameters()))
+        if isinstance(obj, ModuleType) and (parts := _own_parts(obj)):
+            return inner.dynamic_subimport, (obj.__name__, parts)
         reduced = super().reducer_override(obj)
+        self.imported.update(_imported_for(obj, by_value=reduced is not NotImplemented))
         if isinstance(obj, FunctionType) and isinstance(reduced, tuple):  # cloudpickle only takes the names it loads
             _, slots = reduced[2]
             slots["__globals__"].update(sorted(hidden_globals(obj, self._given).items()))
@@ -238,6 +285,24 @@ class _Pickler(Pickler):
     def id_of(self, cls: type, id_: str) -> str:
         """Includes the digest of the class. Otherwise a changed class would also replace the old one in older code."""
         return f"{id_}-{code_of(cls).digest.hex()[:16]}"
+
+
+def _own_parts(module: ModuleType) -> dict[str, ModuleType]:
+    """The modules in a user's folder without `__init__.py`. Importing the folder by name would not load them."""
+    names = vars(module) if type(module) is ModuleType else {}
+    if "__path__" not in names or names.get("__file__"):
+        return {}
+    modules = {name: part for name, part in names.items() if type(part) is ModuleType}
+    return modules if any(is_own(part.__name__, part) or _own_parts(part) for part in modules.values()) else {}
+
+
+def _imported_for(obj: Any, *, by_value: bool) -> Iterable[str]:
+    """The modules that a pickled object needs. What is pickled by value needs only those that it imports itself."""
+    if isinstance(obj, FunctionType) and by_value:
+        return module_files.imports_in(obj.__code__, obj.__globals__.get("__package__") or "")
+    if isinstance(obj, ModuleType):
+        return (obj.__name__,) if inner._should_pickle_by_reference(obj) else ()
+    return (str(obj.__module__),) if isinstance(obj, type | FunctionType | _CACHED) and not by_value else ()
 
 
 def _is_local(fn: Any) -> bool:
@@ -259,19 +324,21 @@ _registering = threading.Lock()
 
 
 def _pickled(value: Any, modules: Iterable[str], given: Any) -> bytes:
-    """The pickle of a value, with the functions and classes of these modules by value."""
+    """The pickle of a value, with the functions and classes of these modules by value, and the files it imports."""
     buffer = io.BytesIO()
+    pickler, running = _Pickler(buffer, given), sent_modules.current.get()
     with _registering:  # cloudpickle's registry is global
         registered = cloudpickle.list_registry_pickle_by_value()
         new = [sys.modules[name] for name in sorted(modules) if name in sys.modules and name not in registered]
         for module in new:
             cloudpickle.register_pickle_by_value(module)
         try:
-            _Pickler(buffer, given).dump(value)
+            pickler.dump(value)
         finally:
             for module in new:
                 cloudpickle.unregister_pickle_by_value(module)
-    return buffer.getvalue()
+    files = module_files.collect(pickler.imported, running.files if running else {})
+    return buffer.getvalue() + _appendix(module_files.dumps(files), _MODULES)
 
 
 def is_own(name: str, module: Any) -> bool:
@@ -286,21 +353,12 @@ _known: dict[str, tuple[Any, bool]] = {}  # a cache, because `pack_value` checks
 
 
 def _looks_own(name: str, module: Any) -> bool:
-    if name.partition(".")[0] in _NEVER or type(module) is not ModuleType:  # a lazy module would be loaded
+    if (
+        name.partition(".")[0] in module_files.NEVER_OWN or type(module) is not ModuleType
+    ):  # a lazy module would be loaded
         return False
     has = module.__dict__
     file = has.get("__file__")
     if has.get("__name__") != name or (file is None and (has.get("__spec__") or "__path__" in has)):
         return False  # an alias of a module, a built-in module, or a namespace package
-    parts = str(file).replace("\\", "/").split("/")
-    return file is None or not (_INSTALLED & set(parts) or file.startswith(_installed()))
-
-
-_INSTALLED = frozenset({"site-packages", "dist-packages"})
-_NEVER = frozenset({"__main__", __package__.partition(".")[0], *sys.stdlib_module_names})
-
-
-@lru_cache(maxsize=1)
-def _installed() -> tuple[str, ...]:
-    found = {sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")}
-    return tuple(path.rstrip("/") + "/" for path in found)
+    return file is None or not module_files.is_library_file(str(file))

@@ -129,8 +129,9 @@ def _define(prelude: Iterable[Definition], home: str, space: dict[str, Any]) -> 
         fromlist = args[2] if len(args) > 2 else options.get("fromlist")
         if name == home and fromlist:
             return SimpleNamespace(**space)
-        return modules[name] if name in pinned and (fromlist or "." not in name) else __import__(name, *args, **options)
+        return modules[name] if name in pinned and (fromlist or "." not in name) else usual(name, *args, **options)
 
+    usual = space.get("__builtins__", vars(builtins))["__import__"]  # it may know modules that were sent
     pinned = {part.module for part in prelude} - {home}
     if home:
         space["__builtins__"] = {**vars(builtins), "__import__": import_}

@@ -18,11 +18,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from enum import Enum
-from types import CodeType
+from types import CodeType, FunctionType
 from typing import Any, ClassVar
 
 import cloudpickle
 from cloudpickle import cloudpickle as inner
+
+from .. import sent_modules
 
 Classes = Mapping[tuple[str, str], type]
 """Classes by module and qualified name."""
@@ -140,6 +142,8 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no 
     )
 
     def reducer_override(self, obj: Any) -> Any:
+        if isinstance(obj, type | FunctionType) and (sent := sent_modules.reduced(obj)):
+            return sent
         reduced = super().reducer_override(obj)
         if not isinstance(reduced, tuple) or reduced[0] not in (inner._make_skeleton_class, inner._make_skeleton_enum):
             return reduced
