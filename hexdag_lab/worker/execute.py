@@ -50,7 +50,7 @@ from .showing import SMALL_PREVIEW, Showing
 from .source import SourceText
 from .stdout_capture import Output, printing
 from .thread_limits import ThreadLimits
-from .timeout import RunningCall, call_with_timeout
+from .timeout import Helper, RunningCall, call_with_timeout, plain_thread
 
 
 class AttemptOutcome(NamedTuple):
@@ -81,6 +81,7 @@ class Services(NamedTuple):
     hold     takes the value that a node has returned into the pool
     recent   keeps large stored results in memory; None: they are fetched for each reader
     threads  limits BLAS and OpenMP; None if the process is not the lab's own
+    helper   makes the thread of a node with a timeout
     """
 
     worker: str
@@ -93,6 +94,7 @@ class Services(NamedTuple):
     hold: Callable[[Any], Original | Handle] = original
     recent: Recent | None = None
     threads: ThreadLimits | None = None
+    helper: Helper = plain_thread
 
 
 def execute(
@@ -282,7 +284,8 @@ def _in_time(task: Task, call: Callable[[RunningCall], Any], world: Services) ->
 
     if task.timeout is None:
         return on_its_thread(RunningCall())
-    return call_with_timeout(task.timeout, on_its_thread, world.stray, imports.seconds if imports else float)
+    importing = imports.seconds if imports else float
+    return call_with_timeout(task.timeout, on_its_thread, world.stray, importing, helper=world.helper)
 
 
 # -- results

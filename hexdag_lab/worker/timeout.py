@@ -13,11 +13,12 @@ import inspect
 import threading
 import time
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import Any
 
 GRACE = 2.0  #: seconds that a call has to end after it was stopped; not shorter, because a stray costs a worker restart
 MOST_IMPORTING = 60.0  #: seconds that imports can add to a timeout, because an import may hang
+THREAD_NAME = "hexdag-attempt"
 
 
 class Stopped(BaseException):
@@ -58,8 +59,22 @@ def strays() -> int:
         return len(_strays)
 
 
+Helper = Callable[[Callable[[], None]], AbstractContextManager[threading.Thread]]
+"""Makes a thread for a function. The calling thread waits for it inside the context."""
+
+
+def plain_thread(run: Callable[[], None]) -> AbstractContextManager[threading.Thread]:
+    """The default `Helper`."""
+    return nullcontext(threading.Thread(target=run, name=THREAD_NAME, daemon=True))
+
+
 def call_with_timeout(
-    seconds: float, call: Callable[[RunningCall], Any], stray: Callable[[], str], importing: Callable[[], float] = float
+    seconds: float,
+    call: Callable[[RunningCall], Any],
+    stray: Callable[[], str],
+    importing: Callable[[], float] = float,
+    *,
+    helper: Helper = plain_thread,
 ) -> Any:
     """The result of a call. Raises TimeoutError after `seconds`, without those that it has spent `importing`.
 
@@ -74,13 +89,13 @@ def call_with_timeout(
             except BaseException as error:
                 results.append((False, error))
 
-    thread = threading.Thread(target=run, name="hexdag-attempt", daemon=True)
     end = time.monotonic() + seconds - importing()
-    thread.start()
-    while thread.is_alive() and (left := end + min(importing(), MOST_IMPORTING) - time.monotonic()) > 0:
-        thread.join(min(left, threading.TIMEOUT_MAX))
-    if thread.is_alive():
-        raise TimeoutError(f"no result after {seconds:g} s; {_stop(thread, running, stray)}")
+    with helper(run) as thread:
+        thread.start()
+        while thread.is_alive() and (left := end + min(importing(), MOST_IMPORTING) - time.monotonic()) > 0:
+            thread.join(min(left, threading.TIMEOUT_MAX))
+        if thread.is_alive():
+            raise TimeoutError(f"no result after {seconds:g} s; {_stop(thread, running, stray)}")
     ok, value = results[0]
     if not ok:
         raise value

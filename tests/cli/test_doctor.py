@@ -9,11 +9,14 @@ import subprocess
 import sys
 from importlib import metadata
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.cli.commands import doctor
+from hexdag_lab.runtime.pools.dask import packages
+from hexdag_lab.runtime.stores import network_disk
 from tests.cli.conftest import Shell, shell
 
 __all__ = ["shell"]  # the fixture
@@ -116,10 +119,23 @@ def test_workers_are_compared_with_this_process(shell: Shell, tmp_path: Path) ->
 
 
 def test_versions_that_differ_are_named_with_both_sides() -> None:
-    ours = {"Python": "3.12", "dask": "2026.8.0"}
-    found = doctor._compared("tcp://w:1", {"Python": "3.11", "dask": "2026.8.0"}, ours)
-    assert found.found == "tcp://w:1: Python 3.11, here 3.12"
-    assert found.fix
+    ours = {"python": "3.12.1", "dask": "2026.8.0", "hexdag-lab": "0.3", "pandas": "3.1", "numpy": "2.4"}
+    theirs = {"python": "3.11.9", "dask": "2026.8.0", "hexdag-lab": None, "pandas": "2.2", "numpy": None}
+    expected = "Python 3.11, here 3.12; hexdag-lab is missing, here 0.3; pandas 2.2, here 3.1"
+    assert packages.differences(theirs, ours) == expected
+    assert packages.differences(ours | {"python": "3.12.7"}, ours) == ""
+
+
+@pytest.mark.parametrize("kind", ["nfs4", "cifs", "fuse.sshfs"])
+def test_a_store_on_a_network_disk_gets_a_warning(shell: Shell, monkeypatch: pytest.MonkeyPatch, kind: str) -> None:
+    home = shell.home.resolve()
+    mounts = {"/": "ext4", str(home): kind, str(home / "local"): "ext4"}
+    disks = [SimpleNamespace(mountpoint=folder, fstype=name) for folder, name in mounts.items()]
+    monkeypatch.setattr("psutil.disk_partitions", lambda **_: disks)
+    assert f"is on a network file system ({kind})" in " ".join(shell("doctor", "--port", "0", code=1).split())
+    with pytest.warns(UserWarning, match="network file system .* put it on a local disk"):
+        hx.Lab(pool="inline", store=f"sqlite:///{home}/lab.db").close()
+    assert not network_disk.network_problem(home / "local" / "lab.db")
 
 
 def test_it_needs_no_screen_no_cluster_and_no_browser() -> None:

@@ -14,21 +14,24 @@ import sys
 from collections.abc import Iterator
 from importlib import metadata
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from ...core.base.errors import HexdagError
 from ...ports import Store
 from ...runtime.journal import missing_blobs, store_schema
 from ...runtime.journal.run_list import listed_runs
-from ...runtime.stores import store_of, where
+from ...runtime.pools.dask import packages
+from ...runtime.stores import network_disk, store_of, where
 from ...worker.sandbox.confine import obstacle
 from ..parser import Commands, screen
 
+if TYPE_CHECKING:
+    from distributed import Client
+
 PACKAGE = "hexdag-lab"
 MIN_FREE = 2**30  #: bytes that should be free on the disk of a local store
-TIMEOUT = 5.0  #: seconds for a scheduler to answer
-SAME = ("dask", "distributed", "cloudpickle", "msgpack", "pydantic", "hexdag_lab")
-"""The packages that need the same version in a worker and in the lab."""
+TIMEOUT = 5.0  #: seconds for a scheduler to accept a connection
+ANSWER_TIMEOUT = 10.0  #: seconds for it or a worker to answer a question
 
 
 class CheckResult(NamedTuple):
@@ -179,6 +182,8 @@ def _stored(url: str) -> Iterator[CheckResult]:
         file = Path(url.removeprefix("sqlite:///"))
         folder = file.absolute().parent
         yield _disk(folder)
+        if problem := network_disk.network_problem(file):
+            yield CheckResult("disk", problem, network_disk.FIX)
         if not file.exists():
             yield CheckResult("store", f"there is no lab in {url} yet; the first run creates it")
             return
@@ -245,28 +250,32 @@ def _key(file: Path) -> CheckResult:
 
 
 async def _workers(address: str) -> list[CheckResult]:
-    """Whether the scheduler answers, and how its workers' versions differ from ours."""
+    """Whether the scheduler answers and has this package, and how its workers' versions differ from ours."""
     from distributed import Client
 
     try:
-        async with asyncio.timeout(2 * TIMEOUT):
-            async with Client(address, asynchronous=True, timeout=TIMEOUT, set_as_default=False) as client:
-                versions = await client.get_versions(packages=list(SAME))
-    except (OSError, TimeoutError, ValueError) as error:
-        text = f"no Dask scheduler answers at {address} ({str(error) or type(error).__name__})"
+        async with (
+            asyncio.timeout(TIMEOUT + 3 * ANSWER_TIMEOUT),
+            Client(address, asynchronous=True, timeout=TIMEOUT, set_as_default=False) as client,
+        ):
+            problem = await packages.scheduler_problem(client)
+            workers = (await client.scheduler.identity(n_workers=-1))["workers"]
+            found = await asyncio.gather(*(_worker(client, worker) for worker in sorted(workers)))
+    except (OSError, ValueError) as error:
+        text = f"no Dask scheduler answers at {address} ({str(error) or 'timed out'})"
         return [CheckResult("workers", text, "start one with `dask scheduler`, or correct the address")]
-    if not versions["workers"]:
-        return [CheckResult("workers", f"{address} has none", f"start one with `dask worker {address}`")]
-    return [_compared(name, _plain(data), _plain(versions["client"])) for name, data in versions["workers"].items()]
+    lacks = [CheckResult("scheduler", problem, f"install {PACKAGE} there too, and restart it")] if problem else []
+    return lacks + (found or [CheckResult("workers", f"{address} has none", f"start one with `dask worker {address}`")])
 
 
-def _plain(data: Any) -> dict[str, str]:
-    python = str(data["host"]["python"]).split(".")
-    return {"Python": ".".join(python[:2]), **{name: str(data["packages"].get(name)) for name in SAME}}
-
-
-def _compared(worker: str, theirs: dict[str, str], ours: dict[str, str]) -> CheckResult:
-    other = [f"{name} {theirs[name]}, here {ours[name]}" for name in ours if theirs[name] != ours[name]]
-    if not other:
-        return CheckResult("workers", f"{worker} has the same versions as this process")
-    return CheckResult("workers", f"{worker}: {'; '.join(other)}", "install the same versions on both sides")
+async def _worker(client: Client, address: str) -> CheckResult:
+    try:
+        async with asyncio.timeout(ANSWER_TIMEOUT):
+            other = await packages.worker_differences(client, address)
+    except OSError:
+        return CheckResult(
+            "workers", f"{address} does not answer", "try again if a node keeps it busy; else restart it"
+        )
+    if other:
+        return CheckResult("workers", f"{address}: {other}", packages.FIX)
+    return CheckResult("workers", f"{address} has the same versions as this process")

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import socket
 import tempfile
+import warnings
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -29,7 +30,7 @@ from ...runtime.journal.hmac_key import Seal
 from ...runtime.leader.controller import Controller
 from ...runtime.leader.leader_lease import led
 from ...runtime.pools import pool_of
-from ...runtime.stores import owner_id, store_of
+from ...runtime.stores import network_disk, owner_id, store_of
 from ...runtime.temporary_folders import remove_abandoned
 from .blob_place import BlobPlace, initial_blobs
 from .blob_users import sqlite_path
@@ -80,6 +81,8 @@ class Entrance(NamedTuple):
     ) -> Entrance:  # fmt: skip
         """As `Lab` is given them. Raises `ValueError` for a store or blobs that there are not."""
         opened = store_of(store)
+        if isinstance(store, str) and (file := sqlite_path(store)) and (problem := network_disk.network_problem(file)):
+            warnings.warn_explicit(f"{problem}; {network_disk.FIX}", UserWarning, "hx.Lab", 0)
         home, temporary = home_of(store)
         if temporary is None:
             ignore_keys(home)

@@ -7,6 +7,7 @@ has the same versions, and has no worker with the same name. A Dask nanny restar
 from __future__ import annotations
 
 import asyncio
+import logging
 import os
 import platform
 import signal
@@ -26,6 +27,7 @@ from .lab_worker import LabWorker
 from .resources import offered
 
 SAME = ("dask", "distributed", "cloudpickle")  #: packages that need the same version on both sides
+START_TIMEOUT = 300.0  #: seconds for the worker's process to start, which is slow if its packages are on a network disk
 
 
 class WorkerOptions(NamedTuple):
@@ -62,14 +64,29 @@ async def join(options: WorkerOptions, say: Callable[[str], None]) -> None:
     nanny = Nanny(
         options.scheduler, name=options.name, nthreads=options.threads, resources=resources,
         memory_limit=options.memory, security=options.security, host=options.host, worker_class=LabWorker,
-        standby=options.standby, dashboard=False, death_timeout=options.timeout,
+        standby=options.standby, dashboard=False,
     )  # fmt: skip
+    await _start(nanny, options)
     async with nanny:
         can = f", with {', '.join(options.capabilities)}" if options.capabilities else ""
         nodes = f"{options.threads} node{'s' * (options.threads != 1)}"
         role = "on standby" if options.standby else f"runs {nodes} at once"
         say(f"worker {options.name} joined {options.scheduler}: {role}{can}")
         await _until_stopped(nanny, options)
+
+
+async def _start(nanny: Nanny, options: WorkerOptions) -> None:
+    """Start the worker's process. With Dask's `death_timeout`, a slow start would end in pages of tracebacks."""
+    starting = asyncio.ensure_future(nanny.start())
+    await asyncio.wait([starting], timeout=START_TIMEOUT)
+    if not starting.done():
+        logging.disable(logging.CRITICAL)  # Dask logs several tracebacks for a process that ends while it starts
+        if nanny.pid is not None:
+            os.kill(nanny.pid, signal.SIGKILL)
+        text = f"worker {options.name} did not join {options.scheduler} within {START_TIMEOUT:g} s"
+        raise PoolUnavailable(f"{text}; check the load of this machine, and the disk that has {sys.prefix}")
+    if (error := starting.exception()) is not None:
+        raise PoolUnavailable(f"worker {options.name} could not start: {error.__cause__ or error}") from error
 
 
 async def _until_stopped(nanny: Any, options: WorkerOptions) -> None:

@@ -10,8 +10,10 @@ import asyncio
 import inspect
 import logging
 import secrets
+import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from functools import cache, lru_cache
 from importlib.metadata import version
 from typing import Any
@@ -21,6 +23,8 @@ from distributed.batched import BatchedSend
 from distributed.comm.core import CommClosedError
 from tornado.ioloop import IOLoop
 
+from ..timeout import THREAD_NAME
+
 TRIED = ("2026.8.0",)  #: releases of dask and distributed that have all parts
 
 ORDER = "start tasks in the lab's order"
@@ -29,10 +33,13 @@ CLOCK = "go on at once after a clock is set back"
 PAUSE = "keep workers paused whatever their memory use"
 ERRORS = "say why Dask could not run a task"
 SHORTCUTS = "save time on each task in its own processes"
+SLOTS = "let a node with a timeout free its slot while it waits for Dask"
 
 BATCH_WINDOW = 0.001  #: seconds in which the client collects messages before it sends them
 _batched: Any = distributed.batched
 _core: Any = distributed.core
+_pool: Any = distributed.threadpoolexecutor
+_utils: Any = distributed.utils
 _log = logging.getLogger(__name__)
 
 
@@ -78,9 +85,15 @@ def _check_shortcuts() -> None:
         raise TypeError("a worker no longer compares its tasks by identity")
 
 
+def _check_slots() -> None:
+    vars(_pool.thread_state), vars(_utils.thread_state)
+    _pool.threads_lock.locked()
+    _pool.ThreadPoolExecutor(1)._threads.clear()
+
+
 CHECKS: dict[str, Callable[[], None]] = {
     ORDER: _check_order, STREAMS: _check_streams, CLOCK: _check_clock, PAUSE: _check_pause, ERRORS: _check_errors,
-    SHORTCUTS: _check_shortcuts,
+    SHORTCUTS: _check_shortcuts, SLOTS: _check_slots,
 }  # fmt: skip
 
 
@@ -171,6 +184,40 @@ def stay_paused(worker: Any) -> None:
     """Keep Dask's memory monitor from resuming a worker that the lab has paused."""
     if has(PAUSE):
         worker.memory_manager.memory_pause_fraction = False
+
+
+@contextmanager
+def helper_thread(run: Callable[[], None]) -> Iterator[threading.Thread]:
+    """Make a thread that takes the place of this task's thread in the worker's pool, while the context lasts.
+
+    Dask frees the slot of a task that waits for other tasks, but only if it waits on a thread of the pool."""
+    executor = getattr(_pool.thread_state, "executor", None) if has(SLOTS) else None
+    if executor is None:
+        yield threading.Thread(target=run, name=THREAD_NAME, daemon=True)
+        return
+    owner, task, over = threading.current_thread(), dict(vars(_utils.thread_state)), threading.Event()
+
+    def in_its_place() -> None:
+        vars(_utils.thread_state).update(task)
+        _pool.thread_state.executor = executor
+        with _pool.threads_lock:
+            if not over.is_set():
+                executor._threads ^= {owner, helper}
+        try:
+            run()
+        finally:
+            if over.is_set() and helper in executor._threads:  # it has got a slot back after its timeout
+                _pool.secede()
+
+    helper = threading.Thread(target=in_its_place, name=THREAD_NAME, daemon=True)
+    try:
+        yield helper
+    finally:
+        with _pool.threads_lock:
+            over.set()
+            if helper in executor._threads:
+                executor._threads ^= {owner, helper}
+            _pool.thread_state.proceed = owner in executor._threads  # otherwise a new thread has the slot
 
 
 def unsent(worker: Any) -> list[Any] | None:

@@ -13,11 +13,15 @@ from ...core.machine.messages import Failed
 from ...core.runs.attempt import Task
 from ..context import Say
 from ..execute import NOTHING, AttemptOutcome, Services
+from ..sent_modules import sent_modules
+from ..ship import modules_in
 from ..surroundings.attempt import execute_watched
 from ..surroundings.process import FILE_PREFIX, WorkerProcess, here, saved
+from . import internals
 from .lab_worker import LabWorker, is_wanted
 
 _process = cache(WorkerProcess)
+labs_here: set[str] = set()  #: the topics of the labs in this process, whose nodes can import the user's own files
 
 
 class AttemptRunner:
@@ -26,6 +30,7 @@ class AttemptRunner:
     def __init__(self, topic: str, worker: Worker, world: Services) -> None:
         own = worker if isinstance(worker, LabWorker) else None
         self._topic, self._worker = topic, worker
+        world = world._replace(helper=internals.helper_thread)
         self._world = world._replace(threads=own.thread_limits) if own else world
         self._folder = own.trails if own else ""  # only the lab's own workers have one
         self._board, self._during = (own.board, own.during_attempts) if own else (None, nullcontext())
@@ -57,8 +62,10 @@ class AttemptRunner:
         if surroundings and wanted is None and (task.run, surroundings) not in self._answered:
             self._answered.add((task.run, surroundings))
             say(here(of_main_thread=False).described())
+        has_files = wanted is not None or self._topic in labs_here
         try:
-            return execute_watched(task, code, upstream, say, self._world, scope=scope, alone=self._alone)
+            with nullcontext() if has_files else sent_modules(scope, modules_in(code)):
+                return execute_watched(task, code, upstream, say, self._world, scope=scope, alone=self._alone)
         finally:
             if process is not None:
                 process.leave()

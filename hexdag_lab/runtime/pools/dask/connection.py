@@ -9,7 +9,9 @@ from __future__ import annotations
 import asyncio
 import secrets
 import time
+import warnings
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -24,6 +26,7 @@ from ....worker.dask.tasks import probe
 from ....worker.results.blobs import FileBlobs
 from ...thread import cancelled
 from ..local.cluster import OwnCluster
+from . import packages
 
 CONNECT_TIMEOUT = 3.5  #: seconds to wait for a running scheduler; with imports, users get an error within 5 s
 BOOT_TIMEOUT = 60.0  #: seconds for the lab's own cluster to start
@@ -48,6 +51,8 @@ class DaskConnection:
         self._client: Any = None
         self._stream: Any = None  # the client's own connection
         self._probed: set[str] = set()
+        self._probes: set[asyncio.Task[None]] = set()  # of workers that have not answered yet
+        self._warned: set[str] = set()
         self.blobs = blobs  #: None unless all workers can reach them
         self.labs_blobs = blobs
 
@@ -55,7 +60,8 @@ class DaskConnection:
         """Start or reach the scheduler, and subscribe to its events by topic. Raises `PoolUnavailable`."""
         self._topics = topics
         if self._own is None:
-            return await self._connect(CONNECT_TIMEOUT)
+            await self._connect(CONNECT_TIMEOUT)
+            return await self._check_scheduler()
         for boot in range(1, BOOT_ATTEMPTS + 1):
             try:
                 return await self._boot(self._own)
@@ -65,6 +71,15 @@ class DaskConnection:
                 if not retry:
                     raise
         return None
+
+    async def _check_scheduler(self) -> None:
+        problem = ""
+        with suppress(OSError):  # it is slow, or gone; later calls find out which
+            async with asyncio.timeout(ANSWER_TIMEOUT):
+                problem = await packages.scheduler_problem(self._client)
+        if problem:
+            await self._disconnect(2)
+            raise PoolUnavailable(f"{problem}; install hexdag-lab there too, and restart it")
 
     async def _boot(self, own: OwnCluster) -> None:
         try:
@@ -127,6 +142,7 @@ class DaskConnection:
         return nobody_at(self.address, error, ', or use pool="dask" for a cluster of the lab\'s own')
 
     async def _disconnect(self, timeout: float) -> None:
+        await cancelled(list(self._probes))
         client, self._client = self._client, None
         if client is None:
             return
@@ -246,18 +262,39 @@ class DaskConnection:
         return bool(await self._client.retire_workers([address], close_workers=True))
 
     async def _probe(self, addresses: list[str]) -> None:
-        """Check whether all workers can access the lab's blobs. Otherwise results stay in the memory of workers."""
+        """Check new workers. The check of one that is silent continues in the background."""
         self._probed |= set(addresses)
-        if self.blobs is None or (self._own is not None and self.blobs.startswith("file:")):
+        if self._own is not None and (self.blobs is None or self.blobs.startswith("file:")):
             return
-        try:
-            blobs = FileBlobs(self.blobs)
-            ours = await asyncio.to_thread(blobs.put, secrets.token_bytes(16))
-            answers = await self.on_workers(partial(probe, self.blobs, ours), addresses)
-            reached = [await asyncio.to_thread(blobs.has, answer) for answer in answers.values()]
-        except HexdagError:
-            reached = [False]
-        if not all(reached):
+        ours = ""
+        if self.blobs is not None:
+            try:
+                ours = await asyncio.to_thread(FileBlobs(self.blobs).put, secrets.token_bytes(16))
+            except HexdagError:
+                self.blobs = None
+        probes = [asyncio.create_task(self._probe_worker(address, ours)) for address in addresses]
+        for task in probes:
+            self._probes.add(task)
+            task.add_done_callback(self._probes.discard)
+        await asyncio.wait(probes, timeout=ANSWER_TIMEOUT)
+
+    async def _probe_worker(self, address: str, ours: str) -> None:
+        """Warn of other versions, and check that the worker can read the blob `ours` and write one. If any worker
+        cannot, results stay in the memory of workers."""
+        with suppress(OSError):  # the worker or the scheduler is gone
+            other = await packages.worker_differences(self._client, address) if self.shared else ""
+            if other and other not in self._warned:
+                self._warned.add(other)
+                text = f"the worker at {address} has other packages than the lab ({other}); {packages.FIX}"
+                warnings.warn_explicit(
+                    text, UserWarning, f"pool {self.address}", 0
+                )  # no line of the user's is its place
+            if (url := self.blobs) is None:
+                return
+            said = await self._client.run(partial(probe, url, ours), workers=[address], on_error="ignore")
+            with suppress(HexdagError):
+                if address not in said or await asyncio.to_thread(FileBlobs(url).has, said[address]):
+                    return
             self.blobs = None
 
 

@@ -41,6 +41,7 @@ from ....ports import Put, ReadCode
 from ....worker.dask import internals, lab_worker
 from ....worker.dask.bundle import Rerun
 from ....worker.dask.resources import needed
+from ....worker.dask.surroundings import labs_here
 from ....worker.dask.tasks import held_keys, picked, version_keys
 from ....worker.versions import VersionWanted
 from ...thread import cancelled
@@ -104,7 +105,13 @@ class DaskPool:
     async def open(self, put: Put) -> None:
         self._put = put
         await self._connection.open({self._topic: self._on_report, "all": self._on_worker_event})
-        await self._scheduler_up()
+        labs_here.add(self._topic)
+        try:
+            await self._scheduler_up()
+        except OSError as error:  # TimeoutError is one
+            text = f"the cluster at {self.address} has stopped answering ({str(error) or 'timed out'})"
+            await self.close()
+            raise PoolUnavailable(f"{text}; check its scheduler and workers, and try again") from None
         self._watching = asyncio.create_task(self._watch())
 
     async def close(self) -> None:
@@ -118,6 +125,7 @@ class DaskPool:
                 await self._connection.publish([self._topic], {})
                 await self._connection.publish(held_keys(self._topic), ())
         self._attempts.clear()
+        labs_here.discard(self._topic)
         await self._connection.close()
 
     async def _scheduler_up(self) -> None:
@@ -399,6 +407,8 @@ class DaskPool:
                 await self._connection.revive()
                 await self._look_at_workers()
                 self._look_at_futures()
+                if self._connection.shared and not self._attempts.needed:
+                    self._builder.release()  # an adaptive cluster keeps its last worker while that has any data
                 for attempts in self._attempts.stuck(time.monotonic()):
                     self._commands.begin(self._split_bundle(attempts))
             except (OSError, TimeoutError, PoolUnavailable) as error:

@@ -63,8 +63,8 @@ class TaskBuilder:
 
     def release(self) -> None:
         """Release all cached code on the cluster."""
-        for future in self._code.values():
-            future.release()
+        while self._code:
+            self._code.popitem()[1].release()
 
     def clear(self) -> None:
         """The cluster is gone, and with it all cached code."""

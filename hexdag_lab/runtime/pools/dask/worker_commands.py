@@ -90,9 +90,9 @@ class WorkerCommands:
             raise Refused(text, rule="silent-worker", fix="end its process; its nodes will run elsewhere") from error
         self._table.leaving(worker, "it is being drained")
         while True:
-            left = await self._connection.on_workers(lab_worker.executing, [address])
-            if not left.get(address):
-                break
+            with suppress(TimeoutError):  # a node may keep Python's lock for long
+                if not (await self._connection.on_workers(lab_worker.executing, [address])).get(address):
+                    break
             await asyncio.sleep(POLL_INTERVAL)
         if not await self._connection.retire(address) and self._table.address(worker):
             text = f"worker {worker} stays paused, because no other worker can take its results"
