@@ -24,7 +24,7 @@ install: ## .venv with the locked packages and this checkout
 node-modules: install
 	@sh .ci/node-modules
 
-demo: install ## the demo
+demo: install ## agents improve a pipeline in a study, and you review their change
 	$(BIN)/hexdag-lab demo
 
 # $(call beside,TARGETS,PROCESSES,MARKS): tests often wait for a process or a server. The targets use that time,
@@ -94,7 +94,7 @@ notebooks: install ## only the notebooks, whose cells are tests
 pythons: install ## only the tests on the other Pythons
 	@sh .ci/pythons $(PYTHONS)
 
-bench: install ## the published figures: overhead over Dask, the graph, import, the search, drawing, proposals, votes, stores
+bench: install ## the published figures: overhead over Dask, the graph, import, drawing, proposals, votes, stores
 	@sh .ci/bench
 	$(BIN)/python -m tests.benchmarks.since
 	$(BIN)/python -m tests.benchmarks.sync
@@ -105,7 +105,6 @@ bench: install ## the published figures: overhead over Dask, the graph, import, 
 	$(BIN)/python -m tests.benchmarks.results
 	$(BIN)/python -m tests.benchmarks.proposals
 	$(BIN)/python -m tests.benchmarks.slow_blobs
-	$(BIN)/python -m tests.benchmarks.search
 	$(BIN)/python -m tests.benchmarks.votes
 	$(BIN)/python -m tests.benchmarks.stores
 	$(BIN)/python -m tests.benchmarks.attach

@@ -1,11 +1,10 @@
-"""Take the pictures in README from a run of the demo: `python docs/make_screenshots.py`. Needs chromium.
+"""Take the pictures in README and the manual: `python docs/make_screenshots.py`. Needs chromium.
 
-`python docs/make_screenshots.py diff` draws only that of a difference, and needs nothing. Else it also starts
-`hexdag-lab demo --serve` in a temporary directory, looks at the dashboard as a person would when a costly proposal
-waits, approves it there, and looks around when the search has ended.
+It starts `hexdag-lab demo --serve` in a temporary directory, reads the study's proposal as a person would, approves
+it, and looks around. `python docs/make_screenshots.py diff` draws only the picture of a difference, and needs nothing.
 
-`python docs/make_screenshots.py study FOLDER` takes those of *Review* and *Studies*, from a running lab in which the
-proposal of a study is open.
+`python docs/make_screenshots.py study FOLDER` takes that of *Studies*, from a running lab in which the proposal of a
+study is open.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ def main() -> None:
         case _:
             draw_difference()
             with tempfile.TemporaryDirectory() as home:
-                visit(["demo", "--serve", "--owner", "marie"], home, shoot)
+                visit(["demo", "--serve", "--owner", "marie", "--run-id", "digits"], home, shoot)
 
 
 def visit(command: list[str], home: str, look: Callable[[Any, str], None]) -> None:
@@ -76,20 +75,26 @@ def draw_difference() -> None:
 
 
 def shoot(page: Any, address: str) -> None:
-    page.goto(f"{address}&page=Run")
-    approve = page.get_by_role("button", name="Approve")
-    approve.wait_for(timeout=120_000)
-    page.wait_for_timeout(1500)
+    page.set_viewport_size({**SIZE, "height": 930})
+    page.goto(address)
+    page.locator(".review .diff-row").first.wait_for()
+    page.wait_for_timeout(1000)
+    page.screenshot(path=IMAGES / "review.png")
+    page.set_viewport_size(SIZE)
+    turn(page, "Run")
     page.screenshot(path=IMAGES / "proposal.png")
     turn(page, "Decide")
     page.screenshot(path=IMAGES / "decide.png")
+    page.goto(address)
+    page.locator(".review .diff-row").last.scroll_into_view_if_needed()
+    page.get_by_role("button", name="Approve").click()
     turn(page, "Run")
-    approve.click()
     page.get_by_text("Succeeded", exact=True).first.wait_for(timeout=120_000)
-    page.get_by_role("searchbox").fill("fit_05")
+    page.get_by_role("searchbox").fill("predict")
     page.get_by_role("searchbox").press("Enter")
     page.get_by_role("searchbox").press("Escape")
     page.get_by_role("button", name="Fit", exact=True).click()
+    page.get_by_text("Code", exact=True).first.click()
     page.wait_for_timeout(1000)
     page.screenshot(path=IMAGES / "run.png")
     turn(page, "Compare")
@@ -97,13 +102,8 @@ def shoot(page: Any, address: str) -> None:
 
 
 def shoot_study(page: Any, address: str) -> None:
-    page.set_viewport_size({**SIZE, "height": 1150})
     page.goto(f"{address}&page=Decide")
     page.get_by_role("button", name="Review", exact=True).click()
-    page.locator(".review .diff-row").first.wait_for()
-    page.wait_for_timeout(500)
-    page.screenshot(path=IMAGES / "review.png")
-    page.set_viewport_size(SIZE)
     page.get_by_role("button", name="All experiments").click()
     page.locator(".experiment .diff-row").first.wait_for()
     page.wait_for_timeout(500)

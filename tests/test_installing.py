@@ -65,7 +65,7 @@ def test_a_clone_and_a_wheel_run_the_demo_in_an_empty_environment(wheel: Path, t
     ended = {source: process.wait(900) for source, process in started.items()}
     said = {source: (tmp_path / f"{source}.txt").read_text("utf-8") for source in started}
     assert ended == {"clone": 0, "wheel": 0}, said
-    assert all("this run: changed while it ran" in text for text in said.values())
+    assert all("The change is pulled into your file" in text for text in said.values())
 
 
 @pytest.mark.slow

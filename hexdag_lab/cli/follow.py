@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import nullcontext
 
 from rich.console import Console, Group
@@ -32,21 +32,18 @@ WORDS = {
     **dict.fromkeys(("n", "no", "r", "reject"), Choice.REJECT),
     **dict.fromkeys(("c", "change", "changes", "request_changes"), Choice.REQUEST_CHANGES),
 }
-NotesOf = Callable[[Run], Mapping[str, str]]
 
 
 def follow(
     run: Run,
     console: Console,
     person: str | None,
-    notes: NotesOf | None = None,
     gone: Callable[[], bool] = lambda: False,
     after: int = 0,
 ) -> None:
     """Show a run until it rests.
 
     person  the person who is asked about proposals here; None: nobody
-    notes   returns notes to show next to nodes
     gone    returns whether no process leads the run any more; then this returns
     after   in a log: print only events with a higher seq
     """
@@ -56,7 +53,7 @@ def follow(
         return
     asks = person is not None and sys.stdin.isatty()
     with Keyboard() if asks else nullcontext() as keys, Live(console=console, auto_refresh=False) as live:
-        screen = _Screen(run, console, str(person), keys, notes or (lambda _: {}))
+        screen = _Screen(run, console, str(person), keys)
         while not screen.draw(live) and not watch.gone():
             screen.listen()
 
@@ -78,8 +75,8 @@ class LeaderWatch:
 class _Screen:
     """The screen, with the proposal that the person is asked about."""
 
-    def __init__(self, run: Run, console: Console, person: str, keys: Keyboard | None, notes: NotesOf) -> None:
-        self._run, self._console, self._person, self._keys, self._notes = run, console, person, keys, notes
+    def __init__(self, run: Run, console: Console, person: str, keys: Keyboard | None) -> None:
+        self._run, self._console, self._person, self._keys = run, console, person, keys
         self._asked: str | None = None
         self._seen = ""  # the effect digest of the proposal as it is on the screen
         self._above = False  # whether its diff is printed above the screen
@@ -98,7 +95,7 @@ class _Screen:
         width, height = self._console.size
         prompt = self._prompt(self._asked) if self._asked else []
         height -= len(prompt) + 1
-        shown = terminal.run(state, time.time(), self._notes(self._run), width, height, self._asked)
+        shown = terminal.run(state, time.time(), width, height, self._asked)
         live.update(Group(shown, *prompt))
         if proposal is not None and not self._above and not terminal.fits(state, proposal, width, height):
             for line in terminal.study_lines(state, proposal):

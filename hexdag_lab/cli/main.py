@@ -14,6 +14,7 @@ from ..runtime.process_ids import check_system
 from .commands import (
     audit,
     decisions,
+    demo,
     doctor,
     mcp,
     new,
@@ -30,7 +31,23 @@ from .commands import (
 from .output import safe_output
 from .parser import Commands
 
-MODULES = (new, run, results, studies, service, worker, watch, decisions, pull, mcp, tools, audit, storage, doctor)
+MODULES = (
+    new,
+    demo,
+    run,
+    results,
+    studies,
+    service,
+    worker,
+    watch,
+    decisions,
+    pull,
+    mcp,
+    tools,
+    audit,
+    storage,
+    doctor,
+)
 
 #: what a small installation (see pyproject.toml) lacks for some commands: module -> package
 LEFT_OUT = {"libcst": "libcst", "nbformat": "nbformat", "panel": "panel", "sklearn": "scikit-learn"}

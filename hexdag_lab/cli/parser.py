@@ -17,6 +17,7 @@ from ..lab.lab import DEFAULT_STORE
 from .output import screen as screen
 
 STORE = f"the lab's store; default: the environment variable HEXDAG_STORE, else {DEFAULT_STORE}"
+POOL: dict[str, Any] = {"default": "dask", "help": '"dask" (own workers), "inline" or a scheduler address'}
 #: what the positional arguments mean that several commands have
 WORDS = {
     "agent": "the name of an agent or a person",

@@ -1,5 +1,1 @@
-"""The demo: a model search on scikit-learn's digits, which four agents and a person change while it runs."""
-
-from .search import ROLES, first_graph, join, policy
-
-__all__ = ["ROLES", "first_graph", "join", "policy"]
+"""The demo: two agents improve a small pipeline in a study, and a person reviews their change and pulls it."""

@@ -8,8 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from tests.demo.test_demo import QUICK
-
 from .conftest import (
     Pages,
     Process,
@@ -144,18 +142,18 @@ def test_what_happens_while_a_slow_browser_makes_the_page_is_on_it(start: Start,
 
 
 def test_the_person_in_the_demo_decides_on_the_address_that_it_prints(start: Start, pages: Pages) -> None:
-    demo = start(sys.executable, "-u", "-c", QUICK, "demo", "--serve", "--pool", "inline")
-    match = re.search(r"http://127\.0\.0\.1:\d+/\?token=\S+", demo.line("token="))
+    demo = start(sys.executable, "-u", "-m", "hexdag_lab", "demo", "--serve", "--pool", "inline")
+    match = re.search(r"http://127\.0\.0\.1:\d+/\?token=\S+", demo.line("token=", timeout=120))
     assert match
     page = pages.open(match.group())
-    approve_button(page).wait_for(timeout=90_000)
+    page.locator(".review .diff-row").first.wait_for(timeout=60_000)
+    page.get_by_text("The holdout confirms the gain").wait_for()
+    page.locator(".review .diff-row").last.scroll_into_view_if_needed()
     approve_button(page).click()
-    demo.line("the dashboard keeps running", timeout=90)
+    demo.line("The dashboard stays open", timeout=90)
     tab(page, "Run")
     page.get_by_text("Succeeded", exact=True).first.wait_for(timeout=30_000)
-    text = demo.text()
-    assert "fits" in text
-    assert "accuracy" in text
+    assert "The change is pulled into your file" in demo.text()
     demo.stop()
     with pytest.raises(Exception, match="ERR_CONNECTION_REFUSED"):
         page.reload()

@@ -256,7 +256,7 @@ def test_a_command_names_the_package_that_a_small_installation_lacks(
     def demo(options: object) -> int:
         raise ModuleNotFoundError("No module named 'sklearn'", name="sklearn")
 
-    monkeypatch.setattr("hexdag_lab.cli.commands.run._demo", demo)
+    monkeypatch.setattr("hexdag_lab.cli.commands.demo._demo", demo)
     assert "this command needs scikit-learn; pip install scikit-learn" in shell("demo", "--yes", code=2)
 
 

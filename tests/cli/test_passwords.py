@@ -32,7 +32,7 @@ SERVICES = {
     "up": (INLINE, "leads"),
     "standby": (INLINE, "hexdag-lab standby"),
     "serve": ("--port 0", "token="),
-    "demo": (f"--yes --serve {INLINE}", "to continue it after a crash"),
+    "demo": (f"--yes --serve {INLINE}", "token="),
 }
 COMMANDS = [*ARGUMENTS, *sorted(parser()._subparsers._group_actions[0].choices.keys() - {*ARGUMENTS, *SERVICES})]
 
@@ -79,7 +79,7 @@ def test_no_command_and_no_invitation_gives_the_password_away(shell, store, monk
             assert line, texts[name]
             texts[name] += line
         texts[f"the processes of {name}"] = command_lines()
-        for address, token in re.findall(r"(http://127.0.0.1:\d+)/\?token=(\S+)", texts[name]):
+        for address, token in re.findall(r"(http://127.0.0.1:\d+)/\?token=([^&\s]+)", texts[name]):
             answer = httpx.get(f"{address}/api/state", headers={"Authorization": f"Bearer {token}"}, timeout=100)
             texts[f"the answer of {name}"] = answer.raise_for_status().text
         child.terminate()

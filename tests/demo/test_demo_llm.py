@@ -1,87 +1,75 @@
-"""The demo with agents that ask a language model: a scripted endpoint, and a small real model."""
+"""The demo with a language model: its code runs only in a sandbox, and reaches the run only with a person's yes."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
 
-from hexdag_lab.testing.endpoint import ScriptedEndpoint
+from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint, ToolCall
+from hexdag_lab.worker.sandbox.confine import obstacle
 from tests.agents import local_model
 from tests.agents.conftest import NEEDS_MODELS
 from tests.cli.conftest import Shell, shell
-from tests.demo.test_demo import journal, quick_fits
+from tests.demo.test_demo import FILE, FIRST, INLINE, reader, without_a_sandbox, words
 
-__all__ = ["quick_fits", "shell"]  # the fixtures
-pytestmark = [
-    NEEDS_MODELS,
-    pytest.mark.dask,
-    pytest.mark.slow,
-    pytest.mark.timeout(500),
-    pytest.mark.usefixtures("quick_fits"),
-]
+__all__ = ["shell"]  # the fixture
+pytestmark = [NEEDS_MODELS, pytest.mark.process, pytest.mark.slow, pytest.mark.timeout(300)]
+confines = pytest.mark.skipif(bool(obstacle()), reason="this machine cannot confine")
+KERNEL = """from sklearn.svm import SVC
 
-
-def script(prompt: str) -> Any:
-    """Adviser approves; Scout adds a fit between those that have been tried."""
-    if "You vote on a proposal" in prompt:
-        return {"reason": "it is within the budget", "decision": "approve"}
-    params = {"C": 7.5, "gamma": 0.015}
-    return {"reason": "between the best two", "steps": [
-        {"do": "add fit", "name": "new1", "after": ["split"], "params": params},
-    ]}  # fmt: skip
+def predict(examples, images):
+    return SVC(C=7).fit(examples[0].reshape(-1, 64), examples[1]).predict(images.reshape(-1, 64))
+"""
 
 
-@pytest.fixture
-def endpoint() -> Iterator[ScriptedEndpoint]:
-    with ScriptedEndpoint(script) as endpoint:
-        yield endpoint
+def one_experiment() -> ScriptedEndpoint:
+    """A model that makes one experiment as the Modeller, and has no other idea."""
+    ideas = [ToolCall("experiment", {"code": {"predict": KERNEL}, "reason": "a kernel"})]
+
+    def script(prompt: str) -> Any:
+        return ideas.pop() if ideas and "You are Modeller" in prompt else "I have no more ideas."
+
+    return ScriptedEndpoint(script)
 
 
-def calls(home: Path) -> list[Any]:
-    return [event for event in journal(home) if event.kind == "AgentCalled"]
+@confines
+def test_yes_does_not_approve_a_models_code_and_the_printed_commands_do(shell: Shell) -> None:
+    with one_experiment() as endpoint:
+        text = shell(*INLINE, "--yes", "--llm", endpoint.url, "--model", "scripted")
+    assert "recording" not in text
+    assert "Modeller a kernel" in words(text)
+    assert "+    return SVC(C=7)" in text
+    assert (shell.home / FILE).read_text() == FIRST
+    commands = [line.split()[1:] for line in text.splitlines() if line.startswith("     hexdag-lab ")]
+    for command in commands:
+        shell(*command, *(INLINE[1:] if command[0] == "attach" else ()))
+    assert "SVC(C=7)" in (shell.home / FILE).read_text()
 
 
-def test_the_demo_runs_with_agents_that_ask_an_endpoint(
-    shell: Shell, endpoint: ScriptedEndpoint, tmp_path: Path
-) -> None:
-    text = shell("demo", "--yes", "--llm", endpoint.url, "--pool", "inline")
-    assert "the run ended: SUCCEEDED" in text
-    assert "Scout proposes run-1/Scout-" in text
-    assert "between the best two" in text
-    assert "Scout: 1 call, " in text
-    assert "Adviser: " in text
-    made = calls(tmp_path)
-    assert {event.agent for event in made} == {"Scout", "Adviser"}
-    assert {event.call.outcome for event in made} == {"answered"}
-    proposals = [e.proposal for e in journal(tmp_path) if e.kind == "ProposalMade" and e.proposal.by == "Scout"]
-    (change,) = [proposal.changeset for proposal in proposals]
-    assert [dict(c.new.params) for c in change.nodes.values()] == [{"C": 7.5, "gamma": 0.015}]
-    broken = {check.rule for check in proposals[0].checks if not check.ok}
-    assert broken <= {"budget"}  # others may have been quicker to use it up
+@confines
+def test_a_model_that_refuses_the_key_is_named_and_nothing_changes(shell: Shell) -> None:
+    with ScriptedEndpoint(lambda prompt: Misbehaviour(status=401)) as endpoint:
+        text = words(shell(*INLINE, "--llm", endpoint.url, "--llm-model", "scripted"))
+    assert "Modeller has stopped: " in text
+    assert "No experiment did better" in text
 
 
-def test_an_endpoint_that_cannot_be_is_said_before_anything_is_started(shell: Shell) -> None:
-    text = shell("demo", "--yes", "--llm", "127.0.0.1:1", code=2)
-    assert "url must be that of an OpenAI-compatible server" in text
-    assert "run-1" not in text
+def test_without_a_sandbox_a_model_is_not_asked(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
+    without_a_sandbox(monkeypatch)
+    with one_experiment() as endpoint:
+        text = words(shell(*INLINE, "--llm", endpoint.url, "--model", "scripted"))
+        assert not endpoint.asked
+    assert "scripted is not asked, because its code could not be confined here" in text
+    assert "replayed from a recording" in text
 
 
-def test_the_demo_runs_though_nothing_answers(shell: Shell, tmp_path: Path) -> None:
-    with ScriptedEndpoint("") as gone:
-        url = gone.url
-    text = shell("demo", "--yes", "--llm", url, "--pool", "inline")
-    assert "the run ended: SUCCEEDED" in text
-    assert {event.call.outcome for event in calls(tmp_path)} == {"down"}
-
-
+@confines
 @pytest.mark.local_llm
-@pytest.mark.timeout(600)
+@pytest.mark.timeout(1200)
 @pytest.mark.skipif(bool(local_model.missing()), reason=local_model.missing() or "installed")
-def test_the_demo_runs_with_a_small_real_model(shell: Shell, tmp_path: Path) -> None:
+def test_the_demo_runs_with_a_small_real_model(shell: Shell) -> None:
     with local_model.served() as url:
-        text = shell("demo", "--yes", "--llm", url, "--llm-model", local_model.MODEL)
-    assert "the run ended: SUCCEEDED" in text
-    assert "answered" in {event.call.outcome for event in calls(tmp_path)}
+        shell(*INLINE, "--llm", url, "--model", local_model.MODEL)
+    with reader(shell) as lab:
+        assert any(event.kind == "AgentCalled" for event in lab.attached("run-1").events())

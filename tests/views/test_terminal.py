@@ -74,11 +74,6 @@ def test_the_wave_that_is_worked_on_is_shown_with_what_runs(run: hx.Run) -> None
     assert "after …" in text, "and how many waves are not shown"
 
 
-def test_notes_stand_beside_nodes(run: hx.Run) -> None:
-    text = "\n".join(drawn(terminal.run(run.view.state, 0, {"a": "0.93"}, 200, 60), 200))
-    assert "✓ a 0.93" in text
-
-
 @pytest.mark.parametrize("width", [120, 60])
 def test_the_table_of_versions(run: hx.Run, width: int) -> None:
     run.propose(hx.Changeset.on(run.dag).add_node(hx.NodeSpec("mine", lambda: 1)), reason="my own")

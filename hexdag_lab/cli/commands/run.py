@@ -1,20 +1,13 @@
-"""Commands that run a graph in this process: `demo`, `run`, `attach`."""
+"""Commands that run a graph in this process: `run` and `attach`."""
 
 from __future__ import annotations
 
 import argparse
-import contextlib
-import os
-import subprocess
 import sys
-import threading
-import time
-from collections.abc import Iterator
 from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from ...agents.model_config import Endpoint, check_extra
 from ...core.base.errors import HexdagError, Refused
 from ...core.dag.code_change import same_graph, with_current_code
 from ...core.dag.dag import Dag
@@ -24,7 +17,7 @@ from ...lab.inputs import read_inputs
 from ...lab.run_index import GOING_ON
 from ...runtime.stores import where
 from ..loading import load
-from ..parser import Commands, must_exist, pair, screen, watched
+from ..parser import POOL, Commands, must_exist, pair, screen, watched
 
 INPUT = (
     "an input of the graph; repeatable; the value is read by the parameter's annotation; without one, as JSON or text"
@@ -33,99 +26,16 @@ INPUT = (
 
 def add(commands: Commands) -> None:
     """Add them to the parser."""
-    pool: dict[str, Any] = {"default": "dask", "help": '"dask" (own workers), "inline" or a scheduler address'}
-    demo = commands.add("demo", _demo, "run a model search on real data, which agents and you change while it runs")
-    demo.add_argument("--yes", action="store_true", help="let a scripted person decide")
-    demo.add_argument(
-        "--seed", type=int, default=0, help="chooses the images that the models are tested on; default: %(default)s"
-    )
-    demo.add_argument("--pool", **pool)
-    demo.add_argument("--run-id", default=None, help="the id of the run; default: the next free run-N")
-    demo.add_argument(
-        "--serve",
-        action=argparse.BooleanOptionalAction,
-        default=None,
-        help="start a dashboard, until you press Ctrl-C; default: in a terminal, until the run ends",
-    )
-    demo.add_argument("--owner", default=None, help="your name; default: your login name")
-    demo.add_argument(
-        "--llm", default=None, metavar="URL", help="add agents with a language model at this OpenAI-compatible server"
-    )
-    demo.add_argument(
-        "--llm-model", default="default", metavar="NAME", help="the name of the model; default: %(default)s"
-    )
-    demo.add_argument("--llm-key", default=None, metavar="VARIABLE", help="the environment variable with its key")
     run = commands.add("run", _run, "run a graph from a file")
     run.add_argument("target", metavar="FILE.py:NAME", help="a Python file and the name of the graph in it")
-    run.add_argument("--pool", **pool)
+    run.add_argument("--pool", **POOL)
     text = "the id of the run, which may contain {date}, {hour} and {minute}; an existing run is continued; "
     text += "default: the next free run-N"
     run.add_argument("--run-id", default=None, help=text)
     run.add_argument("--retry", action="store_true", help="if that run exists and has failed, retry its failed nodes")
     run.add_argument("--input", action="append", default=[], metavar="NAME=VALUE", help=INPUT)
     attach = commands.add("attach", _attach, "continue a run whose process has ended, or watch a run", "run")
-    attach.add_argument("--pool", **pool)
-
-
-def _demo(options: argparse.Namespace) -> int:
-    from ...demo import first_graph, join, policy, show
-    from ...demo.digits import BUDGET
-    from ...demo.search import Scores
-    from ..follow import follow
-
-    console = screen()
-    person_here = sys.stdin.isatty() and console.is_terminal and not options.yes
-    began = time.monotonic()
-    models = None if options.llm is None else _models(options)
-    listed = None if models is None else models.catalog()
-    with (
-        Lab(pool=options.pool, store=options.store, leader=True, owner=options.owner, catalog=listed) as lab,
-        contextlib.ExitStack() as stack,
-    ):
-        if options.serve or (options.serve is None and person_here):
-            stack.enter_context(_dashboard(options.store, lab.owner.id))
-        join(lab, scripted=options.yes or not (person_here or options.serve))
-        if models is not None:
-            models.join(lab, Endpoint(options.llm_model, options.llm, options.llm_key))
-        inputs = {"seed": options.seed}
-        run = lab.start(first_graph(), inputs=inputs, run_id=options.run_id, policy=policy(), budget=BUDGET)
-        _started(options, run, console)
-        follow(run, console, lab.owner.id if person_here else None, Scores())
-        show.finish(run, console, options.seed, time.monotonic() - began)
-        with contextlib.suppress(KeyboardInterrupt, EOFError):
-            if options.serve:
-                console.print("the dashboard keeps running until you press Ctrl-C")
-                threading.Event().wait()
-            elif options.serve is None and person_here:
-                input("press Enter to end the dashboard ")
-        return 0 if run.status == "SUCCEEDED" else 1
-
-
-def _models(options: argparse.Namespace) -> Any:
-    """The demo's agents with a language model. Checks their endpoint before anything is started."""
-    check_extra()
-    Endpoint(options.llm_model, options.llm, options.llm_key)
-    from ...demo import llm
-
-    return llm
-
-
-@contextlib.contextmanager
-def _dashboard(store: str, agent: str) -> Iterator[None]:
-    """Run `hexdag-lab serve` in another process while the context is active."""
-    command = [sys.executable, "-m", "hexdag_lab", "serve", "--port", "0", "--agent", agent]
-    environment = {**os.environ, "HEXDAG_STORE": store}  # everybody can read the arguments of a process
-    served = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
-    assert served.stdout is not None
-    try:
-        for line in served.stdout:
-            print(line, end="", flush=True)
-            if "token=" in line:
-                break
-        yield
-    finally:
-        served.terminate()
-        served.wait(10)
+    attach.add_argument("--pool", **POOL)
 
 
 def _run(options: argparse.Namespace) -> int:

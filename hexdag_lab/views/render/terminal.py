@@ -47,9 +47,6 @@ GAP = 3  #: columns between two waves
 #: which nodes of a wave are shown first
 RANK = {NodeState.FAILED: 0, NodeState.RUNNING: 1, NodeState.SUSPENDED: 1, NodeState.READY: 2, NodeState.WAITING: 3}
 
-NodeNotes = Mapping[str, str]
-"""Node -> a note to show beside it, in place of its duration."""
-
 
 class SafeConsole(Console):
     """A console that shows text as text: "[/data/may.csv]" is not markup, and escape codes do not get through."""
@@ -70,7 +67,6 @@ class SafeConsole(Console):
 def run(
     state: RunState,
     now: float | None = None,
-    notes: NodeNotes | None = None,
     width: int = 100,
     height: int = 40,
     ask: str | None = None,
@@ -91,7 +87,7 @@ def run(
     below += [_waiting(state, p, now) for p in open_ if p is not shown][:3]
     lines = sum(len(_MEASURE.render_lines(part, _MEASURE.options.update(width=width))) for part in below)
     rows = min(MOST_ROWS, height - lines - 4)
-    graph = [_graph(state, notes or {}, width, rows)] if rows >= 2 else []
+    graph = [_graph(state, width, rows)] if rows >= 2 else []
     return Group(header(state), history(state, width), *graph, *below)
 
 
@@ -138,10 +134,10 @@ def header(state: RunState) -> Text:
     )
 
 
-def _graph(state: RunState, notes: NodeNotes, width: int, most: int) -> Table:
+def _graph(state: RunState, width: int, most: int) -> Table:
     waves = models.waves(state)
     current = models.wave(state)[0] - 1
-    columns = [_wave(rows, notes, most) for rows in waves]
+    columns = [_wave(rows, most) for rows in waves]
     first, last = _window([max(8, *(line.cell_len for line in c.split("\n"))) for c in columns], current, width)
     table = Table(box=None, show_edge=False, pad_edge=False, padding=(0, GAP, 0, 0))
     cells = []
@@ -171,11 +167,11 @@ def _window(widths: list[int], current: int, width: int) -> tuple[int, int]:
             return first, last
 
 
-def _wave(rows: tuple[models.NodeRow, ...], notes: NodeNotes, most: int) -> Text:
+def _wave(rows: tuple[models.NodeRow, ...], most: int) -> Text:
     shown = set(range(len(rows)))
     if len(rows) > most:
         shown = set(sorted(shown, key=lambda i: (RANK.get(rows[i].state, 4), not rows[i].new, i))[: most - 1])
-    lines = [_node(rows[i], notes) for i in sorted(shown)]
+    lines = [_node(rows[i]) for i in sorted(shown)]
     if len(rows) > len(shown):
         rest = [rows[i].state for i in range(len(rows)) if i not in shown]
         done = sum(state is NodeState.SUCCEEDED for state in rest)
@@ -183,11 +179,10 @@ def _wave(rows: tuple[models.NodeRow, ...], notes: NodeNotes, most: int) -> Text
     return Text("\n").join(lines)
 
 
-def _node(row: models.NodeRow, notes: NodeNotes) -> Text:
+def _node(row: models.NodeRow) -> Text:
     text = Text(f"{row.mark} {row.name}", STYLES.get(row.state, "" if row.new else "dim"))
-    note = notes.get(row.name, row.note if row.state is NodeState.SUCCEEDED else "")
-    if note:
-        text.append(f" {note}", "dim")
+    if row.note and row.state is NodeState.SUCCEEDED:
+        text.append(f" {row.note}", "dim")
     if row.new:
         text.append(" new", "magenta")
     return text
