@@ -408,3 +408,11 @@ def test_time_is_not_lost_by_loading_the_package_without_them() -> None:
     code = "import sys, hexdag_lab; print('IPython' in sys.modules)"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout.strip() == "False"
+
+
+def test_a_change_is_proposed_to_the_live_run_while_it_rests(notebook: Notebook) -> None:
+    notebook.run(START + "run = lab.live('live')")
+    notebook.run("%%node" + LOAD)
+    notebook.run("run.wait(10)")
+    notebook.run("%%propose --yes\nchange.add_node(hx.NodeSpec('twice', lambda load: 2 * load))")
+    assert notebook.names["run"].wait(10) == {"load": 3, "twice": 6}

@@ -12,6 +12,8 @@ from ..base.errors import Refused
 class FollowingRun(ABC):
     """A run that follows the notebook."""
 
+    run_id: str
+
     @abstractmethod
     def node_made(self, node: object, caller: FrameType) -> None:
         """Hear of a new `Node` or `NodeSpec`, and of the code that made it."""

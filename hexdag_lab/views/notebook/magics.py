@@ -31,6 +31,7 @@ from ...core.dag.changeset import Changeset
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.diff import diff
+from ...core.dag.followers import followers
 from ...core.dag.node import node
 from ...core.machine.explain.diffs import proposal_diff
 from ...core.machine.explain.review import objective_note
@@ -154,9 +155,11 @@ class Magics:
     def _run(self, run: str | None) -> Run:
         lab = self._lab()
         if run is None:
-            going = [row.id for row in lab.runs() if row.status in GOING_ON and row.led]
+            rows, live = lab.runs(), {follower.run_id for follower in followers}
+            going = [row.id for row in rows if row.status in GOING_ON and row.led]
+            going = going or [row.id for row in rows if row.id in live]  # a live run rests between edits
             if not going:
-                raise UsageError("no run is active; lab.start(dag) starts one")
+                raise UsageError("no run is active; lab.live() or lab.start(dag) starts one")
             run = going[-1]
         return lab.open_run(run)
 
