@@ -63,8 +63,8 @@ def test_its_notebook_runs_to_the_end_once_its_owner_approves_elsewhere(shell: S
     command = [sys.executable, "-m", "jupyter", "nbconvert", "--execute", "--to", "notebook", "--inplace"]
     notebook = subprocess.Popen([*command, "notebook.ipynb"], cwd=shell.home, env=shell.environment)
     try:
-        shell.shows("hexdag-lab vote run-1/curious-", "inbox")
-        proposal = re.search(r"run-1/curious-\d+", shell("inbox"))
+        shell.shows("hexdag-lab vote notebook/curious-", "inbox")
+        proposal = re.search(r"notebook/curious-\d+", shell("inbox"))
         assert proposal
         assert "APPLIED" in shell("vote", proposal[0], "approve")
         until(lambda: notebook.poll() is not None, 60)
@@ -72,7 +72,9 @@ def test_its_notebook_runs_to_the_end_once_its_owner_approves_elsewhere(shell: S
     finally:
         notebook.kill()
         notebook.wait()
-    assert "'count': 239" in (shell.home / "notebook.ipynb").read_text()
+    saved = (shell.home / "notebook.ipynb").read_text()
+    assert "'count': 239" in saved
+    assert "['clean', 'load', 'summary', 'swing', 'tails']" in saved
 
 
 @pytest.mark.parametrize(

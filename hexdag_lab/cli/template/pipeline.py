@@ -43,14 +43,14 @@ def load(path: str = "measurements.csv") -> list[float]:
 
 @hx.node
 def clean(load: list[float], spread: float = 3.0) -> list[float]:
-    """Without what lies more than `spread` standard deviations from the median."""
+    """Drop values more than `spread` standard deviations from the median."""
     middle, deviation = statistics.median(load), statistics.stdev(load)
     return [value for value in load if abs(value - middle) <= spread * deviation]
 
 
 @hx.node
 def summary(clean: list[float]) -> dict[str, float]:
-    """What a reader wants to know first."""
+    """Count the values, and report their mean and maximum."""
     return {"count": len(clean), "mean": round(statistics.mean(clean), 3), "largest": max(clean)}
 
 
