@@ -291,11 +291,14 @@ def test_a_run_and_the_dashboard_are_dark_where_jupyterlab_is(open_notebook: Any
             assert bright, f"{place} of cell {number} is written in {colour}"
 
 
-def test_a_data_scientist_mends_a_step_and_approves_an_idea_in_the_living_pipeline(
+def test_a_data_scientist_fixes_a_node_and_approves_an_idea_in_the_first_tutorial(
     open_notebook: Any, pages: Pages
 ) -> None:
-    tutorial = json.loads((NOTEBOOKS / "11_a_living_pipeline.ipynb").read_text())["cells"]
+    tutorial = json.loads((NOTEBOOKS / "01_first_run.ipynb").read_text())["cells"]
     cells = ["".join(cell["source"]) for cell in tutorial if cell["cell_type"] == "code"]
+    cells = [cell.replace('"data/', f'"{NOTEBOOKS}/data/') for cell in cells]
+    linear = next(number for number, cell in enumerate(cells) if "SimpleImputer()," in cell)
+    cells[linear:linear] = [cells[linear].replace("SimpleImputer(), ", ""), "run  # with a mistake"]
     page = open_notebook(*cells)
 
     shown, numbers = page.locator(".jp-Notebook .jp-Cell"), iter(range(len(cells)))
@@ -309,22 +312,24 @@ def test_a_data_scientist_mends_a_step_and_approves_an_idea_in_the_living_pipeli
                 return shown.nth(number)
         raise AssertionError(f"no further cell has {text!r}")
 
-    run = shown.nth(cells.index("run"))
-    play("except hx.RunFailed").get_by_text("'linear': 'FAILED'").wait_for()
+    run = play("with a mistake")
+    shown.nth(linear).get_by_text("Input X contains NaN").first.wait_for(timeout=60_000)
     run.get_by_role("button", name="1 failed").click()
     run.get_by_text("Input X contains NaN").first.wait_for()
-    play("run.reload(linear").get_by_text("'forest': 1, 'linear': 2").wait_for()
-    run.get_by_text("6 of 6 done").wait_for()
-    play('run.result("plot")').locator("[data-mime-type='image/svg+xml']").wait_for()
+    play("errors.result()").get_by_text("mean absolute error: $50,696").wait_for()
+    run.get_by_text("4 of 4 done").wait_for()
+    play("def error_map").locator("[data-mime-type='image/png']").wait_for()
+    play("times run").get_by_text("'features': 1, 'load': 1").last.wait_for()
+    play("run.rewrite")
     run.get_by_role("tab", name="1 decision").click()
-    card = run.get_by_role("article", name=re.compile("Add forest_with_year"))
-    card.get_by_text("miles better than the forest thinks").wait_for()
+    card = run.get_by_role("article", name=re.compile("features"))
+    card.get_by_text("ratios describe its houses").wait_for()
     card.get_by_role("button", name="Approve").click()
     run.get_by_text("Applied by dana").wait_for()
-    run.get_by_text("9 of 9 done").wait_for(timeout=30_000)
-    run.get_by_role("searchbox").fill("errors")
+    play("proposal.vote").get_by_text("'features': 2, 'load': 1").wait_for()
+    run.get_by_role("searchbox").fill("features")
     run.get_by_role("searchbox").press("Enter")
-    run.get_by_role("region", name="Node errors").get_by_text("forest_with_year").first.wait_for()
+    run.get_by_role("region", name="Node features").get_by_text("rooms_per_home").first.wait_for()
     assert pages.foreign() == []
     assert pages.errors == []
 

@@ -11,23 +11,18 @@ import pytest
 from .kernels import Kernel
 
 NOTEBOOKS = Path(__file__).parents[2] / "notebooks"
-TUTORIALS = [
-    "00_the_idea",
-    "01_first_run",
-    "03_agents_propose",
-    "05_failures",
-    "06_reload_and_migration",
-    "07_bad_data",
-    "11_a_living_pipeline",
-]
+TUTORIALS = ["01_first_run", "03_agents_propose", "05_bad_data", "08_versions_and_drafts", "09_failures"]
 READING = """
 import time as _time
+from hexdag_lab.core.dag.followers import followers as _followers
 from hexdag_lab.lab.lab import open_labs as _labs
 from hexdag_lab.lab.waiting import people_only as _people
 
 def _moves(state):
     return not state.resting and not _people(state)
 
+for _follower in _followers:  # a pause also ends the wait for further cells
+    _follower.update()
 while any(_moves(_lab.feed(_run).state) for _lab in _labs() for _run in _lab.unfinished()):
     _time.sleep(0.02)
 """
@@ -35,6 +30,7 @@ while any(_moves(_lab.feed(_run).state) for _lab in _labs() for _run in _lab.unf
 
 @pytest.fixture
 def kernel(tmp_path):
+    (tmp_path / "data").symlink_to(NOTEBOOKS / "data")
     made = Kernel(tmp_path)
     yield made
     made.close()
