@@ -162,7 +162,7 @@ def test_a_standby_on_another_ones_cluster_takes_over(tmp_path: Path, witness: P
         with hx.Lab(pool=theirs.address, store="memory://") as lab:
             assert {row.id: row.state for row in lab.workers()} == {"spare": "standby", "tower": "idle"}
             run = lab.start(hx.Dag.of(holding("held", witness, gate)))
-            until(lambda: run.nodes["held"].worker == "tower")
+            until(lambda: run.nodes["held"].worker == "tower" and pids(witness, "held"))
             dies.process.kill()  # the nanny; its worker follows it
             os.kill(pids(witness, "held")[0], signal.SIGKILL)
             until(lambda: run.nodes["held"].worker == "spare")
