@@ -296,7 +296,7 @@ def test_a_data_scientist_fixes_a_node_and_approves_an_idea_in_the_first_tutoria
 ) -> None:
     tutorial = json.loads((NOTEBOOKS / "01_first_run.ipynb").read_text())["cells"]
     cells = ["".join(cell["source"]) for cell in tutorial if cell["cell_type"] == "code"]
-    cells = [cell.replace('"data/', f'"{NOTEBOOKS}/data/') for cell in cells]
+    cells = [cell.replace('"data/', f'"{NOTEBOOKS}/data/').replace("(preview=False)", "") for cell in cells]
     linear = next(number for number, cell in enumerate(cells) if "SimpleImputer()," in cell)
     cells[linear:linear] = [cells[linear].replace("SimpleImputer(), ", ""), "run  # with a mistake"]
     page = open_notebook(*cells)
