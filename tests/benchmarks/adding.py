@@ -1,13 +1,12 @@
 """From the ballot that decides a change to the first line of the node that it adds, beside a plain `client.submit`.
 
-    python -m tests.benchmarks.adding [samples] [--write]
+    python -m tests.benchmarks.adding [samples]
 
 *Idle*: a run is held open by a node that waits; one proposal after the other adds a node, and a person's ballot decides
 it. The time is from before `vote` to the new node's first line, by the clock of one machine. Raw Dask is a
 `client.submit` of the same function on the same scheduler, in turns. *Busy*: the same while another thread of the
 notebook's process computes in pure Python; raw Dask is a `LocalCluster` as it comes, but for its look at the disks,
-whose scheduler is in that same process, while no lab is open. SQLite at full durability. `--write` puts the table into
-docs/benchmarks.md.
+whose scheduler is in that same process, while no lab is open. SQLite at full durability.
 """
 
 from __future__ import annotations
@@ -157,4 +156,4 @@ def table(samples: int) -> str:
 
 
 if __name__ == "__main__":
-    command("adding", __doc__ or "", table, 200, what="samples")
+    command(None, __doc__ or "", table, 200, what="samples")

@@ -1,9 +1,9 @@
 """The versioned DAG against copying a graph: networkx, rustworkx, and `hexdag`, which makes its graph anew.
 
-    python -m tests.benchmarks.dag [nodes] [--write]
+    python -m tests.benchmarks.dag [nodes]
 
-Ratios from rounds that were interleaved, medians. It prints the table of docs/benchmarks.md; `--write` puts it between
-the marks there. A rival that is not installed is left out and named (`make bench` installs them all, in an environment
+Ratios from rounds that were interleaved, medians.
+A rival that is not installed is left out and named (`make bench` installs them all, in an environment
 of its own). The rivals copy their graph, add a node or an edge and compute the generations; none of them has a hash.
 """
 
@@ -25,7 +25,7 @@ from typing import Any
 import networkx as nx
 
 import hexdag_lab as hx
-from tests.benchmarks.page import machine, publish
+from tests.benchmarks.page import machine
 
 WIDTH = 100  #: nodes in a layer; each has two upstreams in the layer before
 
@@ -319,14 +319,11 @@ def table(nodes: int) -> list[str]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("nodes", type=int, nargs="?", default=100_000)
-    parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
     options = parser.parse_args()
     before = os.getloadavg()[0]
     lines = table(options.nodes)
     found = "\n".join([f"{machine(before)}.", "", *lines])
     print(found)
-    if options.write:
-        publish("dag", found)
 
 
 if __name__ == "__main__":

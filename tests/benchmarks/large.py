@@ -1,12 +1,11 @@
 """What a run of 10,000 nodes costs the controller: memory over an idle lab's, and processor time a node.
 
-    python -m tests.benchmarks.large [rounds] [--write]
+    python -m tests.benchmarks.large [rounds]
 
 Layers of 100 no-op nodes, each with two upstreams in the layer before, on two workers, SQLite at full durability.
 Memory is the most that the controller's process has, over what it had with the lab open and warm, before the graph was
 built. Processor time is that of the same process, from `lab.start` to the answer of `wait`, divided by the nodes; the
-yardstick is a run of 1,000. Each run is in a fresh process, in turns; medians. `--write` puts the table into
-docs/benchmarks.md.
+yardstick is a run of 1,000. Each run is in a fresh process, in turns; medians.
 """
 
 from __future__ import annotations
@@ -90,7 +89,7 @@ def main() -> None:
     if CHILD in sys.argv:
         print(*cost(int(sys.argv[-1])))
     else:
-        command("large", __doc__ or "", table, 3)
+        command(None, __doc__ or "", table, 3)
 
 
 if __name__ == "__main__":

@@ -1,16 +1,15 @@
 """How soon a run hears of what happens, and does what it is told: notes, new code, moves. One command makes the table.
 
-    python -m tests.benchmarks.live [--write]
+    python -m tests.benchmarks.live
 
 Everything on one cluster of two workers, with SQLite at full durability; raw Dask is measured in turns with ours on the
-same scheduler. `--write` puts the table into docs/benchmarks.md.
+same scheduler.
 """
 
 from __future__ import annotations
 
 import os
 import statistics
-import sys
 import tempfile
 import threading
 import time
@@ -22,7 +21,7 @@ from typing import Any
 from distributed import Client, get_worker
 
 import hexdag_lab as hx
-from tests.benchmarks.page import machine, publish
+from tests.benchmarks.page import machine
 
 GAP = 0.05  #: seconds between two notes of an idle cluster
 EACH = 40  #: notes in a turn
@@ -214,8 +213,6 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as home:
         lines = "\n".join(table(Path(home)))
     print(lines)
-    if "--write" in sys.argv[1:]:
-        publish("live", lines)
 
 
 if __name__ == "__main__":

@@ -1,13 +1,13 @@
 """The makespan of an uneven graph.
 
-    python -m tests.benchmarks.makespan [rounds] [--write]
+    python -m tests.benchmarks.makespan [rounds]
 
 *Uneven*: 10 layers of 8 nodes, each with two upstreams in the layer before, that sleep for a time drawn from a
 lognormal distribution with a mean of 50 ms (sigma 1), on 8 slots. The makespan is from the first node's start to the
 last one's end, by the workers' own reports. The yardstick is the graph's lower bound, the longer of its critical path
 and its work divided by 8; and the same graph in waves, in the same rounds. A round has a graph of its own.
 
-Medians; `--write` puts the table into docs/benchmarks.md.
+Figures are medians.
 """
 
 from __future__ import annotations
@@ -116,4 +116,4 @@ def published(rounds: int) -> str:
 
 
 if __name__ == "__main__":
-    command("makespan", __doc__ or "", published, 7)
+    command(None, __doc__ or "", published, 7)

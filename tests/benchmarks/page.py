@@ -18,13 +18,19 @@ PAGE = Path(__file__).parents[2] / "docs" / "benchmarks.md"
 
 
 def publish(name: str, text: str, page: Path = PAGE) -> None:
-    """Put a text between the marks of that name; ValueError if the page has none."""
+    """Put a text between the marks of that name, without its goals; ValueError if the page has no such marks."""
     begin, end = f"<!-- {name}:begin -->", f"<!-- {name}:end -->"
     before, mark, rest = page.read_text("utf-8").partition(begin)
     _, closing, after = rest.partition(end)
     if not mark or not closing:
         raise ValueError(f"{page} has no marks {begin} and {end}, between which the table would stand")
-    page.write_text(f"{before}{begin}\n\n{text}\n\n{end}{after}", "utf-8")
+    page.write_text(f"{before}{begin}\n\n{without_goals(text)}\n\n{end}{after}", "utf-8")
+
+
+def without_goals(text: str) -> str:
+    """Drop the last column of each table that ends with its goals. They are for developers, who see them printed."""
+    tables = re.compile(r"(?m)^\|.*\| (?:goal|target) \|(?:\n\|.*)*")
+    return tables.sub(lambda table: re.sub(r"(?m)[^|\n]*\|$", "", table[0]), text)
 
 
 def machine(load: float) -> str:
@@ -58,13 +64,14 @@ def published(name: str, page: Path = PAGE) -> list[str]:
     return [line for line in text.splitlines() if line.startswith("| ")][2:]
 
 
-def command(name: str, about: str, table: Callable[[int], str], rounds: int, *, what: str = "rounds") -> None:
-    """Print the table that so many rounds give, and publish it under that name if `--write` is there."""
+def command(name: str | None, about: str, table: Callable[[int], str], rounds: int, *, what: str = "rounds") -> None:
+    """Measure and print a table. If it has a name in the page, `--write` publishes it."""
     parser = argparse.ArgumentParser(description=about.splitlines()[0])
     parser.add_argument(what, type=int, nargs="?", default=rounds, help="default: %(default)s")
-    parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
+    if name is not None:
+        parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
     options = parser.parse_args()
     text = table(getattr(options, what))
     print(text)
-    if options.write:
+    if name is not None and options.write:
         publish(name, text)

@@ -1,6 +1,6 @@
 """Drafts against pycrdt (Yjs) and loro: what a change costs on the wire, and what it costs to take it in.
 
-    python -m tests.benchmarks.replica [--write]
+    python -m tests.benchmarks.replica
 
 Equal work: a map of N records that two copies have; each changes k other records without knowing of the other; one
 sends what the other lacks, which takes it in and reads the k records. Each library has its own message: ours is that of
@@ -12,7 +12,6 @@ A rival that is not installed is left out (`make bench` installs both, in an env
 
 from __future__ import annotations
 
-import argparse
 import gc
 import os
 import random
@@ -39,7 +38,7 @@ from hexdag_lab.core.replica.packing import (
 from hexdag_lab.core.replica.replica import Replica, Write
 from hexdag_lab.core.replica.view import View, moved, view
 from tests.benchmarks.dag import row, said
-from tests.benchmarks.page import machine, publish
+from tests.benchmarks.page import machine
 
 SIZES, EDITS, ROUNDS = (1_000, 10_000, 100_000), (1, 10, 100), 25
 
@@ -248,15 +247,10 @@ def _shown(left: Replica, right: Replica, graph: View, nodes: list[NodeSpec], tu
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
-    options = parser.parse_args()
     before = os.getloadavg()[0]
     lines = [*table(), "", *drawn()]
     found = "\n".join([f"{machine(before)}.", "", *lines])
     print(found)
-    if options.write:
-        publish("replica", found)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """Do runs take longer than in the last release? The same graphs in both, in turns.
 
-    python -m tests.benchmarks.since [rounds] [--write]
+    python -m tests.benchmarks.since [rounds]
 
 The source of the release comes from git, and runs with the packages that are installed now. Each side has one lab with
 two workers on SQLite, which stays open; graphs have 1,000 no-op nodes. A round runs a graph once on each side, in an
@@ -100,4 +100,4 @@ def table(rounds: int) -> str:
 
 
 if __name__ == "__main__":
-    command("since", __doc__ or "", table, 30)
+    command(None, __doc__ or "", table, 30)

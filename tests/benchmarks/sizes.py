@@ -1,6 +1,6 @@
 """Ten times the usual size: do time and memory grow faster than the job?
 
-    python -m tests.benchmarks.sizes [ROUNDS] [--write]
+    python -m tests.benchmarks.sizes [ROUNDS]
 
 Each job is done in a fresh process at its full size and at a tenth of it, in turns; medians. `time` is that of the job
 alone, `memory` the most that the process (for a page also browser and server) has had over what it had before. "growth"
@@ -256,7 +256,7 @@ def main() -> None:
             JOBS[job][0](Path(home), int(size), meter)
         print(*meter.cost)
     else:
-        command("sizes", __doc__ or "", table, 1)
+        command(None, __doc__ or "", table, 1)
 
 
 if __name__ == "__main__":

@@ -1,10 +1,10 @@
 """From `hx.Lab()` to the first node green, against a bare `LocalCluster` and its first result.
 
-    python -m tests.benchmarks.start [rounds] [--write]
+    python -m tests.benchmarks.start [rounds]
 
 Ours has a scheduler in a process of its own, two workers of one thread, and SQLite at full durability; the bare cluster
 has its scheduler in the script's process, and two workers of one thread under nannies, as it comes. Each start is in a
-fresh process, after its imports; interleaved, medians. `--write` puts the table into docs/benchmarks.md.
+fresh process, after its imports; interleaved, medians.
 """
 
 from __future__ import annotations
@@ -79,4 +79,4 @@ def _spread(values: list[float]) -> str:
 
 
 if __name__ == "__main__":
-    command("start", __doc__ or "", table, 9)
+    command(None, __doc__ or "", table, 9)

@@ -1,20 +1,19 @@
 """What it costs a followed notebook to find out that nothing has changed.
 
-python -m tests.benchmarks.sync [--write]
+python -m tests.benchmarks.sync
 """
 
 import contextlib
 import io
 import os
 import statistics
-import sys
 import tempfile
 import time
 from pathlib import Path
 
 from IPython.core.interactiveshell import InteractiveShell
 
-from tests.benchmarks.page import machine, publish
+from tests.benchmarks.page import machine
 
 NODES, FILES_EACH, ROUNDS = 200, 5, 21
 FIRST = """
@@ -67,8 +66,6 @@ def main():
     row = f"| {sync * 1e3:.0f} ms | {stats * 1e3:.1f} ms | {sync / stats:.0f}x |"
     text = f"{machine(load)}, median of {ROUNDS} rounds.\n\n| sync | `os.stat` | ratio |\n| --- | --- | --- |\n{row}"
     print(text)
-    if "--write" in sys.argv:
-        publish("sync", text)
 
 
 if __name__ == "__main__":
