@@ -2,8 +2,8 @@
 
 In a page of the manual (docs/*.md) each section, from one `##` to the next, is a program by itself, so that a reader
 can begin anywhere. Its ```python blocks run in order in one namespace, in an empty folder; a block that begins with
-`# file: NAME` is written to that file instead. ```python cell blocks are the cells of a notebook. README.md is one
-program. ```sh run is a command that must succeed, ```sh background one that is started (and waited for, if it names a
+`# file: NAME` is written to that file instead. ```python cell blocks are the cells of `notebook.ipynb`. README.md is
+one program. ```sh run is a command that must succeed, ```sh background one that is started (and awaited, if it names a
 `--port`) and ended with the page. What cannot be run says why in its fence: ```sh shown: needs another host. A ```text
 block right after a program or a command is what it prints, "…" standing for anything.
 """
@@ -25,6 +25,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import nbformat
 import pytest
 
 ROOT = Path(__file__).parents[2]
@@ -89,8 +90,9 @@ def test_benchmarks_find_the_place_of_their_tables() -> None:
     page = (ROOT / "docs" / "benchmarks.md").read_text("utf-8")
     sources = "".join(file.read_text("utf-8") for file in (ROOT / "tests" / "benchmarks").glob("*.py"))
     named = re.findall(r'\b(?:publish|command)\("(\w+)"', sources)
-    assert len(named) > 8
-    assert [name for name in named if f"<!-- {name}:begin -->" not in page or f"<!-- {name}:end -->" not in page] == []
+    for mark in ("begin", "end"):
+        assert set(re.findall(rf"<!-- (\w+):{mark} -->", page)) == {*named, "soak"}
+    assert not re.search(r"\| (goal|target) \|", page)
 
 
 def names_in(page: Path) -> Iterator[str]:
@@ -243,8 +245,10 @@ def sections(page: Path) -> list[str]:
 
 def program(parts: list[Block], folder: Path) -> str:
     """Blocks as one program that prints a mark before each."""
-    if any(block.words == "python cell" for block in parts):
-        marked = [(f"print({MARK.format(number)!r})", block.text) for number, block in enumerate(parts)]
+    if cells := {number: block.text for number, block in enumerate(parts) if block.words == "python cell"}:
+        notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(cell) for cell in cells.values()])
+        nbformat.write(notebook, folder / "notebook.ipynb")
+        marked = [(f"print({MARK.format(number)!r})", cell) for number, cell in cells.items()]
         return NOTEBOOK.format(cells=[*itertools.chain(*marked)])
     lines = [PRELUDE]
     for number, block in enumerate(parts):
@@ -270,12 +274,9 @@ def test_what_is_not_run_says_why(page: Path) -> None:
     assert [b for b in blocks(page.read_text("utf-8")) if not run_or_data.fullmatch(b.words)] == []
 
 
+@pytest.mark.slow
 @pytest.mark.dask
-@pytest.mark.parametrize(
-    "page",
-    [pytest.param(page, marks=() if page.name == "README.md" else pytest.mark.slow) for page in RUNNABLE],
-    ids=name,
-)
+@pytest.mark.parametrize("page", RUNNABLE, ids=name)
 def test_the_page_runs_as_printed(page: Path, tmp_path: Path) -> None:
     programs = [found for section in sections(page) if (found := blocks(section))]
     assert any(block.words.startswith("python") for parts in programs for block in parts)
