@@ -64,7 +64,7 @@ if TYPE_CHECKING:
     from .runtime.agents.webhook import Webhook
     from .worker import Note, RunContext, context, question
 
-__version__ = "0.1.0"
+__version__ = "0.2.0"
 
 __all__ = [
     "Agent", "AlreadyDecided", "Ballot", "Budget", "Caps", "Catalog", "Changeset", "Conflict", "CycleError", "Dag",
