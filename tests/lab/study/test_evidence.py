@@ -112,6 +112,15 @@ def test_a_loser_can_be_proposed_after_a_stop_but_only_by_a_person(run, study):
     assert study.propose("e2").evidence.holdout_uses == p.evidence.holdout_uses + 1
 
 
+def test_a_result_that_is_taken_over_is_not_said_to_come_from_older_code(run, study):
+    study.submit(code={"predict": run.source("predict").replace("return ", "return 3 * ")}).wait(30)
+    study.propose("e1").vote("dana", "approve")
+    run.wait(30)
+    record = run.state.nodes["predict"]
+    assert record.reuse.origin.startswith("made by experiment e1")
+    assert record.code == run.dag.nodes["predict"].code.digest.hex()
+
+
 def test_results_of_changed_inputs_are_not_taken_over(run, study):
     study.submit(**slope(3.0)).wait(30)
     p = study.propose()
