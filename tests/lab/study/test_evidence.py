@@ -113,7 +113,9 @@ def test_a_loser_can_be_proposed_after_a_stop_but_only_by_a_person(run, study):
 
 
 def test_a_result_that_is_taken_over_is_not_said_to_come_from_older_code(run, study):
-    study.submit(code={"predict": run.source("predict").replace("return ", "return 3 * ")}).wait(30)
+    study.submit(
+        code={"predict": run.source("predict").removeprefix("@hx.node\n").replace("return ", "return 3 * ")}
+    ).wait(30)
     study.propose("e1").vote("dana", "approve")
     run.wait(30)
     record = run.state.nodes["predict"]
