@@ -31,6 +31,8 @@ include_patterns = ["*.md", "docs/**.md", "notebooks/*.ipynb", "extensions/*/REA
 exclude_patterns = [".*", "build", "dist", "**/.ipynb_checkpoints"]
 
 html_theme = "furo"
+html_static_path = ["static"]
+html_css_files = ["outputs.css"]
 html_title = "hexdag-lab"
 html_extra_path = ["site"]
 html_copy_source = False
