@@ -13,6 +13,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Sequence
+from functools import partial
 from itertools import count
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -28,12 +29,10 @@ FUNCTIONS = (
     "def fit(features):\n    X, y = features.drop(columns='x0'), features.x0\n    return Ridge().fit(X, y).score(X, y)",
 )
 PLAIN = (IMPORTS, *FUNCTIONS, "print(fit(features(load())))")
-OURS = (
-    f"import hexdag_lab as hx\n{IMPORTS}",
-    "lab = hx.Lab()\nrun = lab.live('first')",
-    *(f"@hx.node\n{function}" for function in FUNCTIONS),
-    "print(fit.result())",
-)
+OPENING = "import hexdag_lab as hx\nlab = hx.Lab()\nrun = lab.live('first')"
+NODES = (*(f"@hx.node\n{function}" for function in FUNCTIONS), "print(fit.result())")
+#: The kernel and a worker each import the libraries. They can do so at the same time only if the lab is already open.
+OURS = {"the lab opened first": (OPENING, IMPORTS, *NODES), "the imports first": (IMPORTS, OPENING, *NODES)}
 
 
 class Row(NamedTuple):
@@ -52,8 +51,11 @@ class Row(NamedTuple):
 def rows(rounds: int = 3) -> list[Row]:
     """Measure all rows."""
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # otherwise each new process may compile all that it imports
-    first = _in_turns(lambda: first_result(PLAIN), lambda: first_result(OURS), rounds)
-    return [Row("new kernel to first result, 2 MB", *first, goal=1.6), *_fits(rounds)]
+    starts = []
+    for order, cells in OURS.items():
+        seconds = _in_turns(partial(first_result, PLAIN), partial(first_result, cells), rounds)
+        starts.append(Row(f"new kernel to first result, 2 MB, {order}", *seconds, goal=1.6))
+    return [*starts, *_fits(rounds)]
 
 
 def first_result(cells: Sequence[str]) -> float:

@@ -13,7 +13,7 @@ from tests.benchmarks import chain, cores, edits
 from tests.benchmarks.page import command, machine
 
 SMALL, LARGE = 2 * 10**6, 240 * 10**6  #: bytes of a frame
-LONG_ROUNDS = 3  #: at most, of the rows that take seconds
+LONG_ROUNDS = 3  #: at most, of the chains
 
 
 def edit_rows(rounds: int) -> list[str]:
@@ -33,11 +33,11 @@ def edit_rows(rounds: int) -> list[str]:
 def table(rounds: int) -> str:
     load, few = os.getloadavg()[0], min(rounds, LONG_ROUNDS)
     lines = edit_rows(rounds)
-    for row in (*cores.rows(few), *chain.rows(few)):
+    for row in (*cores.rows(rounds), *chain.rows(few)):
         times = f"{row.plain:.2f} s | {row.ours:.2f} s"
         lines.append(f"| {row.what} | {times} | | | {row.ratio:.2f}x | <= {row.goal:g}x |")
     head = [
-        f"{machine(load)}; medians of {rounds} edits, and of {few} rounds in the other rows.",
+        f"{machine(load)}; medians of {rounds} rounds, for the chains of {few}.",
         "",
         "| | plain | ours | marimo | Hamilton's cache | ratio | goal |",
         "| --- | --- | --- | --- | --- | --- | --- |",

@@ -10,7 +10,7 @@ from types import ModuleType
 
 import pytest
 
-from hexdag_lab.runtime.pools.local.libraries import libraries_of
+from hexdag_lab.runtime.pools.local.libraries import libraries_in, libraries_of
 
 
 def module(name: str, file: str, text: str) -> ModuleType:
@@ -24,6 +24,14 @@ def test_a_program_names_libraries_also_through_its_own_modules(monkeypatch: pyt
     monkeypatch.setitem(sys.modules, "helpers", module("helpers", "/project/helpers.py", "from psutil import Process"))
     main = module("__main__", "/project/main.py", "import json, helpers, yaml, hexdag_lab as hx")
     assert list(libraries_of(main)) == ["yaml", "psutil"]
+
+
+def test_a_cell_names_the_libraries_that_it_starts_with(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "helpers.py").touch()
+    monkeypatch.syspath_prepend(tmp_path)
+    cell = "import os, helpers, missing, yaml as y\nfrom rich import table\nos.environ['A'] = '1'\nimport psutil"
+    assert list(libraries_in(cell)) == ["yaml", "rich", "rich.table"]
+    assert libraries_in("import yaml\n(") == {}
 
 
 def test_an_installed_tool_names_none() -> None:

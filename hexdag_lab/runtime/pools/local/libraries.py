@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import ast
 import os
 import pickle
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from importlib.machinery import PathFinder
 from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import NamedTuple
 
+from ....worker.module_files import is_library_file
 from ....worker.ship import is_own
 
 FILE = "libraries"
@@ -40,7 +43,7 @@ class LibraryList:
     def __init__(self, folder: Path) -> None:
         self._file = folder / FILE
         self._sizes = (0, 0)
-        self._modules: dict[str, str] = {}
+        self._modules: dict[str, str] | None = None
 
     def update(self) -> None:
         """Write the file if the program has imported more. Quick if it has not."""
@@ -48,7 +51,10 @@ class LibraryList:
         if self._sizes == (sizes := (len(sys.modules), len(vars(main)))):
             return
         self._sizes, in_notebook = sizes, "get_ipython" in vars(main)
-        if (modules := libraries_of(main)) != self._modules:
+        modules = libraries_of(main)
+        if in_notebook and type(cells := vars(main).get("_ih")) is list and cells:
+            modules |= libraries_in(str(cells[-1]))  # workers need not wait until the kernel has imported them
+        if modules != self._modules:
             self._modules, new = modules, self._file.with_suffix(".new")
             with suppress(OSError):  # nodes import what they need
                 new.write_bytes(pickle.dumps(Wanted(modules, dict(os.environ), in_notebook)))
@@ -73,6 +79,21 @@ def libraries_of(main: ModuleType) -> dict[str, str]:
             elif isinstance(package := sys.modules.get(top), ModuleType) and not is_own(top, package):
                 found[name] = str(vars(package).get("__file__"))
     return found
+
+
+def libraries_in(cell: str) -> dict[str, str]:
+    """Return the installed modules of the imports that a cell starts with. Later ones may depend on its other code."""
+    names: list[str] = []
+    with suppress(SyntaxError, ValueError, RecursionError):
+        for statement in ast.parse(cell).body:
+            if isinstance(statement, ast.Import):
+                names += [alias.name for alias in statement.names]
+            elif isinstance(statement, ast.ImportFrom) and statement.module and not statement.level:
+                names += [statement.module, *(f"{statement.module}.{alias.name}" for alias in statement.names)]
+            else:
+                break
+    specs = {name: PathFinder.find_spec(top) for name in names if (top := name.partition(".")[0]) not in _SKIPPED}
+    return {name: spec.origin for name, spec in specs.items() if spec and spec.origin and is_library_file(spec.origin)}
 
 
 def _modules_named_in(module: ModuleType) -> Iterator[str]:
