@@ -118,6 +118,7 @@ def measured(way: Callable[..., float], first: Callable[[int], Any], size: int, 
             worker = psutil.Process(next(iter(client.run(os.getpid).values())))
             raw(lab, client, small)
             marker.touch()
+            np.ones((count + 3) * size // 8)  # a virtual machine is several times slower on memory that was long unused
             found = peak(worker, lambda: way(lab, client, Chain(first, size, count, str(marker))))
             assert not marker.exists(), "no node has failed"
             return found
