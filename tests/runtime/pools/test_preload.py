@@ -10,7 +10,9 @@ from types import ModuleType
 
 import pytest
 
-from hexdag_lab.runtime.pools.local.libraries import libraries_in, libraries_of
+import hexdag_lab as hx
+from hexdag_lab.runtime.pools.local.libraries import FIRST_WORKER, libraries_in, libraries_of
+from tests.runtime.kit import until
 
 
 def module(name: str, file: str, text: str) -> ModuleType:
@@ -36,6 +38,16 @@ def test_a_cell_names_the_libraries_that_it_starts_with(tmp_path: Path, monkeypa
 
 def test_an_installed_tool_names_none() -> None:
     assert libraries_of(module("__main__", "/venv/site-packages/tool/__main__.py", "import yaml")) == {}
+
+
+@pytest.mark.slow
+@pytest.mark.dask
+def test_the_first_node_goes_to_the_worker_that_imports_first() -> None:
+    with hx.Lab(store="memory://", workers=3) as lab:
+        until(lambda: len(lab.workers()) == 3, 60)
+        run = lab.start(hx.Dag.of(hx.NodeSpec("load", lambda: 1)))
+        run.wait(60)
+        assert run.nodes["load"].worker == FIRST_WORKER
 
 
 LIBRARIES = {

@@ -45,6 +45,7 @@ from ....worker.dask.surroundings import labs_here
 from ....worker.dask.tasks import held_keys, picked, version_keys
 from ....worker.versions import VersionWanted
 from ...thread import cancelled
+from ..local.libraries import FIRST_WORKER
 from ..priority import Priorities
 from .attempts import AttemptRecord, Attempts
 from .bundler import Bundler
@@ -83,6 +84,7 @@ class DaskPool:
         self._up = False
         self._attempts = Attempts()
         self._holders = Holders()
+        self._unused = True
         self._offered: Offer | None = None
         self._versions = GraphVersions(self._topic, self._connection)
         self._watching: asyncio.Task[None] | None = None
@@ -183,10 +185,10 @@ class DaskPool:
         await self._connection.flush()
 
     def _holder(self, task: Task) -> str:
-        """The address of the idle worker that should read a task's large input; empty: any."""
-        kept = self._holders.largest_input(task)
+        """The address of the idle worker that has a task's large input, or the libraries; empty: any."""
+        kept, first, self._unused = self._holders.largest_input(task), self._unused, False
         if kept is None:
-            return ""
+            return self._table.address(FIRST_WORKER) if first and not self._connection.shared else ""
         busy = self._attempts.nodes()
         idle = [row.id for row in self._table.workers.values() if row.state.works and row.id not in busy]
         return self._table.address(self._holders.choose(kept, idle))

@@ -17,6 +17,7 @@ from ....worker.module_files import is_library_file
 from ....worker.ship import is_own
 
 FILE = "libraries"
+FIRST_WORKER = "w0"  #: imports them before the others, and gets the first node
 #: libraries for screens, of which nodes have no use
 _SCREENS = """IPython PyQt5 PyQt6 PySide2 PySide6 anywidget gi hexdag_lab ipykernel ipywidgets kivy napari panel pygame
 pyglet qtpy wx"""

@@ -26,15 +26,19 @@ from .processes import Child
 
 INTERVAL = 0.2  #: seconds between two looks for more libraries, and for which a worker must have been idle
 PATIENCE = 2.0  #: seconds without a new module after which an import counts as hanging
+HEAD_START = 3.0  #: seconds
 SPARE = 0.25  #: share of the memory that must be free
 _MARK = "importing-"
 _DISPLAYS = ("DISPLAY", "WAYLAND_DISPLAY")
 
 
 class Preloader:
-    """Attempts enter it as a context. `own_environment`: whether they get the variables of their notebook."""
+    """Attempts enter it as a context. `own_environment`: whether they get the variables of their notebook.
 
-    def __init__(self, folder: Path, memory: Memory, *, own_environment: bool) -> None:
+    Unless it is the `first`, it leaves the cores to the kernel and the first worker while the list is new."""
+
+    def __init__(self, folder: Path, memory: Memory, *, own_environment: bool, first: bool) -> None:
+        self._delay = 0.0 if first else HEAD_START
         self._folder, self._memory, self._own_environment = folder, memory, own_environment
         self._tried: set[str] = set()
         self._changed = threading.Condition()
@@ -62,7 +66,9 @@ class Preloader:
     def _main(self) -> None:
         while True:
             with suppress(OSError):  # there is no list yet
-                self._import_all(pickle.loads((self._folder / FILE).read_bytes()))
+                file = self._folder / FILE
+                if abs(time.time() - file.stat().st_mtime) >= self._delay:
+                    self._import_all(pickle.loads(file.read_bytes()))
             time.sleep(INTERVAL)
 
     def _import_all(self, wanted: Wanted) -> None:

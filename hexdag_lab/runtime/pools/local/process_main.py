@@ -209,10 +209,11 @@ async def _worker(
     from hexdag_lab.worker import importlib_bootstrap
     from hexdag_lab.worker.dask.lab_worker import LabWorker
 
+    from .libraries import FIRST_WORKER
     from .preload import Preloader
 
     importlib_bootstrap.install()
-    preloader = Preloader(Path(directory), Memory(groups), own_environment=nthreads == 1)
+    preloader = Preloader(Path(directory), Memory(groups), own_environment=nthreads == 1, first=name == FIRST_WORKER)
     worker: Worker = LabWorker(
         scheduler, name=name, nthreads=nthreads, local_directory=directory, resources=resources, host="127.0.0.1",
         dashboard=False, memory_limit=0, death_timeout=60, standby=standby, trails=directory,
