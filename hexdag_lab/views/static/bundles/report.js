@@ -922,7 +922,8 @@ https://github.com/highlightjs/highlight.js/issues/2277`),languageName=codeOrLan
 
 /* Of a long diff, the browser lays out only the parts near the screen. */
 @supports (content-visibility: auto) {
-  .diff-chunk + .diff-chunk {
+  .diff-chunk + .diff-chunk,
+  .diff-file + .diff-file .diff-chunk:has(+ .diff-chunk) {
     content-visibility: auto;
     contain-intrinsic-block-size: auto 720px;
   }

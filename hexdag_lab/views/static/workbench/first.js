@@ -46,4 +46,8 @@ async function loadPanel() {
   document.body.append(...last);
 }
 if (document.hidden) loadPanel(); // such a page gets no frames
-else requestAnimationFrame(() => setTimeout(loadPanel)); // the workbench is on the screen then
+else afterFrames(4, loadPanel); // a page fills over its first frames, and Panel's scripts would hold that up
+function afterFrames(count, then) {
+  if (count) requestAnimationFrame(() => afterFrames(count - 1, then));
+  else setTimeout(then);
+}
