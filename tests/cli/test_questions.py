@@ -43,7 +43,7 @@ def test_who_follows_a_run_in_a_terminal_is_asked_there():
         run = lab.start(hx.Dag.of(hx.question("column", "Which?", ["price", "rooms"])))
         until(lab.inbox)
         console = Console(width=100, file=io.StringIO(), force_terminal=True)
-        screen = _Screen(run, console, "dana", Typed("size", "price"), lambda _: {})
+        screen = _Screen(run, console, "dana", Typed("size", "price"))
         with Live(console=console, auto_refresh=False) as live:
             assert not screen.draw(live)
             assert "Which? [price/rooms]: " in screen._prompt(screen._asked)[0].plain
