@@ -28,6 +28,10 @@ Settings = dict[str, Any]
 _Format = tuple[Callable[[str], dict[str, list[str]]], Callable[[str, "Server"], str], Callable[[str, str], str]]
 
 
+#: A key of the user's, such as `"Authorization": "Bearer …"`, would be printed as context and saved in the notebook.
+_SECRET = re.compile(r"""(?i)((?:auth|key|passw|secret|token)[\w-]*"?\s*[:=]\s*)(?:"(?:[^"\\\n]|\\.)*"|'[^'\n]*')""")
+
+
 class Server(NamedTuple):
     """A server that the host starts. Its `command` has the lab's address, which tells it from other labs'."""
 
@@ -85,7 +89,8 @@ class SettingsEdit(NamedTuple):
         if self.before == self.after:
             return f"{self.path}: no change"
         lines = unified_diff(self.before.splitlines(), self.after.splitlines(), lineterm="", n=2)
-        return hide_passwords("\n".join([f"{self.path}:", *list(lines)[2:]]))  # earlier releases wrote them there
+        shown = hide_passwords("\n".join([f"{self.path}:", *list(lines)[2:]]))  # earlier releases wrote them there
+        return _SECRET.sub(r'\1"***"', shown)
 
     def __repr__(self) -> str:
         return f"<SettingsEdit of {self.path}>"

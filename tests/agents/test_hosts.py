@@ -83,6 +83,19 @@ def test_an_entry_of_an_earlier_release_is_recognised_and_its_password_is_not_sh
     assert hosts.removed(host, tmp_path, "claude", other).after == edit.before
 
 
+@pytest.mark.parametrize(
+    ("host", "text"),
+    [
+        ("vscode", '{"servers": {"mine": {"headers": {"Authorization": "Bearer hunter2"}}}}'),
+        ("codex", "[mcp_servers.mine.env]\nAPI_KEY = 'hunter2'\n"),
+    ],
+)
+def test_the_users_own_secrets_are_not_shown_as_context(host, text, tmp_path):
+    file(host, tmp_path).write_text(text)
+    edit = hosts.added(host, tmp_path, "claude", command(LAB), LAB)
+    assert ("hunter2" in edit.after, "hunter2" in str(edit), '"***"' in str(edit)) == (True, False, True)
+
+
 DAMAGED = [
     b'{"mcpServers": ',
     b"[1, 2]",

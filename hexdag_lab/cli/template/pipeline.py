@@ -33,7 +33,7 @@ def load(path: str = "measurements.csv") -> list[float]:
             continue
         text = row[names.index("value")].strip() if len(row) == len(names) else ""
         if not NUMBER.fullmatch(text) or thousands.search(text):
-            wanted = f"{len(names)} cells, and a number without thousands separators"
+            wanted = f"{len(names)} cells, and a value that is not empty: a number without thousands separators"
             raise ValueError(f"{path}, line {number}: {row} must have {wanted}")
         values.append(float(text.replace(",", ".")))
     if not values:

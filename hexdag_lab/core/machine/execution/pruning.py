@@ -40,7 +40,7 @@ def may_drop(state: RunState, by: str, verb: str) -> NotAllowed | None:
     if seat is not None and seat.human and seat.role is Role.ORCHESTRATOR:
         return None
     text = f"{by!r} may not {verb} run {state.run}: only a person who steers it may"
-    return NotAllowed(text, rule=verb, fix=f"ask its owner, {state.owner}; `by` says who does it")
+    return NotAllowed(text, rule=verb, fix=f"ask its owner, {state.owner}; if that is you, pass by= or --by")
 
 
 def is_pruned(rec: NodeRecord | Tried | None) -> bool:
