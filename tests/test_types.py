@@ -165,6 +165,7 @@ def test_no_lab_run_or_part_of_them_has_lost_its_type():
         "worker/execute.py: state",
         "worker/results/pickling.py: state",
         "worker/safepoint.py: state",
+        "worker/ship.py: state",
     }
 
 

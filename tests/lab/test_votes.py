@@ -250,7 +250,7 @@ def test_an_agent_that_fails_is_absent_and_its_error_is_recorded(lab: hx.Lab, sl
     assert p.tally.ballots[0].reason.startswith("ZeroDivisionError")
 
 
-@pytest.mark.parametrize("choice", ["yes", "", "APPROVE", None, 1])
+@pytest.mark.parametrize("choice", ["yes", "", "approved", None, 1])
 def test_a_vote_is_one_of_four_words(lab: hx.Lab, running: hx.Run, choice: Any) -> None:
     lab.add_agent(hx.Agent("critic"))
     p = proposed(running, by="critic")

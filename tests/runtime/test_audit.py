@@ -582,17 +582,19 @@ def test_a_run_that_two_callers_load_at_once_is_not_said_to_be_changed(
     home: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with hx.Lab(pool="inline", store=f"sqlite:///{home}/lab.db", owner="dana") as lab:
-        connection = lab._connection
+        connection, loads = lab._connection, []
 
-        async def overtaken(store: Any, run: str, seq: int) -> hash_chain.Link:
-            monkeypatch.setattr(led_runs, "last_link", hash_chain.last_link)
-            other = await asyncio.to_thread(lab.attach, run)
-            await asyncio.to_thread(lambda: other.rerun("more").wait(30))
+        async def counted(store: Any, run: str, seq: int) -> hash_chain.Link:
+            loads.append(run)
             return await hash_chain.last_link(store, run, seq)
 
-        monkeypatch.setattr(led_runs, "last_link", overtaken)
-        connection.run(connection.client.adopt("r", "dana"), 60)
-        assert led_runs.last_link is hash_chain.last_link
+        async def both() -> None:
+            await asyncio.gather(connection.client.adopt("r", "dana"), connection.client.adopt("r", "dana"))
+
+        monkeypatch.setattr(led_runs, "last_link", counted)
+        connection.run(both(), 60)
+        assert loads == ["r"], "the second caller waits for the first"
+        lab.attach("r").rerun("more").wait(30)
         lab.attach("r").wait(30)
     assert "was changed" not in caplog.text
     assert found(home) == []

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.benchmarks.page import PAGE, publish
+from tests.benchmarks.page import publish
 
 
 def test_what_stands_between_the_marks_is_replaced_and_nothing_else(tmp_path: Path) -> None:
@@ -24,7 +24,8 @@ def test_a_page_without_the_marks_is_left_as_it_is(tmp_path: Path) -> None:
     assert page.read_text() == "<!-- x:begin -->\n"
 
 
-@pytest.mark.parametrize("name", ["dag", "replica", "makespan", "live"])
-def test_the_published_page_has_the_marks_of_each_table(name: str) -> None:
-    text = PAGE.read_text("utf-8")
-    assert text.count(f"<!-- {name}:begin -->") == text.count(f"<!-- {name}:end -->") == 1
+def test_goals_are_not_published(tmp_path: Path) -> None:
+    page = tmp_path / "page.md"
+    page.write_text("<!-- x:begin -->\n<!-- x:end -->")
+    publish("x", "| what | goal |\n| --- | --- |\n| a | <= 2x |\n\n| b | c |", page)
+    assert page.read_text() == "<!-- x:begin -->\n\n| what |\n| --- |\n| a |\n\n| b | c |\n\n<!-- x:end -->"

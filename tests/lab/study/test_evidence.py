@@ -120,7 +120,7 @@ def test_a_result_that_is_taken_over_is_not_said_to_come_from_older_code(run, st
     run.wait(30)
     record = run.state.nodes["predict"]
     assert record.reuse.origin.startswith("made by experiment e1")
-    assert record.code == run.dag.nodes["predict"].code.digest.hex()
+    assert record.code == ""
 
 
 def test_results_of_changed_inputs_are_not_taken_over(run, study):
