@@ -33,7 +33,9 @@ def changes(run):
     with refused("more: data is nested deeper than 64 levels"):
         propose(reduce(lambda inner, _: [inner], range(100_000), []))
     with refused("make the change smaller"):
-        propose(["x" * limits.MOST_CHANGE])
+        text, count = "x" * limits.MOST_PARAM, limits.MOST_CHANGE // limits.MOST_PARAM + 1
+        specs = [hx.NodeSpec(f"n{number}", load, params={"data": text}) for number in range(count)]
+        run.propose(reduce(hx.Changeset.add_node, specs, hx.Changeset.on(run.dag)))
     with refused("the reason has 20,000,000 characters"):
         propose(1, "x" * 20_000_000)
     assert not run.proposals

@@ -134,7 +134,10 @@ class FunctionMerge:
             raise Unwritable(f"its function is now {theirs.text}, which cannot replace a def; use hx.NodeSpec for it")
         for other in [] if state.own_code else others:
             if (found := space.sites.get(other)) is None or not found.is_call:
-                raise Unwritable(f"{other} shares its function, and stays as it is; give one a function of its own")
+                gone = "" if found else f", or run.remove({other!r}) if the file no longer makes it"
+                raise Unwritable(
+                    f"{other} shares its function, and stays as it is; give one a function of its own{gone}"
+                )
             was, old = latest_function(space.nodes[other])
             self._give_own(other, old, was.version.number)
         place = only(space.functions(name, space.sites), name)
