@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from docutils import nodes
+from ipython_pygments_lexers import IPython3Lexer
 from sphinx import addnodes
 from sphinx.application import Sphinx
 from sphinx.util.docutils import SphinxRole
@@ -137,6 +138,7 @@ def init_signature(app: Sphinx, what: str, name: str, value: Any, options: Any, 
 
 def setup(app: Sphinx) -> None:
     vars(hexdag_lab.node).pop("__signature__", None)  # made for `help`; autodoc fails on it, and shows the overloads
+    app.add_lexer("python", IPython3Lexer)  # cells may have magics and shell commands
     app.add_role("code-or-link", CodeOrLink())
     app.connect("autodoc-process-docstring", keep_prose, priority=400)  # before napoleon
     app.connect("autodoc-process-signature", init_signature)

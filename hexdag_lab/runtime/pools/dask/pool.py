@@ -186,9 +186,11 @@ class DaskPool:
 
     def _holder(self, task: Task) -> str:
         """The address of the idle worker that has a task's large input, or the libraries; empty: any."""
+        if self._connection.shared:  # its scheduler would wait for ever if that worker and all others died
+            return ""
         kept, first, self._unused = self._holders.largest_input(task), self._unused, False
         if kept is None:
-            return self._table.address(FIRST_WORKER) if first and not self._connection.shared else ""
+            return self._table.address(FIRST_WORKER) if first else ""
         busy = self._attempts.nodes()
         idle = [row.id for row in self._table.workers.values() if row.state.works and row.id not in busy]
         return self._table.address(self._holders.choose(kept, idle))

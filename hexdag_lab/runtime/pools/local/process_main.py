@@ -182,10 +182,18 @@ async def _scheduler(port: int, slots: int, groups: list[str], directory: str) -
         def add_worker(self, scheduler: Any, worker: str) -> None:
             scheduler.stream_comms[worker] = internals.UnbatchedStream(scheduler.loop)  # Dask's own is still unused
 
+    class Preferences(SchedulerPlugin):
+        """Drops a task's preferred worker while there is no worker at all. Dask would not give it to a new one."""
+
+        def transition(self, key: Any, start: str, finish: str, *_: Any, **__: Any) -> None:
+            if finish == "no-worker" and scheduler.tasks[key].loose_restrictions:
+                scheduler.set_restrictions({key: None})
+
     garbage.take()  # not in workers, where garbage can hold large arrays
     scheduler = Scheduler(host="127.0.0.1", port=port, dashboard=False)
     if internals.has(internals.STREAMS):
         scheduler.add_plugin(Streams(), name="hexdag-streams")
+    scheduler.add_plugin(Preferences(), name="hexdag-preferences")
     board = Board(Path(directory))
     scheduler.add_plugin(CoreShares(scheduler, board, slots))
     scheduler.add_plugin(guard := MemoryGuard(scheduler, board, Memory(groups), directory))
