@@ -45,7 +45,7 @@ class Original(NamedTuple):
         return values.loaded(self.codec, self.data, map(_copied, self.buffers))
 
     def itself(self) -> Any:
-        """The value in the memory of the buffers. Whoever changes it changes this original."""
+        """The value in the memory of the buffers. Changing it changes this original."""
         return values.loaded(self.codec, self.data, self.buffers)
 
     def sealed(self) -> Original:
