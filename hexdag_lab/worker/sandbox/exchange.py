@@ -102,6 +102,11 @@ class _Conversation:
                 return
 
     def clean_up(self) -> None:
+        # The server removes the folder only if its report cannot be sent. So refuse further ones, and read the rest.
+        with suppress(OSError):
+            self._control.shutdown(socket.SHUT_RDWR)
+        with suppress(OSError):
+            self._hear_server(self._control.recv(CHUNK // 16))
         if self.got.pid is not None:
             self.got.seconds = time.monotonic() - self._began
             if self.got.code is None:

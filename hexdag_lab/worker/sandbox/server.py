@@ -124,7 +124,7 @@ class _ForkServer:
                 del self._children[pid]
                 with forked.control:
                     heard = _tell(forked.control, [forked.limit, forked.code])
-                if not heard:  # the attempt was withdrawn before its worker knew the folder
+                if not heard:  # its worker may not know the folder
                     remove_tree(self._folder / str(pid))
 
     def _kill(self, pid: int) -> None:

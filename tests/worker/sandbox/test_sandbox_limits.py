@@ -20,8 +20,9 @@ import psutil
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.worker.sandbox import limits
-from hexdag_lab.worker.sandbox.servers import DESCRIPTORS, warm_server
+from hexdag_lab.worker.sandbox.servers import DESCRIPTORS, WarmServer, warm_server
 from hexdag_lab.worker.thread_limits import ThreadLimits
 from tests.worker.attempts import Blobs
 from tests.worker.sandbox.confined import MARKS, confined, is_gone
@@ -35,6 +36,18 @@ def until(met: Callable[[], Any]) -> Any:
         assert time.monotonic() < deadline
         time.sleep(0.01)
     return found
+
+
+@pytest.fixture
+def server(monkeypatch: pytest.MonkeyPatch) -> WarmServer:
+    """A server that the pools of other test files do not use, since it inherits a variable that they lack."""
+    monkeypatch.setenv("LIMITS_TEST_MAX_THREADS", "1")
+    return warm_server((), os.environ)
+
+
+def folders(server: WarmServer) -> set[Path]:
+    """The temporary folders of its attempts."""
+    return {entry for entry in server.folder.iterdir() if entry.name.isdigit()}
 
 
 def loops() -> None:
@@ -93,17 +106,27 @@ def hides_its_files() -> None:
         (lambda: os.kill(os.getpid(), signal.SIGSEGV), "crashed (Segmentation fault)"),
     ],
 )
-def test_the_failure_says_what_has_happened(fn: Any, words: str) -> None:
+def test_the_failure_says_what_has_happened(server: WarmServer, fn: Any, words: str) -> None:
     reported = confined(fn, sandbox=hx.Sandbox(memory="300MB"))
     assert words in str(reported.failure)
     assert sum(map(len, reported.blobs.kept.values())) < 100_000
-    server = warm_server((), os.environ)
     assert psutil.Process(server.process.pid).children() == []
-    assert not [entry for entry in server.folder.iterdir() if entry.name.isdigit()]
+    assert not folders(server)
 
 
-def test_the_server_removes_the_folder_of_an_attempt_whose_worker_has_stopped_listening() -> None:
-    server = warm_server((), os.environ)
+def test_an_attempt_that_ends_before_its_worker_hears_of_it_and_is_withdrawn_leaves_no_folder(server) -> None:
+    def wanted() -> bool:
+        if not asked:
+            asked.append(until(lambda: folders(server) and not psutil.Process(server.process.pid).children()))
+            assert confined(lambda: 2).value == 2  # by now the server has reported the end of the first
+        return False
+
+    asked = []
+    assert isinstance(confined(lambda: 1, wanted=wanted).said[-1], ms.Lost)
+    assert not folders(server)
+
+
+def test_the_server_removes_the_folder_of_an_attempt_whose_worker_has_stopped_listening(server) -> None:
     with ExitStack() as stack:
         pairs = [tuple(map(stack.enter_context, socket.socketpair())) for _ in range(DESCRIPTORS)]
         server.request(None, 10**9, (), [theirs.fileno() for _, theirs in pairs])
