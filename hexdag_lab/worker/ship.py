@@ -15,8 +15,9 @@ import threading
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Mapping
 from contextvars import ContextVar
-from functools import lru_cache
+from functools import lru_cache, singledispatch
 from hashlib import sha256
+from pickle import PicklingError
 from textwrap import dedent
 from types import CodeType, FunctionType, MappingProxyType, ModuleType
 from typing import Any, NamedTuple
@@ -26,12 +27,12 @@ from cloudpickle import cloudpickle as inner
 
 from ..core.base.errors import SchemaError
 from ..core.base.typed import Typed
-from ..core.dag.code.full_digest import hidden_globals
+from ..core.dag.code.full_digest import hidden_globals, is_dispatcher
 from ..core.dag.code.function_code import code_of
 from ..core.dag.code.params import as_given, objects_in
 from ..core.dag.node import Node, NodeSpec
 from . import module_files, sent_modules
-from .results.pickling import Classes, Pickler, Unpickler
+from .results.pickling import Classes, Pickler, Unpickler, dumps, register_all
 from .safepoint import has_safe_points
 
 _HEADER = b"hexdag-code-1\n"
@@ -255,6 +256,14 @@ class _Loaded:
             run.on_load(found, data)
         return found
 
+    def forget(self, loaded: Loaded) -> None:
+        """Drop some code and all that shares a class with it, so that the next attempts get new copies."""
+        classes = set(loaded.brought.values())
+        with self._lock:
+            for key, found in list(self._found.items()):
+                if found is loaded or not classes.isdisjoint(found.brought.values()):
+                    del self._found[key]
+
 
 load = _Loaded(256)
 
@@ -267,12 +276,15 @@ class _Pickler(Pickler):
         super().__init__(file, protocol=5)
         self._given = given
         self.imported: set[str] = set()  #: the modules that the pickle or its functions may import
+        self._variables: list[tuple[str, Any]] = []  # the globals of the functions so far
 
     def reducer_override(self, obj: Any) -> Any:
         if isinstance(obj, Node):  # by value, because the worker may not be able to import its module
             return _rebuild, (obj.__hexdag_fn__, obj._options, obj.name)
         if isinstance(obj, _CACHED) and _is_local(obj):  # `lru_cache` always pickles by name
             return _cached, (obj.__wrapped__, dict(obj.cache_parameters()))
+        if is_dispatcher(obj) and _is_local(obj):  # its cache has weak references
+            return singledispatch, (obj.__wrapped__,), dict(obj.registry), None, None, register_all
         if isinstance(obj, ModuleType) and (parts := _own_parts(obj)):
             return inner.dynamic_subimport, (obj.__name__, parts)
         reduced = super().reducer_override(obj)
@@ -280,7 +292,18 @@ class _Pickler(Pickler):
         if isinstance(obj, FunctionType) and isinstance(reduced, tuple):  # cloudpickle only takes the names it loads
             _, slots = reduced[2]
             slots["__globals__"].update(sorted(hidden_globals(obj, self._given).items()))
+            self._variables += slots["__globals__"].items()
         return reduced
+
+    def culprit(self) -> str:
+        """After an error, the name of the global that cannot be pickled; empty if it was something else."""
+        for name, value in self._variables[::-1]:
+            try:
+                if not callable(value) and not isinstance(value, ModuleType):
+                    dumps(value)
+            except Exception:  # pickling runs users' code
+                return name
+        return ""
 
     def id_of(self, cls: type, id_: str) -> str:
         """Includes the digest of the class. Otherwise a changed class would also replace the old one in older code."""
@@ -334,6 +357,10 @@ def _pickled(value: Any, modules: Iterable[str], given: Any) -> bytes:
             cloudpickle.register_pickle_by_value(module)
         try:
             pickler.dump(value)
+        except Exception as error:  # pickling runs users' code
+            if name := pickler.culprit():
+                raise PicklingError(f"{error} in the variable `{name}`") from error
+            raise
         finally:
             for module in new:
                 cloudpickle.unregister_pickle_by_value(module)

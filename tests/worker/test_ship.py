@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import importlib
 import subprocess
 import sys
@@ -167,6 +168,38 @@ def test_a_function_that_holds_a_lock_cannot_travel_and_the_error_says_what_to_d
 
     with pytest.raises(SchemaError, match=r"node 'n' cannot be sent to a worker: .*lock.*inside the function"):
         pack(hx.NodeSpec("n", holds))
+
+
+def test_the_error_names_the_global_that_cannot_travel() -> None:
+    names = {"__name__": "__main__", "N": 1, "connections": {"db": threading.Lock()}}
+    exec("def helper(): return connections, N\ndef fn(): return helper()", names)
+    with pytest.raises(SchemaError, match=r"lock' object in the variable `connections`; create"):
+        pack(hx.NodeSpec("n", names["fn"]))
+
+
+def test_helpers_with_the_decorators_of_functools_travel() -> None:
+    @functools.singledispatch
+    def size(value):
+        return sum(map(size, value))
+
+    size.register(int, lambda value: value)
+
+    class Table:
+        @functools.cached_property
+        def rows(self):
+            return [1, [2, 3]]
+
+        @functools.singledispatchmethod
+        def kind(self, value):
+            return "other"
+
+        kind.register(int, lambda self, value: "int")
+
+    def fn():
+        table = Table()
+        return size(table.rows), table.rows is table.rows, table.kind(1), table.kind("")
+
+    assert shipped(fn)() == (6, True, "int", "other")
 
 
 def test_a_node_without_a_function_says_how_to_get_one() -> None:

@@ -1,6 +1,7 @@
 """`Pickler`: cloudpickle with a few changes, and `loads` for reading.
 
 - Code keeps the name of its file, so that tracebacks show the user's lines.
+- `cached_property` and `singledispatchmethod` leave out their locks and caches, which cannot be pickled.
 - An open file raises an error. Cloudpickle would replace it by a copy of its text.
 - The pickle of a value includes its class if that was defined in a notebook. On reading, an existing class with that
   name is used instead, as for classes in modules. So `result.phase == Phase.READY` also holds after a restart of the
@@ -18,6 +19,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from enum import Enum
+from functools import cached_property, singledispatchmethod
 from types import CodeType, FunctionType
 from typing import Any, ClassVar
 
@@ -131,15 +133,30 @@ def _open_file(file: io.TextIOWrapper) -> Any:
     raise TypeError(f"cannot pickle an open file ({getattr(file, 'name', '?')})")
 
 
+def _cached_property(member: cached_property[Any]) -> Any:
+    return cached_property, (member.func,), {"attrname": member.attrname}
+
+
+def _dispatching_method(member: singledispatchmethod[Any]) -> Any:
+    return singledispatchmethod, (member.func,), dict(member.dispatcher.registry), None, None, register_all
+
+
+def register_all(dispatcher: Any, registry: Mapping[type, Any]) -> None:
+    """Give a function of `singledispatch` its implementations. Stored code and results name this."""
+    for kind, fn in registry.items():
+        dispatcher.register(kind, fn)
+
+
 _reduce_code = cloudpickle.Pickler.dispatch_table[CodeType]
+_REDUCERS: dict[type, Any] = {CodeType: _code, io.TextIOWrapper: _open_file, singledispatchmethod: _dispatching_method}
+if sys.version_info < (3, 12):  # later ones have no lock
+    _REDUCERS[cached_property] = _cached_property
 
 
 class Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no types
     """Pickles objects of a notebook."""
 
-    dispatch_table: ClassVar[Any] = ChainMap(
-        {CodeType: _code, io.TextIOWrapper: _open_file}, cloudpickle.Pickler.dispatch_table
-    )
+    dispatch_table: ClassVar[Any] = ChainMap(_REDUCERS, cloudpickle.Pickler.dispatch_table)
 
     def reducer_override(self, obj: Any) -> Any:
         if isinstance(obj, type | FunctionType) and (sent := sent_modules.reduced(obj)):

@@ -1,4 +1,4 @@
-"""`execute_watched`: runs an attempt with its run's copy of the code, and reports draws from shared generators."""
+"""`execute_watched`: runs an attempt with its run's copy of the code, and watches what the code changes."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from ..context import Say
 from ..execute import AttemptOutcome, Services, execute
 from ..ship import Loaded, RunCode, run_code
 from .generators import DrawWatch, References
+from .variables import VariableWatch, change_notice
 
 MOST_KNOWN = 256  #: functions whose reach is remembered
 _log = logging.getLogger(__name__)
@@ -30,16 +31,22 @@ def execute_watched(
     scope: str,
     alone: bool,
 ) -> AttemptOutcome:
-    """Like `execute`. Runs with the same `scope` share globals. `alone`: no other code runs in this process."""
-    draws = DrawWatch(alone)
+    """Like `execute`. Runs with the same `scope` share globals. `alone`: no other code runs in this process.
+
+    An attempt of a notebook that is alone leaves no changed globals to the next one."""
+    draws, variables = DrawWatch(alone), VariableWatch()
 
     def watch(loaded: Loaded, data: bytes) -> None:
         draws.watch(_reach(loaded.fn, data))
+        if alone and task.in_notebook:
+            variables.watch(loaded)
 
     def say_notices_first(message: Message) -> None:
         if type(message) is Succeeded:
             for notice in draws.notices(task.node, task.label):
                 say(notice)
+            for name in variables.end():
+                say(change_notice(task.node, task.label, name))
         say(message)
 
     token = run_code.set(RunCode(scope, watch))
@@ -47,6 +54,7 @@ def execute_watched(
         return execute(task, code, upstream, say_notices_first, world)
     finally:
         run_code.reset(token)
+        variables.end()
 
 
 def _reach(fn: Callable[..., Any], data: bytes) -> References:

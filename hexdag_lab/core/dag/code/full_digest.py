@@ -11,9 +11,10 @@ import re
 import sys
 from collections import ChainMap
 from collections.abc import Iterable, Iterator, Mapping
+from functools import singledispatch
 from itertools import islice
 from types import FunctionType, ModuleType
-from typing import Any
+from typing import Any, cast
 
 from ...base.canon import canonical
 from .content_digest import THIS, ContentDigest, cells_of, is_own, module_of, package_of, plain_function
@@ -67,6 +68,12 @@ class FullDigest(ContentDigest):
         return plain.ordered
 
     def describe(self, value: Any) -> list[bytes]:
+        if is_dispatcher(value):  # its cache changes with each call
+            self.extended = True
+            return [
+                b"dispatcher",
+                self.refer(dict(value.registry) if self.is_own(value.__wrapped__) else value.__wrapped__),
+            ]
         parts = super().describe(value)
         keys = list(value) if type(value) is dict else []
         if keys and all(type(key) is str for key in keys) and keys != sorted(keys):
@@ -175,6 +182,12 @@ class FullDigest(ContentDigest):
 
 
 _OF_THE_SHELL = frozenset({"In", "Out", "_", "exit", "quit", "get_ipython"})  #: these change with every cell
+_DISPATCHER = cast(FunctionType, singledispatch(repr)).__code__
+
+
+def is_dispatcher(value: Any) -> bool:
+    """Whether a value is a function that `functools.singledispatch` has made."""
+    return type(value) is FunctionType and value.__code__ is _DISPATCHER
 
 
 def hidden_globals(fn: FunctionType, given: Any = None) -> dict[str, Any]:
