@@ -6,15 +6,21 @@ import gc
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
 from hypothesis import settings
+from hypothesis.internal.conjecture import providers
 
 from tests import servers
-from tests.depth import examples
+from tests.depth import DEEP, examples
 
 settings.register_profile("suite", examples(100))
 settings.load_profile("suite")
+if not DEEP:
+    # Hypothesis also draws the constants of those modules of ours that happen to be imported. The examples of a law
+    # would then depend on the tests before it, and each process would parse the whole package. No setting prevents it.
+    pytest.MonkeyPatch().setattr(providers, "is_local_module_file", lambda path: False)
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # a script that starts us with "&" has Ctrl-C ignored, also in
     signal.signal(signal.SIGINT, signal.default_int_handler)  # all that we start; some tests are about Ctrl-C
@@ -24,6 +30,9 @@ STARTS = {
     "browser": "browser", "kernel": "kernel", "long_lived": "kernel", "notebooks": "kernel", "server_url": "server",
     "shell": "process", "start": "process",
 }  # fmt: skip
+#: each test in tests/released starts Python; `make test` runs these, and `make test-slow` the rest
+RELEASED = Path(__file__).with_name("released")
+QUICK_RELEASED = {"c121443-first_run", "c121443-proposals", "078832d-forks", "078832d-surface", "078832d"}
 
 
 def pytest_collection() -> None:
@@ -36,11 +45,13 @@ def pytest_collection_finish() -> None:
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """A browser takes seconds a test: `make test` opens one for those marked `smoke`, `make test-slow` for the rest."""
+    """Browsers and released programs take seconds a test: `make test` runs a few, and `make test-slow` the rest."""
     for item in items:
         for fixture in STARTS.keys() & set(getattr(item, "fixturenames", ())):
             item.add_marker(STARTS[fixture])
         if item.get_closest_marker("browser") and not item.get_closest_marker("smoke"):
+            item.add_marker("slow")
+        if item.path.parent == RELEASED and item.name.partition("[")[2].removesuffix("]") not in QUICK_RELEASED:
             item.add_marker("slow")
 
 

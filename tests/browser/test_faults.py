@@ -108,6 +108,8 @@ class Served:
     """A lab in this process whose dashboard is served from a thread of its own."""
 
     def __init__(self, home: Path) -> None:
+        gc.collect()
+        gc.freeze()  # `held` need not go through the objects of earlier tests
         self.gate = home / "gate"
         self._others = set(threading.enumerate())  # what earlier tests have left is not this lab's
         self.lab = hx.Lab(pool="inline", store=f"sqlite:///{home}/lab.db", workers=2)
@@ -153,7 +155,7 @@ def open_things(held: dict[str, int]) -> dict[str, int]:
 def left(before: dict[str, int], held: Callable[[], dict[str, int]]) -> dict[str, int]:
     """What is held beyond what was before, once that is nothing; after a while, what it is then. It may be less: what
     began the server, or an earlier test, ends meanwhile."""
-    give_up = time.monotonic() + 60  # one look takes seconds in a process that has run hundreds of tests
+    give_up = time.monotonic() + 60
     while True:
         now = held()
         more = {what: count for what, count in now.items() if count > before.get(what, 0)}

@@ -9,7 +9,8 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from hexdag_lab.runtime.interpreter_tuning import TURN, YOUNG
+from hexdag_lab.runtime import interpreter_tuning
+from hexdag_lab.runtime.interpreter_tuning import TURN, YOUNG, Borrowed
 from hexdag_lab.runtime.thread import LoopThread
 
 
@@ -29,6 +30,14 @@ SETTINGS = {
         gc.get_threshold, lambda value: gc.set_threshold(*value), (2 * YOUNG, 7, 5), (600, 7, 5), (YOUNG, 7, 5)
     ),
 }
+
+
+@pytest.fixture(autouse=True)
+def _no_other_loop(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Loops that earlier tests have left running do not count."""
+    for name in ("turns", "garbage"):
+        shared = getattr(interpreter_tuning, name)
+        monkeypatch.setattr(interpreter_tuning, name, Borrowed(shared._read, shared._write, shared._ours))
 
 
 @pytest.fixture(params=SETTINGS)

@@ -5,7 +5,6 @@ import pickle
 import threading
 import time
 import tracemalloc
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from itertools import pairwise
 from typing import Any
@@ -31,12 +30,11 @@ def name(i: int) -> str:
 
 
 @pytest.fixture(scope="module")
-def chain() -> Iterator[Dag]:
+def chain() -> Dag:
     first, then = NodeSpec(name(0), root), NodeSpec("any", step)
     dag = Dag.of(first, *(then.but(name=name(i), deps=[name(i - 1)]) for i in range(1, N)))
-    gc.freeze()  # or each test pays for walking over it
-    yield dag
-    gc.unfreeze()
+    gc.freeze()  # or each test pays for walking over it; `unfreeze` would also undo that of tests/conftest.py
+    return dag
 
 
 @pytest.mark.slow
