@@ -44,7 +44,8 @@ def changes(run):
 
 
 def graphs(lab):
-    specs = [hx.NodeSpec(f"n{number}", load) for number in range(limits.MOST_NODES + 1)]
+    spec = hx.NodeSpec("any", load)  # its code is read once: that would take most of the time
+    specs = [spec.but(name=f"n{number}") for number in range(limits.MOST_NODES + 1)]
     with refused("two nodes are named 'n200000'"):
         hx.Dag.of(*specs, specs[-1])
     with refused("the graph would have 200,001 nodes"):
