@@ -7,6 +7,8 @@ CORES := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
 NOTEBOOKS := $(BIN)/python -m pytest -p nbval.plugin --nbval --nbval-current-env -n logical --dist loadfile notebooks
 # What may differ from one Python to the next: digests, the identity of code, types, pickles.
 PYTHONS := tests/pythons tests/core/dag/test_code.py tests/core/dag/test_types.py tests/worker/test_ship.py
+# $(call tests-with,PATTERN): the test files in which a line matches. To load all the others takes ten seconds.
+tests-with = $$(grep -rlE --include='test_*.py' '$(1)' tests | sort)
 # Node.js is a wheel in the lock. The front end's tools are in extensions/package.json.
 NODE := PATH="$(CURDIR)/$(BIN):$$PATH" node
 # The tests start hundreds of processes. Where Python must not keep what it has compiled, each compiles all of it again.
@@ -43,12 +45,12 @@ test-slow: node-modules ## the tests marked slow, such as those with a browser; 
 	@sh .ci/packages & a=$$!; sh .ci/ipykernel-6 & b=$$!; sh .ci/jupyter-ai & c=$$!; sh .ci/s3; wait $$a && wait $$b && wait $$c
 	$(NOTEBOOKS)
 	$(call beside,extension-check docs pythons,logical,slow and not alone and not local_llm)
-	$(BIN)/python -m pytest -m "slow and alone"
+	$(BIN)/python -m pytest -m "slow and alone" $(call tests-with,mark\.alone)
 
 test-deep: export HEXDAG_DEPTH := deep
 test-deep: install ## before a release: all seeds and ballots, large graphs, a small real model, the notebooks three times
 	@sh .ci/packages
-	$(PYTEST) logical tests/core tests/laws tests/simulation tests/lab/notebook/test_truth.py
+	$(PYTEST) logical --timeout 3000 $(call tests-with,^from (tests\.depth|hypothesis) import)
 	for time in first second third; do $(NOTEBOOKS) || exit; done
 	@sh .ci/local-llm
 	$(BIN)/python -m pytest -m local_llm

@@ -1,4 +1,4 @@
-"""How deep laws and exhaustive checks look: enough for each change in `make test`, all there is in `make test-deep`."""
+"""How deep laws and exhaustive checks look: enough for each change in CI, all there is in `make test-deep`."""
 
 from __future__ import annotations
 

@@ -128,6 +128,7 @@ export function Outcome({ done }: { done: DoneMessage }) {
 
 @pytest.mark.slow
 @pytest.mark.process
+@pytest.mark.timeout(300)
 def test_each_bad_new_file_fails_and_a_good_one_that_imports_an_exempt_one_passes(copy: Copy) -> None:
     copy.write(f"{STATIC}/good.ts", GOOD_FILE)
     for file, text, _ in BAD_FILES:
@@ -140,6 +141,7 @@ def test_each_bad_new_file_fails_and_a_good_one_that_imports_an_exempt_one_passe
 
 @pytest.mark.slow
 @pytest.mark.process
+@pytest.mark.timeout(300)
 def test_a_page_that_departs_from_the_declared_messages_fails(copy: Copy) -> None:
     workbench = f"{STATIC}/workbench"
     copy.replace(f"{workbench}/workbench.js", 'act: "stale"', 'act: "attempt"')
@@ -163,6 +165,7 @@ def test_a_page_that_departs_from_the_declared_messages_fails(copy: Copy) -> Non
 
 @pytest.mark.slow
 @pytest.mark.process
+@pytest.mark.timeout(300)
 def test_bundles_and_message_types_are_out_of_date_until_they_are_built_again(copy: Copy) -> None:
     assert copy.problems("bundles", "--check") == []
     copy.replace(f"{STATIC}/review/deciding.tsx", "Ask for changes", "Request changes")
@@ -175,6 +178,7 @@ def test_bundles_and_message_types_are_out_of_date_until_they_are_built_again(co
 
 @pytest.mark.slow
 @pytest.mark.process
+@pytest.mark.timeout(300)
 def test_the_extension_is_the_same_in_another_folder_and_out_of_date_when_the_card_changes(copy: Copy) -> None:
     modules = copy.root / "extensions" / "node_modules"
     modules.unlink()  # the builder would follow the link, and number the modules by paths outside of the copy

@@ -200,6 +200,7 @@ def test_the_table_of_events_has_all_of_them(part: Any) -> None:
     assert all(line.replace("\\|", "").count("|") == 4 for line in table.splitlines())
 
 
+@pytest.mark.slow
 def test_the_table_of_refusals_has_rule_message_and_fix(part: Any) -> None:
     table = part("code_tables").refusal_table()
     assert "| `nothing-failed` | `Refused` | no node of run … has failed | run.rerun(node) runs one" in table

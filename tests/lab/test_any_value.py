@@ -162,6 +162,7 @@ def try_call(lab, name, value):
     assert "could not be recorded" not in run.nodes["n"].failure, "the call itself has to refuse the value"
 
 
+@pytest.mark.slow
 @examples(1000)
 @given(st.sampled_from(sorted(CALLS)), VALUES.map(Hidden))
 def test_any_value_in_any_call_of_the_context_at_most_fails_its_node(name, hidden):
@@ -234,6 +235,7 @@ def try_agent(name, value):
         assert_all_is_well(lab, run)
 
 
+@pytest.mark.slow
 @examples(300)
 @given(st.sampled_from(sorted(VOTES)), VALUES.map(Hidden))
 def test_whatever_an_agent_returns_counts_or_makes_it_absent(name, hidden):
@@ -331,6 +333,7 @@ def test_there_is_an_example_of_every_message(lab):
     assert {type(message) for message in messages(lab, *busy_run(lab))} == {*get_args(ms.Message), Note}
 
 
+@pytest.mark.slow
 @examples(1000)
 @given(st.integers(0, 200), st.integers(0, 80), VALUES.map(Hidden))
 def test_any_value_in_any_field_of_any_message_leaves_the_lab_working(kind, place, hidden):

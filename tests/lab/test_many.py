@@ -10,10 +10,12 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from tests.depth import either
 from tests.runtime.kit import executions, open_gate, pass_gate, ran, until
 
 RUNS, WIDTH, DEPTH = 50, 4, 3
 NODES = 10_000
+ON_DASK = either(3_000, NODES)  #: a node takes four times as long there
 
 
 def first(seed: int, witness: str, gate: str = "") -> int:
@@ -74,21 +76,22 @@ def test_fifty_runs_at_once_in_one_lab_each_come_to_their_own_end(pool: str, tmp
 
 
 @pytest.mark.slow
-def test_a_run_of_ten_thousand_nodes_ends_and_can_be_paused_in_the_middle(pool: str, tmp_path: Path) -> None:
-    witness = tmp_path / "witness"
+@pytest.mark.timeout(600)
+def test_a_run_of_thousands_of_nodes_ends_and_can_be_paused_in_the_middle(pool: str, tmp_path: Path) -> None:
+    witness, nodes = tmp_path / "witness", NODES if pool == "inline" else ON_DASK
     with hx.Lab(pool=pool, store="memory://", owner="dana", workers=2) as lab:
-        run = lab.start(layered(100, NODES // 100), inputs={"seed": 1, "witness": str(witness)})
-        until(lambda: run.view.state.left < NODES - 500, "some hundred nodes are done", 300)
+        run = lab.start(layered(100, nodes // 100), inputs={"seed": 1, "witness": str(witness)})
+        until(lambda: run.view.state.left < nodes - 500, "some hundred nodes are done", 300)
         run.pause()
         until(lambda: run.view.state.outstanding == 0, "what was submitted is done", 300)
         left = run.view.state.left
-        assert 0 < left < NODES
-        assert executions(witness).total() == NODES - left, "what was submitted is done, and nothing more begins"
-        assert run.why(f"n{NODES // 100 - 1}_0") == "the run is paused"
+        assert 0 < left < nodes
+        assert executions(witness).total() == nodes - left, "what was submitted is done, and nothing more begins"
+        assert run.why(f"n{nodes // 100 - 1}_0") == "the run is paused"
         run.resume()
         results = run.wait(600)
-        assert len(results) == NODES
-        assert {results[f"n{NODES // 100 - 1}_{i}"] for i in range(100)} == {NODES // 100}
+        assert len(results) == nodes
+        assert {results[f"n{nodes // 100 - 1}_{i}"] for i in range(100)} == {nodes // 100}
         assert executions(witness) == attempts(run) == {f"{run.id}:{name}": 1 for name in run.dag}
 
 

@@ -96,6 +96,7 @@ def possible(rule: str, weights: tuple[int, ...], votes: tuple[str, ...]) -> fro
     return frozenset().union(*each)
 
 
+@pytest.mark.slow
 def test_every_small_vote_agrees_with_a_plain_tally_and_is_decided_neither_early_nor_late() -> None:
     checked = 0
     for weights in houses():

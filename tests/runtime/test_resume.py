@@ -27,10 +27,10 @@ from tests.runtime.kit import PATIENCE, executions, until
 LAYERS, WIDTH = 5, 4
 #: which pool, and after how many executions the process is killed: of Dask once in the middle, and once near the end
 MOMENTS = [
-    ("inline", 6), pytest.param("dask", 6, marks=pytest.mark.dask),
+    ("inline", 6),
     *(pytest.param("inline", after, marks=pytest.mark.slow) for after in (0, 1, 13, 19)),
-    pytest.param("dask", 19, marks=[pytest.mark.dask, pytest.mark.slow]),
-]  # fmt: skip
+    *(pytest.param("dask", after, marks=[pytest.mark.dask, pytest.mark.slow]) for after in (6, 19)),
+]
 
 SCRIPT = """
     import sys, time

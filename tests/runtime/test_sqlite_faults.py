@@ -122,6 +122,7 @@ async def opened(path: Path) -> SqliteStore:
 # killed processes -------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_kill_9_loses_nothing_that_was_acknowledged_and_doubles_nothing(tmp_path: Path) -> None:
     """Eight writers, two at a time, are killed in the middle of their work."""
     path, acknowledged = tmp_path / "lab.db", list[str]()

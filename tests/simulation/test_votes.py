@@ -33,6 +33,7 @@ def outcome(seed: int) -> SimulatedRun:
     return World(seed, policy=POLICIES[seed % len(POLICIES)] & Deadline(30), judged=6).run()
 
 
+@pytest.mark.slow
 def test_they_come_to_their_end_and_nothing_is_broken() -> None:
     total: Counter[str] = Counter()
     for seed in SEEDS:
@@ -42,6 +43,7 @@ def test_they_come_to_their_end_and_nothing_is_broken() -> None:
         assert total[what] >= 3, f"{what}: {total[what]}"
 
 
+@pytest.mark.slow
 def test_something_is_learned_from_most_of_them() -> None:
     taught = [lessons(outcome(seed).state) for seed in SEEDS]
     assert sum(map(bool, taught)) > len(SEEDS) / 2

@@ -53,6 +53,7 @@ def test_every_world_comes_to_its_end_and_nothing_is_broken(first: int) -> None:
     assert not broken, f"seeds {[error.seed for error in broken]}\n{broken[0]}"
 
 
+@pytest.mark.slow
 def test_nodes_with_safe_points_are_moved_and_no_step_is_lost_or_counted_twice() -> None:
     """The audit of each world counts the steps that were saved, whatever worker they were made on."""
     worlds = [World(seed, moves=6).run() for seed in either(range(1000, 1006), range(1000, 1040))]
@@ -122,6 +123,7 @@ def cached(seed: int) -> SimulatedRun:
     return World(seed, dag=crowd.graph(Random(seed), 8, cache=True)).run()
 
 
+@pytest.mark.slow
 def test_results_are_used_again_only_where_they_are_the_same() -> None:
     """Worlds in which each node permits it: the audit holds each result against those that were made."""
     worlds = [cached(seed) for seed in either(range(10), range(60))]
@@ -181,6 +183,7 @@ def caught(share: float, broken: Callable[[int], World]) -> list[WorldBroken]:
     return found
 
 
+@pytest.mark.slow
 def test_a_core_without_a_fence_is_caught() -> None:
     """The audit finds a result that was accepted for another attempt than the one that made it."""
     found = caught(1 / 10, lambda seed: World(seed, apply=no_fence))

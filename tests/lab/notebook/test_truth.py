@@ -117,6 +117,7 @@ class Session:
 STEPS = ["body_or_default", "edit_helper", "constant", "file", "undo", "run_a_cell"] * 3 + ["approve"] * 2 + ["restart"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", either((0, 1, 17, 30, 34), range(300)))
 def test_every_value_is_what_the_cells_give_or_is_reported_as_outdated(notebook, seed):
     session = Session(notebook, seed)

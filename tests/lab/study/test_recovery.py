@@ -50,6 +50,7 @@ def test_a_study_goes_on_after_attach_with_the_stored_functions_of_its_agents(tm
         assert [e.by for e in study.experiments][1] == "scout"
 
 
+@pytest.mark.slow
 @pytest.mark.process
 def test_another_process_submits_and_a_killed_leader_loses_nothing(tmp_path):
     store, gate = f"sqlite:///{tmp_path}/lab.db", tmp_path / "gates" / "gate"
