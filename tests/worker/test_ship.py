@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import enum
 import functools
 import importlib
 import subprocess
@@ -200,6 +201,17 @@ def test_helpers_with_the_decorators_of_functools_travel() -> None:
         return size(table.rows), table.rows is table.rows, table.kind(1), table.kind("")
 
     assert shipped(fn)() == (6, True, "int", "other")
+
+
+def test_the_members_of_an_enum_keep_their_attributes() -> None:
+    class Planet(enum.Enum):
+        EARTH = (5, 6)
+
+        def __init__(self, mass, radius):
+            self.mass, self._radius = mass, radius
+
+    data = pack(hx.NodeSpec("n", lambda: (Planet.EARTH.mass, Planet.EARTH._radius)))
+    assert Loaded(*unpack(data, sha256(data).hexdigest())).fn() == (5, 6)
 
 
 def test_a_node_without_a_function_says_how_to_get_one() -> None:

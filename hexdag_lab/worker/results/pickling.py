@@ -2,6 +2,7 @@
 
 - Code keeps the name of its file, so that tracebacks show the user's lines.
 - `cached_property` and `singledispatchmethod` leave out their locks and caches, which cannot be pickled.
+- The members of an enum keep their attributes.
 - An open file raises an error. Cloudpickle would replace it by a copy of its text.
 - The pickle of a value includes its class if that was defined in a notebook. On reading, an existing class with that
   name is used instead, as for classes in modules. So `result.phase == Phase.READY` also holds after a restart of the
@@ -32,6 +33,7 @@ Classes = Mapping[tuple[str, str], type]
 """Classes by module and qualified name."""
 
 _BY_VALUE = b"_make_skeleton_"  #: appears in each pickle that includes a class
+_MEMBERS = "members"  #: the key of the attributes of an enum's members
 _reading = threading.RLock()  #: so that no other thread uses a class before it is complete
 _classes: ContextVar[Classes | None] = ContextVar("hexdag_lab_classes", default=None)
 
@@ -121,7 +123,16 @@ class Unpickler(pickle.Unpickler):
 
     def _fill(self, cls: type, state: Any) -> type:
         """Do not change an existing class."""
-        return cls if cls in self._found else inner._class_setstate(cls, state)
+        if cls not in self._found:
+            inner._class_setstate(cls, state)
+            for name, attributes in (state[1] or {}).get(_MEMBERS, {}).items():
+                vars(getattr(cls, name)).update(attributes)
+        return cls
+
+
+def _own_attributes(member: Enum) -> dict[str, Any]:
+    """What `__init__` or `__new__` of an enum has given a member."""
+    return {name: value for name, value in vars(member).items() if not (name.startswith("_") and name.endswith("_"))}
 
 
 def _code(code: CodeType) -> Any:
@@ -167,6 +178,8 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no 
         make, (*parts, id_, extra), *rest = reduced
         if make is inner._make_skeleton_class:  # cloudpickle leaves out the qualified name
             parts[3] = {**parts[3], "__qualname__": "".join(obj.__qualname__)}
+        elif members := {member.name: own for member in obj if (own := _own_attributes(member))}:
+            rest[0] = rest[0][0], {_MEMBERS: members}  # cloudpickle ignores the second part of a class's state
         return make, (*parts, self.id_of(obj, id_), extra), *rest
 
     def id_of(self, cls: type, id_: str) -> str:

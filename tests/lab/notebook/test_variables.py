@@ -1,4 +1,4 @@
-"""What a node does to the notebook's variables stays in its attempt."""
+"""The variables of a notebook: edits are noticed, mere use is no edit, and what a node does to them is undone."""
 
 import warnings
 
@@ -99,3 +99,39 @@ def test_a_helper_that_dispatches_by_type_is_outdated_by_a_new_implementation_an
     notebook.cell("@kind.register\ndef _(value: int):\n    return 'int'")
     assert "kind" in notebook.get("run.stale")["found"]
     assert notebook.get("found.result()") == "int"
+
+
+@pytest.mark.parametrize(
+    ("definition", "use"),
+    [
+        ("import types\nRATES = types.MappingProxyType({'a': 100})", "RATES['a']"),
+        ("RATES = {100: 'a'}.keys()", "max(RATES)"),
+        ("RATES = {'a': 100}.values()", "max(RATES)"),
+        ("RATES = {'a': 100}.items()", "dict(RATES)['a']"),
+        ("def tool():\n    '100'", "int(tool.__doc__)"),
+        (
+            "from dataclasses import *\n@dataclass\nclass Row:\n    a: int = field(metadata={'weight': 100})",
+            "fields(Row)[0].metadata['weight']",
+        ),
+    ],
+)
+def test_an_edit_of_a_view_a_docstring_or_metadata_that_a_node_reads_is_noticed(notebook, definition, use):
+    notebook.open().cells(definition, f"@hx.node\ndef found():\n    return {use}")
+    assert notebook.get("found.result()") == 100
+    notebook.cell(definition.replace("100", "200"))
+    assert list(notebook.get("run.stale")) == ["found"]
+    assert notebook.get("found.result()") == 200
+
+
+@pytest.mark.parametrize(
+    ("definition", "use"),
+    [
+        ("from dataclasses import dataclass\n@dataclass\nclass Options:\n    a: int = 1", "copy.copy(Options())"),
+        ("import enum\nclass Options(enum.Flag):\n    A = 1\n    B = 2", "Options.A | Options.B"),
+    ],
+)
+def test_using_a_class_does_not_make_its_nodes_stale(notebook, definition, use):
+    notebook.open().cells("import copy", definition, "@hx.node\ndef found():\n    return Options.__name__")
+    assert notebook.get("found.result()") == "Options"
+    notebook.cell(use)
+    assert notebook.get("run.stale") == {}

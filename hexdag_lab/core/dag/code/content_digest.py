@@ -168,6 +168,12 @@ class ContentDigest:
 
     def members(self, cls: type) -> list[bytes]:
         """A class without source, such as one in a notebook without methods: its bases and attributes."""
+        types = {f"type of {name}": kind for name, kind in _annotations(cls).items()}
+        bases = [self.refer(base) for base in (type(cls), *cls.__bases__)]
+        return [b"members", cls.__qualname__.encode(), *bases, *self.refer_all(types | self.held_by(cls))]
+
+    def held_by(self, cls: type) -> dict[str, Any]:
+        """The attributes of a class, and the defaults of its fields."""
         held = {
             name: member
             for name, member in vars(cls).items()
@@ -177,9 +183,7 @@ class ContentDigest:
         }
         for item in vars(cls).get("__dataclass_fields__", {}).values():
             held[f"field {item.name}"] = (item.default, item.default_factory)
-        types = {f"type of {name}": kind for name, kind in _annotations(cls).items()}
-        bases = [self.refer(base) for base in (type(cls), *cls.__bases__)]
-        return [b"members", cls.__qualname__.encode(), *bases, *self.refer_all(types | held)]
+        return held
 
     def instance(self, value: Any) -> list[bytes]:
         """Any other object, by its `__reduce_ex__`. An object that pickles as a global name is hashed by that name."""

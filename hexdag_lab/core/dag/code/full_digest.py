@@ -1,8 +1,8 @@
 """The second scheme of digests: all of the first (see `content_digest`), and what that misses.
 
 It adds the order in dicts, imports inside functions (see `module_text`), own modules that are used as a whole, globals
-that are named in strings (see `lookups`), and the releases of packages that have no `__version__`. Where there is none
-of this, both schemes give the same digest.
+that are named in strings (see `lookups`), views of dicts, docstrings that are read, and the releases of packages that
+have no `__version__`. It leaves out Python's caches. Where there is none of this, both schemes give the same digest.
 """
 
 from __future__ import annotations
@@ -11,9 +11,10 @@ import re
 import sys
 from collections import ChainMap
 from collections.abc import Iterable, Iterator, Mapping
+from enum import Flag
 from functools import singledispatch
 from itertools import islice
-from types import FunctionType, ModuleType
+from types import FunctionType, MappingProxyType, ModuleType
 from typing import Any, cast
 
 from ...base.canon import canonical
@@ -74,12 +75,22 @@ class FullDigest(ContentDigest):
                 b"dispatcher",
                 self.refer(dict(value.registry) if self.is_own(value.__wrapped__) else value.__wrapped__),
             ]
+        if type(value) in _VIEWS:  # only cloudpickle can pickle them
+            self.extended = True
+            return [type(value).__name__.encode(), self.refer(_VIEWS[type(value)](value))]
         parts = super().describe(value)
         keys = list(value) if type(value) is dict else []
         if keys and all(type(key) is str for key in keys) and keys != sorted(keys):
             self.extended = True
             parts.append(canonical(keys))
         return parts
+
+    def held_by(self, cls: type) -> dict[str, Any]:
+        held, fields = super().held_by(cls), vars(cls).get("__dataclass_fields__", {})
+        caches = {"__slotnames__", *(("_value2member_map_",) if issubclass(cls, Flag) else ())}  # filled by any use
+        metadata = {f"metadata of {name}": item.metadata for name, item in fields.items() if item.metadata}
+        self.extended |= bool(metadata or caches & held.keys())
+        return {name: member for name, member in held.items() if name not in caches} | metadata
 
     def release(self, module: str) -> bytes:
         found, package = super().release(module), package_of(module)
@@ -107,6 +118,9 @@ class FullDigest(ContentDigest):
 
     def reached(self, source: DefinitionSource, scope: Mapping[str, Any], defaults: Any = None) -> dict[str, Any]:
         found, lookups = super().reached(source, scope), source.lookups
+        for name, *path in lookups.chains:
+            if path and path[0] == "__doc__" and name in found:  # otherwise docstrings do not count
+                found[f"{name}.__doc__"], self.extended = found[name].__doc__, True
         if not (lookups.any or any(map(_may_lead_on, found.values()))) or not self.is_users(scope.get("__name__", "")):
             return found
         package = str(scope.get("__package__") or "")
@@ -182,6 +196,10 @@ class FullDigest(ContentDigest):
 
 
 _OF_THE_SHELL = frozenset({"In", "Out", "_", "exit", "quit", "get_ipython"})  #: these change with every cell
+_VIEWS: dict[type, type] = {
+    MappingProxyType: dict,
+    **dict.fromkeys(map(type, ({}.keys(), {}.values(), {}.items())), list),
+}
 _DISPATCHER = cast(FunctionType, singledispatch(repr)).__code__
 
 
