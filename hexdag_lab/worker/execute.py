@@ -143,7 +143,7 @@ def execute(
                     task, world.worker, arguments, restored, printed.before(say), partial(world.dag, task), save,
                     asked=asked, returns=loaded.out_model, metrics=metrics,
                 )  # fmt: skip
-                with imports, Watch(task) as watch:
+                with imports, Watch(task, say, own_process=world.threads is not None) as watch:
                     value = _called(loaded, task, arguments, ctx, world, watch)
                 took = seconds()
                 files = watch.files()

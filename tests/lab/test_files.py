@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import glob
+import multiprocessing
 import os
 import shutil
 import socket
@@ -10,8 +11,10 @@ import sqlite3
 import subprocess
 import sys
 import tempfile
-from concurrent.futures import ThreadPoolExecutor
+import threading
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import closing
+from multiprocessing.pool import ThreadPool
 from pathlib import Path
 from typing import Any
 
@@ -232,6 +235,163 @@ def test_the_files_of_a_worker_on_another_machine_are_not_watched(lab: hx.Lab, m
     run = finished(lab, read)
     Path("data/a.txt").unlink()
     assert (run.nodes["load"].files_watched, run.stale) == (False, {})
+
+
+# -- threads and processes
+
+
+def hidden(text: str = "txt.a/atad") -> str:
+    """A path that the code does not mention."""
+    return text[::-1]
+
+
+def content(path: str | Path) -> str:
+    return Path(path).read_text()
+
+
+def in_an_executor() -> str:
+    with ThreadPoolExecutor(1) as pool:
+        return pool.submit(content, hidden()).result()
+
+
+def in_a_thread_of_a_thread() -> str:
+    with ThreadPool(1) as pool:
+        return pool.apply(in_an_executor)
+
+
+def in_threads_of_joblib() -> list[str]:
+    import joblib
+
+    return joblib.Parallel(2, backend="threading")([joblib.delayed(content)(hidden())])
+
+
+def in_threads_of_dask() -> str:
+    import dask
+
+    return dask.delayed(content)(hidden()).compute(scheduler="threads")
+
+
+def in_processes_of_joblib() -> list[str]:
+    import joblib
+
+    return joblib.Parallel(2)([joblib.delayed(content)(hidden())])
+
+
+def in_a_process_executor() -> str:
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
+        return pool.submit(Path.read_text, Path(hidden())).result()
+
+
+def in_a_process_pool() -> list[bytes]:
+    with multiprocessing.get_context("spawn").Pool(1) as pool:
+        return pool.map(Path.read_bytes, [Path(hidden())])
+
+
+def in_a_process() -> None:
+    process = multiprocessing.get_context("spawn").Process(target=shutil.copy, args=(hidden(), "copy.txt"))
+    process.start()
+    process.join()
+
+
+def in_a_program() -> str:
+    return subprocess.check_output(["cat", hidden()], text=True)
+
+
+def send(*values: Any) -> None:
+    """Send the arguments of `content` as process pools do."""
+    ours, theirs = multiprocessing.Pipe()
+    with ours, theirs:
+        ours.send((content.__name__, values))
+
+
+def depends_on_a_alone(run: hx.Run) -> None:
+    assert run.nodes["load"].files == ("data/a.txt",)
+    write("data/a.txt", Path("data/a.txt").read_text() + "0")
+    assert run.stale == {"load": "data/a.txt changed"}
+
+
+@pytest.mark.parametrize("fn", [in_an_executor, in_a_thread_of_a_thread, in_a_program, lambda: send(Path(hidden()))])
+def test_a_file_counts_that_a_node_hands_to_a_thread_or_a_process(lab: hx.Lab, fn: Any) -> None:
+    depends_on_a_alone(finished(lab, fn))
+
+
+@pytest.mark.slow
+def test_the_reads_of_thread_pools_and_process_pools_count_on_the_default_pool() -> None:
+    pytest.importorskip("joblib")
+
+    def in_a_thread_that_was_there_before(pool: ThreadPool) -> str:
+        with pool:
+            return pool.apply(content, [hidden()])
+
+    class StartsWhenLoaded:
+        def __reduce__(self) -> Any:
+            return ThreadPool, (1,)
+
+    kept_pools = [in_threads_of_dask, in_processes_of_joblib] * 2  # the second call finds its pool running
+    with hx.Lab(store="memory://", workers=1) as lab:
+        dag = hx.Dag.of(hx.NodeSpec("load", in_a_thread_that_was_there_before))
+        run = lab.start(dag, inputs={"pool": StartsWhenLoaded()})
+        run.wait(60)
+        depends_on_a_alone(run)
+        for fn in (in_threads_of_joblib, in_a_process_executor, in_a_process_pool, in_a_process, *kept_pools):
+            depends_on_a_alone(finished(lab, fn))
+
+
+def test_a_thread_that_no_node_has_started_does_not_count_in_the_users_process(lab: hx.Lab) -> None:
+    def held() -> None:
+        from tests.lab import gates
+
+        gates.pass_through("held")
+
+    run = lab.start(hx.Dag.of(held))
+    gates.reached("held")
+    thread = threading.Thread(target=read)
+    thread.start()
+    thread.join()
+    gates.open_gate("held")
+    run.wait(20)
+    assert run.nodes["held"].files == ()
+
+
+@pytest.mark.parametrize(
+    "fn",
+    [
+        lambda: send(len(glob.glob(hidden("txt.*/atad")))),  # noqa: PTH207
+        lambda: send(len(list(Path(hidden("atad")).iterdir()))),
+        lambda: send(len(list(Path(hidden("atad")).glob("*.txt")))),
+        lambda: send(hidden("atad")),
+        lambda number=0: send(len(f"data/{number}")),
+    ],
+)
+def test_the_files_of_a_folder_count_if_other_processes_may_read_them(lab: hx.Lab, fn: Any) -> None:
+    write("notes.txt", "")
+    run = finished(lab, fn)
+    write("notes.txt", "other")
+    assert run.stale == {}
+    write("data/b.txt", "3")
+    assert run.stale == {"load": "data/b.txt changed"}
+
+
+def test_a_file_that_another_process_writes_does_not_count(lab: hx.Lab) -> None:
+    run = finished(lab, lambda: subprocess.check_call(["cp", hidden(), hidden("txt.b/atad")]))
+    assert (run.nodes["load"].files, run.stale) == (("data/a.txt",), {})
+
+
+def test_reads_in_other_processes_that_cannot_be_found_are_reported_once_with_the_fix(lab: hx.Lab) -> None:
+    def blind() -> None:
+        send(7)
+
+    def computes() -> None:
+        ours, theirs = multiprocessing.Pipe()
+        with ours, theirs:
+            ours.send((abs, "data"))
+            ours.send_bytes(b"no pickle")
+
+    with pytest.warns(UserWarning, match=r"load reads in other processes are not watched.*files=") as warned:
+        nodes = [finished(lab, fn).nodes["load"] for fn in (blind, blind, computes)]
+    assert len([one for one in warned if "not watched" in str(one.message)]) == 1
+    assert [(node.files, node.files_watched) for node in nodes] == [((), False), ((), False), ((), True)]
+    assert finished(lab, blind, files="data/a.txt").nodes["load"].files_watched
 
 
 # -- what a change does

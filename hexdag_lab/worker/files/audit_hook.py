@@ -1,6 +1,7 @@
-"""Observes what attempts open, list and write, with an audit hook.
+"""Observes what attempts open, list, write and hand to other processes, with an audit hook.
 
 A hook cannot be removed and slows down `id()` and `deepcopy`, so a process only gets it when it runs its first attempt.
+Where Python raises no audit event, a method is wrapped instead.
 """
 
 from __future__ import annotations
@@ -9,17 +10,19 @@ import glob
 import os
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from contextvars import ContextVar
-from functools import cache
+from functools import cache, wraps
+from traceback import walk_stack
 from types import FrameType
 from typing import Any, Self
 from urllib.parse import unquote, urlsplit
 from weakref import WeakKeyDictionary
 
 from ...core.runs.files import StampKind
-from .stamps import fixed_part, is_below, signature_of
+from .pickled_paths import paths_in
+from .stamps import MOST_IN_TREE, fixed_part, is_below, signature_of, status
 
 _WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT
 #: modules that read source code and the metadata of packages
@@ -27,6 +30,7 @@ _LOADERS = (
     "importlib", "importlib_metadata", "_frozen_importlib", "_frozen_importlib_external", "zipimport", "tokenize",
     "linecache", "pkgutil", "pkg_resources",
 )  # fmt: skip
+_WORKERS = ("hexdag_lab", "distributed")  #: packages whose background threads read nothing for a node
 
 
 class Accesses:
@@ -36,13 +40,19 @@ class Accesses:
         read: The paths and patterns that it has read, each with the signature of a file before the first read.
         written: The paths that it has written, created, renamed or removed.
         scratch: The folders that it has created as temporary ones, or removed.
+        handed: The files and folders whose paths it has handed to other processes, as they were then.
+        uses_processes: Whether it has given work to other Python processes, as with joblib or `multiprocessing`.
+        own_process: Whether the process only runs nodes, so that no thread in it belongs to the user's program.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, *, own_process: bool) -> None:
         self.read: dict[tuple[str, StampKind], str] = {}
         self.written: set[str] = set()
         self.scratch: set[str] = set()
+        self.handed: dict[str, os.stat_result] = {}
+        self.uses_processes, self.own_process = False, own_process
         self._globbed: set[str] = set()
+        self._tried: set[str] = set()
 
     def __enter__(self) -> Self:
         _install()
@@ -108,8 +118,26 @@ class Accesses:
     def _scratch(self, _: FrameType, path: Any, *rest: Any) -> None:
         self.scratch.add(_absolute(path))
 
-    def _thread(self, _: FrameType, function: Any, *rest: Any) -> None:
-        _threads[function.__self__] = self
+    def _thread(self, _: FrameType, thread: threading.Thread) -> None:
+        _threads[thread] = self
+
+    def _program(self, _: FrameType, executable: Any, arguments: Any, folder: Any, environment: Any) -> None:
+        self._hand(os.path.join(folder or "", os.fsdecode(argument)) for argument in arguments)
+
+    def _process(self, _: FrameType, process: Any) -> None:
+        self.uses_processes = True
+        self._hand((*process._args, *process._kwargs.values()))
+
+    def _send(self, _: FrameType, connection: Any, data: bytes | memoryview) -> None:
+        self.uses_processes = True
+        self._hand(paths_in(data))
+
+    def _hand(self, values: Iterable[Any]) -> None:
+        for text in {os.fsdecode(value) for value in values if isinstance(value, str | os.PathLike)} - self._tried:
+            if len(self._tried) < MOST_IN_TREE:
+                self._tried.add(text)
+                if found := status(text):
+                    self.handed.setdefault(_absolute(text), found)
 
 
 _HANDLERS: dict[str, Callable[..., None]] = {
@@ -126,8 +154,7 @@ _HANDLERS: dict[str, Callable[..., None]] = {
     "os.rename": Accesses._rename,
     "shutil.rmtree": Accesses._scratch,
     "tempfile.mkdtemp": Accesses._scratch,
-    "_thread.start_new_thread": Accesses._thread,
-    "_thread.start_joinable_thread": Accesses._thread,
+    "subprocess.Popen": Accesses._program,
 }
 _current: ContextVar[Accesses | None] = ContextVar("accesses", default=None)
 _active: set[Accesses] = set()
@@ -136,24 +163,49 @@ _threads: WeakKeyDictionary[threading.Thread, Accesses] = WeakKeyDictionary()  #
 
 @cache
 def _install() -> None:
+    from multiprocessing.connection import Connection
+    from multiprocessing.process import BaseProcess
+
     sys.addaudithook(_hook)
+    _wrap(threading.Thread, "start", Accesses._thread)  # Python 3.11 has no event for it
+    _wrap(BaseProcess, "start", Accesses._process)
+    _wrap(Connection, "_send_bytes", Accesses._send)  # all process pools send their tasks with it, also joblib's
 
 
 def _hook(event: str, arguments: tuple[Any, ...]) -> None:
     if event in _HANDLERS and _active:
-        with suppress(Exception):  # an error would fail the node's call; a descriptor in place of a path raises one
-            if (accesses := _of_this_thread()) is not None:
-                caller = sys._getframe(1)
-                if _module_of(caller) not in _LOADERS:
-                    _HANDLERS[event](accesses, caller, *arguments)
+        _observe(_HANDLERS[event], arguments)
 
 
-def _of_this_thread() -> Accesses | None:
-    found = _current.get() or _threads.get(threading.current_thread())
-    if found is None or found in _active:
-        return found
-    # A thread pool outlives the attempt that has started it, and then works for later ones.
-    return next(iter(_active)) if len(_active) == 1 and _current.get() is None else None
+def _wrap(cls: type, name: str, handler: Callable[..., None]) -> None:
+    method = getattr(cls, name)
+
+    @wraps(method)
+    def observed(*arguments: Any, **named: Any) -> Any:
+        if _active:
+            _observe(handler, arguments)
+        return method(*arguments, **named)
+
+    setattr(cls, name, observed)
+
+
+def _observe(handler: Callable[..., None], arguments: tuple[Any, ...]) -> None:
+    with suppress(Exception):  # an error would fail the node's call; a descriptor in place of a path raises one
+        caller = sys._getframe(2)
+        if _module_of(caller) not in _LOADERS:
+            for accesses in _of_this_thread(caller):
+                handler(accesses, caller, *arguments)
+
+
+def _of_this_thread(caller: FrameType) -> list[Accesses]:
+    """The attempts that this thread may be working for."""
+    if (found := _current.get()) is not None:
+        return [found] if found in _active else []
+    if (starter := _threads.get(threading.current_thread())) in _active:
+        return [starter]
+    # A thread pool outlives the attempt or the import that has started it, and then works for later attempts.
+    running = [accesses for accesses in tuple(_active) if starter or accesses.own_process]
+    return [] if running and any(_module_of(frame) in _WORKERS for frame, _ in walk_stack(caller)) else running
 
 
 def _module_of(frame: FrameType) -> str:

@@ -28,6 +28,7 @@ _NATIVE = re.compile(
     re.IGNORECASE | re.MULTILINE,
 )
 _READS = re.compile("read|scan|load|open|file|dataset|parse|connect|stat$|getsize|getmtime", re.IGNORECASE | re.M)
+_OPENS = re.compile(r"^((read|scan|open)_.*|open|load|loadtxt|genfromtxt|fromfile|imread)$", re.MULTILINE)
 _TESTS = re.compile("^(l?exists|is_?file)$", re.MULTILINE)
 _WRITES = re.compile(
     r"^(write_(?!text|bytes)|sink_|save(?!fig|txt)|export|imwrite|to_(parquet|feather|hdf|netcdf|zarr|orc|file|sql))"
@@ -47,6 +48,7 @@ class Mentions(NamedTuple):
         sources: The files of its own code.
         native: It uses a library or a program whose reads cannot be observed.
         reads: It calls something that may read a file.
+        opens: It calls a function that is known to read files.
         tests: It tests whether a file exists.
         writes: It may write files in a way that cannot be observed.
     """
@@ -56,6 +58,7 @@ class Mentions(NamedTuple):
     sources: frozenset[str] = frozenset()
     native: bool = False
     reads: bool = False
+    opens: bool = False
     tests: bool = False
     writes: bool = False
 
@@ -104,7 +107,8 @@ class _Search:
             native, tests = bool(_NATIVE.search(names)), bool(_TESTS.search(names))
             sql = any(isinstance(text, str) and _CHANGES_ROWS.match(text) for text in self._direct)
             reads, writes = native or tests or bool(_READS.search(names)), sql or bool(_WRITES.search(names))
-            of = Mentions(sources=frozenset(self._sources), native=native, reads=reads, tests=tests, writes=writes)
+            opens, sources = bool(_OPENS.search(names)), frozenset(self._sources)
+            of = Mentions(sources=sources, native=native, reads=reads, opens=opens, tests=tests, writes=writes)
             if not reads:
                 return of
         # A dict of settings names the files of many nodes. Those that this one opens in Python are observed anyway.

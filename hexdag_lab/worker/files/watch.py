@@ -1,4 +1,4 @@
-"""`Watch`: finds the files that one attempt has read, from what was observed, mentioned and declared."""
+"""`Watch`: finds the files that one attempt has read, from what was observed, mentioned, handed on and declared."""
 
 from __future__ import annotations
 
@@ -9,13 +9,14 @@ import re
 import socket
 import time
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from itertools import islice
 from stat import S_ISDIR, S_ISREG
 from typing import Any
 
 from ...core.runs.attempt import Task
 from ...core.runs.files import NO_FILES, PATTERNS, Files, Site, Stamp, StampKind
+from ...core.runs.surroundings import RunNotice
 from .audit_hook import Accesses
 from .ignored import is_ignored
 from .mentions import Mentions, mentions_of
@@ -44,8 +45,9 @@ FileRead = tuple[str, StampKind]
 class Watch(Accesses):
     """Enter it around the call of a node, tell it the function with `expect`, and ask for `files` afterwards."""
 
-    def __init__(self, task: Task) -> None:
-        super().__init__()
+    def __init__(self, task: Task, warn: Callable[[RunNotice], None], *, own_process: bool) -> None:
+        super().__init__(own_process=own_process)
+        self._warn = warn
         self._task, self._folder, self._began = task, working_directory(), time.time_ns()
         self._mentions = _NO_MENTIONS
         self._named: dict[str, os.stat_result | None] = {}  # paths that may be read unobserved, before the call
@@ -66,7 +68,7 @@ class Watch(Accesses):
         site = self._task.site
         if site is None or self._failed:
             return None
-        if not self.read and not self._named:
+        if not (self.read or self._named or self.handed or self.uses_processes):
             return NO_FILES
         if socket.gethostname() != site.host:
             return None
@@ -77,7 +79,15 @@ class Watch(Accesses):
             return None
         if len(stamps) > 2 * MOST_STAMPS:  # thousands of patterns or databases, which are not grouped
             return None
+        if not stamps and self._reads_in_processes and not self._task.files:
+            text = f"the files that {self._task.node} reads in other processes are not watched; if it reads any, "
+            self._warn(RunNotice(f"files {self._task.label}", text + 'name them: @hx.node(files=["data/*.csv"])'))
+            return None
         return Files(stamps, self._folder, site.host, site.home) if stamps else NO_FILES
+
+    @property
+    def _reads_in_processes(self) -> bool:
+        return self.uses_processes and self._mentions.opens
 
     def _fail(self) -> None:
         self._failed = True
@@ -111,12 +121,15 @@ class Watch(Accesses):
         disk = Disk(site)
         observed = {read: before for read, before in self.read.copy().items() if self._counts(read, disk)}
         reads = self._observed(observed, disk)
-        unobserved = [*self._mentioned(disk, [path for path, _ in observed]), *self._declared(disk)]
-        for path, kind in unobserved:
+        elsewhere = [read for read in self._read_elsewhere(list(reads), disk) if self._counts(read, disk)]
+        known = [path for path, _ in (*observed, *elsewhere)]
+        declared = dict.fromkeys(self._declared(disk))
+        for path, kind in (*elsewhere, *self._mentioned(disk, known), *declared):
             if (path, "database") in observed or (path, kind) in observed or self.has_written(path):
                 continue
             changed = kind == "file" and self._has_changed(path)
-            if not changed or not self._may_have_written():
+            by_a_process = self.uses_processes and (path, kind) not in declared
+            if not changed or not (by_a_process or self._may_have_written()):
                 reads[path, kind] = changed
         unsteady = sorted(read for read, changed in reads.items() if changed)[:10]
         stamps = [Stamp(self._name(path, kind), UNSTEADY) for path, kind in unsteady]
@@ -145,6 +158,24 @@ class Watch(Accesses):
                 found[path, kind] = False
         return found
 
+    def _read_elsewhere(self, observed: list[FileRead], disk: Disk) -> Iterable[FileRead]:
+        """The files that other processes or native code may have read: those that were handed on, or listed."""
+        may_read = self._mentions.native or self._reads_in_processes
+        for path, found in self.handed.copy().items():
+            if S_ISREG(found.st_mode):
+                self._named.setdefault(path, found)
+                yield path, "file"
+            elif may_read and S_ISDIR(found.st_mode) and self._is_data(path, disk):
+                inside = self._expanded(path, "tree", disk)
+                yield from [] if any(self._is_new(path) for path, _ in inside) else inside
+        for top, kind in observed if may_read else ():
+            if (kind == "matches" and self._is_narrow(top)) or (kind == "listing" and self._is_data(top, disk)):
+                yield from ((path, "file") for path, _ in disk.members(top, kind) if os.path.isfile(path))
+
+    def _is_data(self, folder: str, disk: Disk) -> bool:
+        """Whether all files of a folder may count. The working directory also has the notebook and its outputs."""
+        return not is_below(self._folder, folder) and self._counts((folder, "tree"), disk)
+
     def _mentioned(self, disk: Disk, observed: list[str]) -> list[FileRead]:
         """The files that the call mentions, and the folders of which it mentions no file."""
         said = self._mentions
@@ -156,8 +187,10 @@ class Watch(Accesses):
             wanted = paths | {self._absolute_path(text) for text in said.texts if _FILE_NAME.fullmatch(text)}
             reads += [(path, "file") for path in wanted if named.get(path, True) is None and not status(path)]
         folders = {path for path, found in named.items() if found and S_ISDIR(found.st_mode)}
-        if said.native:
-            for pattern in map(self._pattern, filter(self._is_pattern, said.texts)):
+        if said.native or self._reads_in_processes:
+            patterns = filter(self._is_pattern, said.texts)
+            unseen = [text for text in patterns if not any(path.endswith(os.sep + text) for path in observed)]
+            for pattern in map(self._pattern, unseen):  # where a glob was seen, its folder is known
                 if self._counts((pattern, "trees"), disk) and "*" in pattern and self._is_narrow(pattern):
                     reads += self._expanded(pattern, "trees", disk) if disk.matches(pattern) else []
             beginnings = [text for text in said.texts if "/" in text.strip("/") and not os.path.splitext(text)[1]]
