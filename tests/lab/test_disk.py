@@ -414,7 +414,7 @@ def test_a_deleted_run_is_gone_and_the_store_says_who_did_it(lab: hx.Lab) -> Non
 
 def test_a_run_that_is_at_work_or_unknown_is_not_deleted(lab: hx.Lab, tmp_path: Path) -> None:
     run = lab.start(hx.Dag.of(hx.NodeSpec("busy", gated, params={"big": "x", "gate": str(tmp_path / "gate")})))
-    with pytest.raises(hx.Refused, match=r"is RUNNING: only a run that has ended.*run.cancel"):
+    with pytest.raises(hx.Refused, match=r"is RUNNING: only a run that rests.*run.cancel"):
         lab.delete(run.id)
     with pytest.raises(hx.Refused, match="there is no run 'nope'"):
         lab.delete("nope")

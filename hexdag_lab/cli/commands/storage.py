@@ -43,7 +43,7 @@ def add(commands: Commands) -> None:
         command.add_argument(
             "--keep", type=_versions, default=KEEP, metavar="N", help=f"the latest versions that stay; default: {KEEP}"
         )
-    delete = commands.add("delete", _delete, "remove a run that has ended, with its journal and results", "run")
+    delete = commands.add("delete", _delete, "remove a run that is not at work, with its journal and results", "run")
     for command in (prune, delete):
         command.add_argument("--by", default=None, help="the person who does it; default: your login name")
     for command in (export, into, compact, gc):

@@ -120,7 +120,7 @@ class Housekeeping:
                 if id_ != (run := parent_of(id_)):
                     text = f"study {id_} is still at work, so run {run} is not deleted"
                     return Refused(text, rule="running", fix=f"study.stop() first, or: hexdag-lab stop-study {run}")
-                text = f"run {run} is {status}: only a run that has ended can be deleted"
+                text = f"run {run} is {status}: only a run that rests can be deleted"
                 return Refused(text, rule="running", fix=f"lab.attach({run!r}), then run.wait() or run.cancel()")
         return None
 
