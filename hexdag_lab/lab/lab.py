@@ -60,6 +60,7 @@ from .inputs import check_start
 from .kernel import current_shell, in_kernel
 from .notebook.follower import following_notebook
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of, shell_here, stop_following
+from .notebook.live_inputs import LiveInputs
 from .notebook.own_run import own_run
 from .notifiers import Notifiers
 from .plumbing import public_names
@@ -273,12 +274,12 @@ class Lab:
         connection = self._connection
         id_ = checked_id(run_id or own_run(connection, shell_here()))
         given = start.get("inputs")
-        inputs = None if given is None else self._kept(given)
+        inputs = None if given is None else LiveInputs(given, connection.shipping.keep)
         if id_ in {row.id for row in self.runs()}:
             self.attach(id_)
         else:
             check_start(Dag.of(), {}, start.get("schedule", "ready"), ())  # no node takes the inputs yet
-            how: dict[str, Any] = {**start, "inputs": inputs or FrozenDict()}
+            how: dict[str, Any] = {**start, "inputs": inputs.kept if inputs else FrozenDict()}
             self._start(Dag.of(), run_id=id_, **how)
         LiveGraph(connection, id_, repeat=REPEAT_AT_ONCE, take_over=False, inputs=inputs).update()
         return self._watch_cells(Run(connection, id_))
@@ -347,7 +348,7 @@ class Lab:
         return connection.run(run_rows(connection.store, here))
 
     def delete(self, run_id: str, *, by: Agent | str | None = None) -> int:
-        """Remove a run that has ended, with its journal and its studies, and free its disk space.
+        """Remove a run that is not at work, with its journal and its studies, and free its disk space.
 
         Results that other runs use stay. The store records who deleted it, and when.
 

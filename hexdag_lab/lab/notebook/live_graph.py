@@ -18,13 +18,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from ...core.base import screens
 from ...core.base.errors import HexdagError, Refused
 from ...core.dag.changeset import Changeset
+from ...core.dag.code_text import is_text
 from ...core.dag.followers import FollowingRun, followers
 from ...core.dag.node import NodeSpec, part_of
 from ...core.dag.source.text_diff import FunctionText
 from ...core.machine.proposals.other_results import rerun_stale
 from ...core.machine.state import AS_IN, RunState
 from ...core.runs.inputs import readers
-from ...core.runs.value import Kept
 from ...core.votes.proposal import Proposal, ProposalState
 from ...runtime.publish.feed import Feed
 from ...runtime.publish.run_view import Read, RunView
@@ -40,6 +40,7 @@ from .borrowed import borrowed
 from .definitions import Defined, definitions_in
 from .follower import NotebookClaim, notebook_name
 from .graph_update import GraphUpdate, content, graph_update
+from .live_inputs import LiveInputs
 from .refresh import Refresh, refresh
 
 if TYPE_CHECKING:
@@ -72,6 +73,7 @@ class GraphSync(NamedTuple):
         rewritten: The nodes that an approved change has given other code or removed.
         seconds: The work that was not repeated because it is too much; 0 if there is none.
         dropped: The statements that wire a node and drop the outcome, such as `total.after(a)`.
+        proposed: The nodes that were proposed as text, and that the notebook lacks.
     """
 
     problem: str = ""
@@ -82,6 +84,7 @@ class GraphSync(NamedTuple):
     rewritten: tuple[str, ...] = ()
     seconds: float = 0.0
     dropped: tuple[str, ...] = ()
+    proposed: tuple[str, ...] = ()
 
 
 class LiveGraph(FollowingRun):
@@ -96,7 +99,7 @@ class LiveGraph(FollowingRun):
     """
 
     def __init__(
-        self, connection: Connection, run_id: str, *, repeat: float, take_over: bool, inputs: Mapping[str, Kept] | None
+        self, connection: Connection, run_id: str, *, repeat: float, take_over: bool, inputs: LiveInputs | None
     ) -> None:
         self._connection, self.run_id, self._repeat, self._inputs = connection, run_id, repeat, inputs
         self.shell = shell_here()
@@ -114,6 +117,7 @@ class LiveGraph(FollowingRun):
         old = live_graph_of(connection, run_id)
         self.defined: dict[str, Defined] = old.defined if old else {}
         self._ever: set[str] = old._ever if old else set()  # all nodes that this kernel has defined
+        self._earlier: set[str] = old._earlier if old else set(self.feed.state.dag)  # those from before this kernel
         if old is not None:
             old.stop()
         self._claim = NotebookClaim(connection, run_id, self.notebook, take_over=take_over)
@@ -172,6 +176,8 @@ class LiveGraph(FollowingRun):
             self._timer.cancel()
         with self._lock:
             self._definitions.cell_begins(info, deleted_cells(self.shell))
+            if self._inputs is not None:
+                self._inputs.cell_begins(str(info.raw_cell))
 
     def node_made(self, node: object, caller: FrameType) -> None:
         self._definitions.node_made(node, caller)
@@ -179,6 +185,8 @@ class LiveGraph(FollowingRun):
     def _cell_ended(self, result: ExecutionResult | None) -> None:
         with self._lock:
             self._definitions.cell_ended(ran=result is None or result.error_before_exec is None)
+            if self._inputs is not None:
+                self._inputs.cell_ended()
             self._scan()
             made, self._made = list(dict.fromkeys(self._made)), []
         self.on_cell(made)
@@ -282,7 +290,7 @@ class LiveGraph(FollowingRun):
         found = graph_update(
             state,
             [one.spec for one in self.defined.values()],
-            inputs=state.inputs if self._inputs is None else self._inputs,
+            inputs=state.inputs if self._inputs is None else self._inputs.update(self.shell.user_ns),
             merged=partial(merged, shipping=self._connection.shipping),
             renewed=others.renewed,
             agreed=self._agreed,
@@ -307,8 +315,8 @@ class LiveGraph(FollowingRun):
                 problem, held = why, {}
                 changed = (*found.change.touches, *readers(state.dag, state.inputs, found.change))
                 behind |= dict.fromkeys(changed, f"its cell is not in the graph: {why}")
-        dropped = self._definitions.dropped()
-        return GraphSync(problem, behind, found.waiting, self._undefined(), held, found.rewritten, seconds, dropped)
+        dropped, (undefined, proposed) = self._definitions.dropped(), self._lacking()
+        return GraphSync(problem, behind, found.waiting, undefined, held, found.rewritten, seconds, dropped, proposed)
 
     def _planned(self, found: GraphUpdate) -> Refresh:
         """Add to a change what becomes of the results."""
@@ -318,7 +326,9 @@ class LiveGraph(FollowingRun):
             with suppress(TimeoutError):  # an earlier result only comes back once it is stored
                 self.feed.wait(lambda state: not state.unstored, STORED_WITHIN)
         state = self.feed.state
-        inputs_changed = readers(state.dag, state.inputs, found.change).keys() & self.defined.keys()
+        in_place = self._inputs.changed if self._inputs else ()  # like a changed constant, this only marks results
+        inputs = readers(state.dag, state.inputs, found.change)
+        inputs_changed = {node for node, name in inputs.items() if node in self.defined and name not in in_place}
         return refresh(
             state,
             found.change,
@@ -365,19 +375,29 @@ class LiveGraph(FollowingRun):
     def _reason(self) -> str:
         return f"{AS_IN}{Path(self.notebook).name}"
 
-    def _undefined(self) -> tuple[str, ...]:
-        """Return the notebook's former nodes. One whose cell has not run yet counts only if the saved file lacks it."""
+    def _lacking(self) -> tuple[tuple[str, ...], tuple[str, ...]]:
+        """Return the notebook's former nodes, and the proposed ones that it lacks.
+
+        The cell of a node from before this kernel may be yet to run, so it counts only if the saved file lacks it."""
         state = self.feed.state
         lacking = {
             name: spec for name, spec in state.dag.nodes.items() if name not in self.defined and not part_of(spec)
         }
         saved = _saved_text(self.notebook) if lacking.keys() - self._ever else None
-        return tuple(
+        former = tuple(
             name
             for name, spec in sorted(lacking.items())
             if name in self._ever
             or (saved and spec.code.module == "__main__" and spec.code.name not in saved and history(state, name).given)
         )
+        proposed = tuple(
+            name
+            for name, spec in sorted(lacking.items())
+            if is_text(spec)
+            and name not in former
+            and (f"def {spec.code.name}(" not in saved if saved else name not in self._earlier)
+        )
+        return former, proposed
 
 
 def _still_counts(earlier: Proposal, change: Changeset) -> bool:

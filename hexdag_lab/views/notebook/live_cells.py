@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from IPython.display import display
 
 from ...core.base.safe_text import safe
-from ...core.dag.code_text import SOURCE, is_text, own_params
+from ...core.dag.code_text import SOURCE, own_params
 from ...core.dag.node import NodeSpec
 from ...core.dag.source.literals import literal
 from ...lab.kernel import in_kernel
@@ -53,7 +53,7 @@ class LiveCells:
         for name in sync.undefined:
             yield f"no cell defines {name}; it stays in the graph, and run.remove({name!r}) removes it"
         for name, spec in sorted(view.dag.nodes.items()):
-            if is_text(spec) and name not in defined and name not in sync.undefined:
+            if name in sync.proposed:
                 yield f"{name} is in the run, and no cell defines it. To keep it here, copy this:\n{_as_cell(spec)}"
         for text in sync.dropped:
             yield f"{text} changes nothing, because it returns a new node; keep that, as in wired = {text}"

@@ -4,6 +4,7 @@ restart and a second notebook, are in `tests/notebooks/test_live.py`."""
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.notebook import live_inputs
 
 LOAD = "@hx.node\ndef load():\n    return [3, 1, 2]"
 FIT = "@hx.node\ndef fit(load):\n    return sum(load)"
@@ -193,6 +194,46 @@ def test_changed_inputs_replace_those_of_the_last_session_and_can_be_undone(note
     assert notebook.attempts() == {"report": 2}
     notebook.live("inputs={'year': 2026}")
     assert notebook.get("run.wait(20)") == {"report": "report of 2026"}
+
+
+def test_an_input_that_is_changed_in_place_marks_results_like_a_constant(notebook):
+    notebook.cell("given = {'numbers': [1]}\nnumbers = given['numbers']"), notebook.live("inputs=given")
+    notebook.cells("@hx.node\ndef total(numbers):\n    return sum(numbers)", "run.wait(20)")
+    assert "outdated: total" in notebook.cell("numbers.append(2)")
+    value, warned = notebook.read("run.wait(20)")
+    assert (value, "numbers" in warned, notebook.attempts()) == ({"total": 1}, True, {"total": 1})
+    assert notebook.get("total.result(20)") == 3
+    notebook.cell("numbers.pop()")
+    assert (notebook.get("run.wait(20)"), notebook.attempts()) == ({"total": 1}, {"total": 2})
+    notebook.cell("given['numbers'] = [5]")
+    assert notebook.get("total.result(20)") == 5
+    assert "the input numbers has changed: cannot store" in notebook.cell("given['numbers'].append(x for x in ())")
+
+
+def test_a_large_input_is_only_compared_after_a_cell_that_names_it(notebook, monkeypatch):
+    monkeypatch.setattr(live_inputs, "LARGE", 0)
+    notebook.cell("rows = [1]\ndef grow():\n    rows.append(1)"), notebook.live("inputs={'data': rows}")
+    notebook.cells("@hx.node\ndef total(data):\n    return sum(data)", "run.wait(20)")
+    hashed, digest = [], live_inputs._digest
+    monkeypatch.setattr(live_inputs, "_digest", lambda value: hashed.append(value) or digest(value))
+    notebook.cells("1 + 1", "total.result(20)")
+    assert hashed == []
+    for count, cell in enumerate(["rows.append(1)", "grow()", "run.wait(20); rows += [1]"], 2):
+        notebook.cell(cell)
+        assert notebook.get("total.result(20)") == count
+
+
+@pytest.mark.parametrize("saved", ["all", "load", "unknown"])
+def test_run_all_offers_to_copy_a_proposed_node_only_if_the_saved_notebook_lacks_it(notebook, tmp_path, saved):
+    text = "def most(load):\n    return max(load)"
+    notebook.live(), notebook.cells(LOAD, "run.wait(20)")
+    said = notebook.cells(f"run.rewrite('most', {text!r}).wait(20)", "run.wait(20)")
+    assert said.count("most is in the run, and no cell defines it. To keep it here, copy this") == 1
+    notebook.close(), notebook.restart()
+    if saved != "unknown":
+        (tmp_path / "work.ipynb").write_text(LOAD + text * (saved == "all"))
+    said = notebook.live() + notebook.cells(LOAD, "load.result(20);", f"@hx.node\n{text}", "run.wait(20);")
+    assert said.count("no cell defines") == (saved == "load")
 
 
 def test_only_a_person_changes_the_inputs_of_a_run(notebook):

@@ -1,0 +1,81 @@
+"""`LiveInputs`: the inputs of `lab.live`, which cells can change in place, as they can change constants."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from types import FunctionType
+from typing import Any
+
+from ...core.base.canon import digest
+from ...core.base.encoding import composed
+from ...core.base.errors import SchemaError
+from ...core.base.frozen import FrozenDict
+from ...core.dag.code.full_digest import FullDigest
+from ...core.dag.code.reading import Reading
+from ...core.dag.code.source_text import codes_in
+from ...core.runs.value import Kept
+
+LARGE = 2**20  #: bytes; a larger input is only compared after a cell that names it, so that syncs stay fast
+
+
+class LiveInputs:
+    """The notebook's own objects, and their stored values.
+
+    Attributes:
+        kept: The stored values as of the last `update`, by name.
+        changed: The inputs that were changed in place.
+    """
+
+    def __init__(self, given: Mapping[str, Any], keep: Callable[[Any], Kept]) -> None:
+        self._given, self._keep = given, keep
+        self.kept = FrozenDict({composed(name): keep(value) for name, value in given.items()})
+        self.changed: set[str] = set()
+        self._seen = {composed(name): (value, _digest(value)) for name, value in given.items()}
+        self._running, self._words = set[str](), set[str]()  # of the running cell; of all cells since the last update
+
+    def cell_begins(self, text: str) -> None:
+        """Note the names that a cell uses."""
+        self._running = set(re.findall(r"\w+", text))
+        self._words |= self._running
+
+    def cell_ended(self) -> None:
+        """Note that no cell runs."""
+        self._running = set()
+
+    def update(self, namespace: dict[str, Any]) -> FrozenDict[Kept]:
+        """Store the inputs that have changed, and return all. Raises `SchemaError` if one cannot be stored."""
+        named, kept, seen = set(map(id, _named(self._words, namespace))), dict[str, Kept](), {}
+        for given, value in list(self._given.items()):
+            name = composed(given)
+            old, before = self._seen.get(name, (None, b""))
+            is_same = bool(before) and old is value and self.kept[name].size > LARGE and id(value) not in named
+            seen[name] = value, before if is_same else _digest(value)
+            kept[name] = self.kept[name] if seen[name][1] == before else self._stored(name, value)
+        self.changed |= {name for name in {*kept, *self.kept} if kept.get(name) != self.kept.get(name)}
+        self.kept, self._seen, self._words = FrozenDict(kept), seen, set(self._running)
+        return self.kept
+
+    def _stored(self, name: str, value: Any) -> Kept:
+        try:
+            return self._keep(value)
+        except SchemaError as error:
+            raise SchemaError(f"the input {name} has changed: {error}") from error
+
+
+def _digest(value: Any) -> bytes:
+    """The digest that a constant would have. Pickles of an unchanged value can differ."""
+    walk = FullDigest(value, Reading())
+    return digest(walk.refer(value), *walk.described())
+
+
+def _named(words: Iterable[str], namespace: dict[str, Any]) -> Iterator[Any]:
+    """Yield the values of variables, the values in small dicts, and those that the notebook's functions use."""
+    left, done = set(words), set[str]()
+    while left:
+        done.add(word := left.pop())
+        yield (value := namespace.get(word))
+        if type(value) is dict and len(value) <= 1000:
+            yield from list(value.values())
+        elif type(value) is FunctionType and value.__globals__ is namespace:
+            left |= {name for code in codes_in(value.__code__) for name in code.co_names} - done
