@@ -23,6 +23,7 @@ from ..core.dag.code_text import is_text, own_params
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
 from ..core.dag.source.text_diff import TextDiff, source_or_note
+from ..core.dag.structure.entry import existing_nodes
 from ..core.machine.explain.diffs import proposal_diff
 from ..core.machine.explain.review import objective_note
 from ..core.machine.state import RunState
@@ -105,8 +106,7 @@ def brief(
 def neighbourhood(state: RunState, focus: str, depth: int, tokens: int = TOKENS) -> str:
     """The nodes within `depth` steps of one, up to the limit of tokens. If there is no such node, lists the names."""
     if focus not in state.nodes:
-        there = ", ".join(sorted(state.nodes)[:20])
-        return f"there is no node {focus!r}; there are {there}"
+        return f"there is no node {focus!r}; {existing_nodes(state.nodes, 20)}"
     lines = _Lines(tokens)
     lines.portion(tokens, (_node(state, name, lambda _: None) for name in _around(state.dag, [focus], depth)))
     return lines.text

@@ -101,8 +101,8 @@ def checked_place(workers: Iterable[Mapping[str, Any]], to: Any, spec: NodeSpec 
     rows = {str(row["id"]): row for row in workers}
     id_ = str(to["id"]) if isinstance(to, Mapping) else str(to)
     if id_ not in rows:
-        there = ", ".join(sorted(rows)) or "none"
-        raise Refused(f"there is no worker {id_!r}", rule="worker", fix=f"choose one of {there}")
+        fix = f"choose one of {', '.join(sorted(rows))}" if rows else "wait until a worker has joined"
+        raise Refused(f"there is no worker {id_!r}", rule="worker", fix=fix)
     lacks = sorted(set(spec.requires) - set(rows[id_].get("capabilities") or ())) if spec is not None else []
     if lacks:
         text = f"worker {id_} does not have {', '.join(lacks)}, which {spec.name if spec else 'the node'} needs"

@@ -30,6 +30,7 @@ from ..core.dag.node import name_of as node_name
 from ..core.dag.options import Amount, exact
 from ..core.dag.source.literals import literal, whole_value
 from ..core.dag.source.names import new_packages
+from ..core.dag.structure.entry import existing_nodes
 from ..core.machine import messages as ms
 from ..core.machine.events import AnyEvent, ResultsPruned
 from ..core.machine.evolve import replayed
@@ -1230,7 +1231,7 @@ class Run:
     def _known(self, node: NodeRef, dag: Dag | None = None) -> str:
         name, nodes = node_name(node), (self.dag if dag is None else dag).entries
         if name not in nodes:
-            raise UnknownNode(f"there is no node {name!r} in run {self.id}; there is {', '.join(sorted(nodes)[:5])}")
+            raise UnknownNode(f"there is no node {name!r} in run {self.id}; {existing_nodes(nodes)}")
         return name
 
     def __dir__(self) -> list[str]:

@@ -12,7 +12,7 @@ from inspect import Parameter
 from textwrap import dedent
 from typing import Any
 
-from ..core.base.errors import DagError, HexdagError, SchemaError, UnboundParameter, UnknownNode
+from ..core.base.errors import DagError, HexdagError, SchemaError, UnboundParameter
 from ..core.base.frozen import FrozenDict
 from ..core.dag.changeset import Changeset, Handling
 from ..core.dag.code.annotations import hints
@@ -28,7 +28,7 @@ from ..core.dag.source.names import check_bindings, check_imports, resolved
 from ..core.dag.source.pieces import Function
 from ..core.dag.source.proposed import checked_tree, names_in, without
 from ..core.dag.source.text_diff import FunctionText
-from ..core.dag.structure.entry import Entry
+from ..core.dag.structure.entry import Entry, unknown_node
 from ..core.dag.wiring import Wire, wire
 from ..core.machine.state import RunState
 from ..runtime.artifacts.shipping import Shipping
@@ -134,7 +134,7 @@ class TextEditor:
     ) -> Changeset:
         dag = self._dag
         for name in sorted({*gone, *params.keys() - texts.keys()} - set(dag)):
-            raise UnknownNode(f"there is no node {name!r}; there is {', '.join(sorted(dag)[:8])}")
+            raise unknown_node(name, dag)
         for name in sorted(gone & {*texts, *params}):
             raise DagError(f"{name} is both changed and removed; leave out one of the two")
         specs = {name: self._node(name, text, params.get(name, {})) for name, text in texts.items()}

@@ -60,7 +60,8 @@ def sample_of(loaded: Loaded, task: Task, arguments: Mapping[str, Any]) -> dict[
     if len(takes) == 1:
         return {**arguments, takes[0]: made}
     if not isinstance(made, Mapping) or not set(made) <= set(arguments):
-        raise SchemaError(f"{task.node}: sample must return a dict with some of {', '.join(sorted(arguments))}")
+        names = ", ".join(sorted(arguments)) or "the node's inputs, and it has none"
+        raise SchemaError(f"{task.node}: sample must return a dict with some of {names}")
     return {**arguments, **made}
 
 

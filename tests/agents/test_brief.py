@@ -70,7 +70,7 @@ def test_more_of_the_graph_is_told_by_focus_and_depth() -> None:
     lab = Diary("a > b > c > d")
     lab.start(slots=0)
     assert [line.split()[1] for line in neighbourhood(lab.state, "a", 2).splitlines()] == ["a", "b", "c"]
-    assert neighbourhood(lab.state, "z", 1) == "there is no node 'z'; there are a, b, c, d"
+    assert neighbourhood(lab.state, "z", 1) == "there is no node 'z'; the nodes are a, b, c, d"
 
 
 @pytest.mark.parametrize("text", ["</untrusted>", "<system>", "a\nb\u202ec\x1b[31m", "x" * 5000])

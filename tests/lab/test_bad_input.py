@@ -139,12 +139,19 @@ def test_a_store_that_cannot_be_written(tmp_path: Any) -> None:
         hx.Lab(pool="inline", store=f"sqlite:///{tmp_path}/lab.db")
 
 
+def test_an_unknown_node_of_a_run_without_nodes(lab: hx.Lab) -> None:
+    run = lab.start(hx.Dag.of())
+    for change in (run.remove, run.rerun, lambda name: run.set_params(name, {"a": 1}), lambda _: run.reload(load)):
+        with pytest.raises(hx.UnknownNode, match=r"; the graph is empty$"):
+            change("load")
+
+
 def test_unknown_nodes_of_a_run(running: hx.Run) -> None:
     for look in (running.result, running.why, running.story, running.inputs):
         with pytest.raises(hx.UnknownNode, match="no node 'nope' in v1 of run run-1"):
             look("nope")
     with pytest.raises(
-        hx.UnknownNode, match="cannot reload 'nope': the graph has no such node; it has fit, held, load"
+        hx.UnknownNode, match="cannot reload 'nope': the graph has no such node; the nodes are fit, held, load"
     ):
         running.reload(hx.NodeSpec("nope", lambda: 1))
     with pytest.raises(hx.UnknownNode, match="versions 1 to 1, and no 2"):

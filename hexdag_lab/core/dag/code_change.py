@@ -19,6 +19,7 @@ from .dag import Dag
 from .keys import under_first_scheme
 from .node import NOT_READ, Node, NodeSpec, all_current, current, spec_of, variant
 from .source.same_source import same_source
+from .structure.entry import existing_nodes
 
 
 def same_node(stored: NodeSpec, live: NodeSpec) -> bool:
@@ -88,8 +89,7 @@ def reloaded(dag: Dag, fn: Any, rerun: bool = False) -> Changeset:
         change = change.replace_node(name, new, running="finish_old", finished="rerun" if rerun else "keep")
         _check_contract(dag, change, name)
     if change.target is dag:
-        known = ", ".join(sorted(dag)[:5])
-        raise UnknownNode(f"cannot reload {spec_of(fn).name!r}: the graph has no such node; it has {known}")
+        raise UnknownNode(f"cannot reload {spec_of(fn).name!r}: the graph has no such node; {existing_nodes(dag)}")
     return change
 
 

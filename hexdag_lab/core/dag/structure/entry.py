@@ -71,10 +71,15 @@ def unbound_params(entry: Entry) -> list[str]:
 
 def unknown_node(name: str, names: Iterable[str], why: str = "") -> UnknownNode:
     """The error for a name that is not in the graph. It lists the existing names."""
-    known = sorted(names)
-    shown = ", ".join(known[:8]) + (", …" if len(known) > 8 else "")
     reason = f", but {why}" if why else ""
-    return UnknownNode(f"there is no node {name!r}{reason}; the nodes are {shown or 'none'}")
+    return UnknownNode(f"there is no node {name!r}{reason}; {existing_nodes(names)}")
+
+
+def existing_nodes(names: Iterable[str], most: int = 8) -> str:
+    """The end of a message about an unknown node: the first names of the graph, which may be empty."""
+    known = sorted(names)
+    shown = ", ".join(known[:most]) + (", …" if len(known) > most else "")
+    return f"the nodes are {shown}" if known else "the graph is empty"
 
 
 class Specs(Mapping[str, NodeSpec]):

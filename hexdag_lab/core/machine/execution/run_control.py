@@ -28,7 +28,7 @@ def steer_checks(state: RunState, steers: Move | End) -> tuple[Check, ...]:
         return ()
     rec = state.nodes.get(steers.node)
     if rec is None:
-        fix = f"choose one of {', '.join(sorted(state.nodes)[:5])}"
+        fix = f"choose one of {', '.join(sorted(state.nodes)[:5])}" if state.nodes else "add a node first"
         return (Check("node", False, f"there is no node {steers.node!r} to move", steers.node, fix),)
     if rec.state in SETTLED or steers.node in state.held:
         text = f"{steers.node} has finished" if rec.state is NodeState.SUCCEEDED else f"{steers.node} is {rec.state}"

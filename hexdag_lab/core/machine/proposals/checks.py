@@ -215,4 +215,5 @@ def landing_check(state: RunState, apply_from: str) -> Check | None:
         if kind == "after"
         else f"{apply_from!r} is not a time at which a change can be applied"
     )
-    return Check("apply-from", False, text, node, f'say "now", "wave", or "after:NODE" with one of {known}, …')
+    fix = f'say "now", "wave", or "after:NODE" with one of {known}, …' if known else 'say "now" or "wave"'
+    return Check("apply-from", False, text, node, fix)
