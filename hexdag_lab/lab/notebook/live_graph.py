@@ -41,6 +41,7 @@ from .definitions import Defined, definitions_in
 from .follower import NotebookClaim, notebook_name
 from .graph_update import GraphUpdate, content, graph_update
 from .live_inputs import LiveInputs
+from .loaded_modules import modules_in
 from .refresh import Refresh, refresh
 
 if TYPE_CHECKING:
@@ -93,6 +94,7 @@ class LiveGraph(FollowingRun):
     Attributes:
         sync: What the latest update has found.
         defined: The notebook's nodes when they were last looked for.
+        modules: The user's modules that the notebook has imported.
         on_sync: Called after each update.
         on_stop: Called when the run stops following.
         on_cell: Called after each cell, with the nodes that the cell has made.
@@ -111,6 +113,8 @@ class LiveGraph(FollowingRun):
         self._lock, self._updating = threading.RLock(), 0  # the thread that updates the graph, which also asks the run
         self._timer: threading.Timer | None = None
         self._definitions = definitions_in(self.shell)
+        self.modules = modules_in(self.shell)
+        self.modules.look()
         self._wanted, self._retried, self._made = set[str](), set[str](), list[str]()
         self._asked: tuple[str, frozenset[str]] | None = None  # an open proposal, and the nodes that it refreshes
         self._agreed: dict[str, NodeSpec] = {}
@@ -175,6 +179,7 @@ class LiveGraph(FollowingRun):
         if self._timer is not None:
             self._timer.cancel()
         with self._lock:
+            self.modules.look()
             self._definitions.cell_begins(info, deleted_cells(self.shell))
             if self._inputs is not None:
                 self._inputs.cell_begins(str(info.raw_cell))
@@ -199,6 +204,7 @@ class LiveGraph(FollowingRun):
 
     def _scan(self) -> None:
         """Look for the notebook's nodes, and note those whose cells have run."""
+        self.modules.look()
         found = {name: one for name, one in self._definitions.scan().items() if not one.by_hand or name in self._given}
         made = [name for name, one in found.items() if not one.is_from(self.defined.get(name))]
         self._made += [name for name in made if not found[name].has_cell_of(self.defined.get(name))]

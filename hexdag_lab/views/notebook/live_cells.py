@@ -47,6 +47,7 @@ class LiveCells:
         sync, defined = self._graph.sync, self._graph.defined
         if sync.problem:
             yield sync.problem
+        yield from self._graph.modules.remarks()
         for name, param in sync.waiting.items():
             if not self._is_template(name):
                 yield f"{name} waits: nothing fills its parameter {param!r}"
