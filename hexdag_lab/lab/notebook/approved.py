@@ -161,9 +161,14 @@ def with_current_names(spec: NodeSpec, namespace: dict[str, Any], shipping: Ship
 
 def edited_since(reached: tuple[tuple[str, str], ...], namespace: dict[str, Any]) -> tuple[str, ...]:
     """Return those of the helpers and constants that some code has reached which differ in the notebook now."""
-    names = sorted({name.partition(".")[0] for name, _ in reached} & namespace.keys())
-    now = dict(code_of(_scope(names, namespace)).reached) if names else {}
+    now = reached_now(dict(reached), namespace)
     return tuple(name for name, digest in reached if now.get(name, digest) != digest)
+
+
+def reached_now(names: Iterable[str], namespace: dict[str, Any]) -> dict[str, str]:
+    """Return the short digests of some of the notebook's names, and of all that these reach."""
+    roots = sorted({name.partition(".")[0] for name in names} & namespace.keys())
+    return dict(code_of(_scope(roots, namespace)).reached) if roots else {}
 
 
 def _scope(names: Iterable[str], namespace: dict[str, Any]) -> Callable[[], Any]:

@@ -17,7 +17,7 @@ from ...core.dag.code_text import is_text
 from ...core.dag.node import CALLBACKS, MODELS, NodeSpec
 from ...core.machine.state import RunState
 from ...runtime.artifacts.shipping import Shipping
-from .approved import edited_for, edited_since, with_current_names
+from .approved import edited_for, edited_since, reached_now, with_current_names
 
 
 class BorrowedCode(NamedTuple):
@@ -43,6 +43,7 @@ def borrowed(
         return (fn, code_of(fn)) if isinstance(fn, FunctionType) else None
 
     edited = cache(partial(edited_since, namespace=namespace))
+    current = cache(partial(reached_now, namespace=namespace))
     found = BorrowedCode({}, {})
     for name, spec in state.dag.nodes.items():
         code = spec.code
@@ -51,13 +52,20 @@ def borrowed(
         if name in cells or code.module != "__main__" or not code.own or spec.version is not None:
             continue
         fn, now = function(code.name) or (None, code)
-        names = edited(code.reached) if fn is None else changed_names(code, now)
-        if (now.digest == code.digest and not names) or _added_by(state, name) == owner:
+        shipped = {} if code.known else _shipped_with(state, name, state.version)
+        if shipped and (fn is None or code.name in shipped):
+            used = current(tuple(dict(code.reached)) if fn is None else (code.name,))
+            names = tuple(key for key, digest in used.items() if shipped.get(key, digest) != digest)
+            differs, same_function = bool(names), fn is None or code.name not in names
+        else:
+            names = edited(code.reached) if fn is None else changed_names(code, now)
+            differs, same_function = now.digest != code.digest or bool(names), now.own == code.own
+        if not differs or _added_by(state, name) == owner:
             continue
-        if fn is not None and now.own == code.own and not any(getattr(spec, key) for key in (*CALLBACKS, *MODELS)):
+        if fn is not None and same_function and not any(getattr(spec, key) for key in (*CALLBACKS, *MODELS)):
             found.renewed[name] = spec.but(fn=fn)
         else:
-            what = ", ".join(names if now.own == code.own else [code.name])
+            what = ", ".join(names if same_function else [code.name])
             fix = "define it in a cell, or rewrite it" if fn is None else f"run.reload({code.name}) updates it"
             found.behind[name] = f"{what} changed since it was added; {fix}"
     return found
@@ -65,3 +73,20 @@ def borrowed(
 
 def _added_by(state: RunState, name: str) -> str:
     return next(version.by for version in state.versions if name in version.dag)
+
+
+def _shipped_with(state: RunState, name: str, version: int) -> dict[str, str]:
+    """Return the short digests of what the node reached that has proposed a node's code; empty if no node did.
+
+    A worker has no source of the cells, so its own digests cannot be compared with those of the notebook."""
+    earlier = [one for one in state.versions if one.number <= version and name in one.dag]
+    code = earlier[-1].dag.nodes[name].code
+    proposal = state.proposals.get(next(one for one in earlier if one.dag.nodes[name].code == code).proposal or "")
+    if proposal is None:
+        return {}
+    base = next((one.dag.nodes for one in state.versions if one.number == proposal.base), {})
+    proposer = max((node for node in base if f"/{node}-" in proposal.id), key=len, default=None)
+    if proposer is None:
+        return {}
+    code = base[proposer].code
+    return ({} if code.known else _shipped_with(state, proposer, proposal.base)) or dict(code.reached)

@@ -114,3 +114,27 @@ def test_a_node_that_was_added_as_text_is_offered_as_a_cell(book):
     before = book.attempts()
     book.cell(cell)
     assert (book.get("extra.result(20)"), book.attempts()) == (4, before)
+
+
+PLAN = """@hx.node
+def plan():
+    ctx = hx.context()
+    more = ctx.dag.add_node(hx.NodeSpec("large", fit)).add_node(hx.NodeSpec("small", lambda: double(1)))
+    return ctx.propose(more).id"""
+
+
+@pytest.mark.slow
+@pytest.mark.dask
+def test_what_a_node_proposes_on_a_worker_is_outdated_only_after_an_edit(notebook):
+    notebook.cell("lab = hx.Lab(store='memory://', workers=1, owner='dana')\nrun = lab.live('r')")
+    notebook.cells(DOUBLE, "def fit():\n    return double(10)", PLAN, "id_ = plan.result(60)")
+    approve(notebook, "run.proposal(id_)")
+    assert notebook.get("run.wait(60)") == {"plan": "r/plan-1", "large": 20, "small": 2}
+    notebook.cell("def fit():\n    return double(50)")
+    assert "fit changed since it was added" in notebook.read("run.result('large')")[1]
+    assert notebook.get("run.result('small')") == 2
+    notebook.cell("def fit():\n    return double(10)")
+    assert notebook.get("run.result('large')") == 20
+    notebook.cell(DOUBLE.replace("2", "3"))
+    assert "double changed since it was added" in notebook.read("run.result('small')")[1]
+    assert notebook.get("run.result('large')") == 30
