@@ -82,6 +82,7 @@ class Endpoint:
         if self.key is not None and not _VARIABLE.fullmatch(self.key):
             raise SchemaError("key must be the name of an environment variable, not the key; key='OPENAI_API_KEY'")
         if self.url is not None:
+            object.__setattr__(self, "url", str(self.url))  # it may be a URL object, or a path by mistake
             parts = urlsplit(self.url)
             if parts.scheme not in ("http", "https") or not parts.hostname:
                 raise SchemaError("url must be that of an OpenAI-compatible server, as 'http://127.0.0.1:8080/v1'")

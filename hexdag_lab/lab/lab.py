@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from contextlib import nullcontext, suppress
 from functools import partial, wraps
+from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Self, TypeAlias, TypedDict, TypeVar, Unpack
 from weakref import WeakValueDictionary
@@ -43,6 +44,7 @@ from ..runtime.leader.store_retry import Asked
 from ..runtime.pools import checked_regions
 from ..runtime.process_ids import check_system
 from ..runtime.publish.feed import Feed
+from ..runtime.stores import checked_store
 from . import runs
 from .agent_bench import bench_of
 from .agents.invitation import Invitation, command_of, invite, seat_guests
@@ -105,7 +107,8 @@ class Lab:
     Args:
         pool: "dask" for a cluster of the lab's own, "inline" for threads of this process, a scheduler address, or a
             `distributed.Client`.
-        store: "sqlite:///path", "memory://", "redis://host", "etcd://host,host,host", "consul://host", or a store.
+        store: "sqlite:///path", "memory://", "redis://host", "etcd://host,host,host", "consul://host", the `Path`
+            of a SQLite file, or a store.
         blobs: An fsspec URL for large results. Defaults to the place that the store names, or a folder beside it.
             Naming another place moves the lab's blobs there.
         policy: Whose votes decide in the runs that this lab starts. Defaults to "solo".
@@ -140,9 +143,9 @@ class Lab:
     def __init__(
         self,
         pool: PoolLike = "dask",
-        store: str | Store = DEFAULT_STORE,
+        store: str | PathLike[str] | Store = DEFAULT_STORE,
         *,
-        blobs: str | Path | Blobs | None = None,
+        blobs: str | PathLike[str] | Blobs | None = None,
         policy: Policy | Preset | None = None,
         catalog: Catalog | None = None,
         workers: int | None = None,
@@ -158,6 +161,7 @@ class Lab:
         capabilities: Iterable[str] = (),
     ) -> None:
         check_system()
+        store = checked_store(store)
         offers = tuple(sorted([capabilities] if isinstance(capabilities, str) else capabilities))
         how: dict[str, Any] = {"region": region, "grouping": grouping, "capabilities": offers}
         given: dict[str, Any] = {"pool": pool, "blobs": blobs, "workers": workers, "threads": threads}
@@ -203,7 +207,7 @@ class Lab:
 
     def __new__(cls, pool: object = "dask", store: object = DEFAULT_STORE, **_: object) -> Self:
         with registry.LOCK:
-            live = registry.live(key_of(store))
+            live = registry.live(key_of(checked_store(store)))
             if isinstance(live, cls) and live._connection.client.broken is None:
                 return live
             if isinstance(live, Lab):
@@ -456,7 +460,7 @@ class Lab:
         role: RoleName = "executor",
         caps: Caps | None = None,
         rows: bool = False,
-        folder: str | Path = ".",
+        folder: str | PathLike[str] = ".",
     ) -> Invitation:
         """Invite a coding assistant, or an agent of JupyterLab's chat.
 

@@ -10,6 +10,7 @@ from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from fractions import Fraction
+from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, Unpack
 
@@ -1069,7 +1070,7 @@ class Run:
             raise refused((a, b))
         return nodes_compared(self.view, self.node(a).name, self.node(b).name)
 
-    def report(self, path: str | Path) -> Path:
+    def report(self, path: str | PathLike[str]) -> Path:
         """Write the whole run into one HTML file, with a slider over time. The file needs no server.
 
         Args:
@@ -1086,7 +1087,7 @@ class Run:
         file.write_text(screens.show(self, "report"), "utf-8")
         return file
 
-    def pull(self, path: str | Path, *, check: bool = False) -> str:
+    def pull(self, path: str | PathLike[str], *, check: bool = False) -> str:
         """Write the run's changes into the file that defines its nodes. The file is read, and never run.
 
         Only the functions, helpers, constants, imports and `params=` concerned are changed. Your own edits stay. A

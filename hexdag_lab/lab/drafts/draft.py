@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from os import PathLike
 from pathlib import Path
 from threading import RLock
 from typing import Any, NamedTuple, TypeVar
@@ -410,13 +411,13 @@ class SharedDraft:
             raise Refused(text, rule="open-conflicts", fix=fix)
         return edits.proposed(replica, shown.dag, head)
 
-    def save(self, path: str | Path) -> None:
+    def save(self, path: str | PathLike[str]) -> None:
         """Write the draft and the code of its nodes into a file, to be merged elsewhere."""
         with suppress(SchemaError):  # the rows before a damaged one can be saved
             self._looked()
         written(self._replica, self._connection.shipping.blobs, Path(path))
 
-    def merge(self, path: str | Path) -> SharedDraft:
+    def merge(self, path: str | PathLike[str]) -> SharedDraft:
         """Merge a draft from a file that `save` wrote.
 
         Raises:

@@ -58,6 +58,7 @@ class Webhook:
             raise HexdagError("a webhook needs the package httpx; in a clone, run pip install '.[webhook]'")
         if not _VARIABLE.fullmatch(self.secret):
             raise SchemaError("secret is the name of an environment variable, not the secret: secret='HOOK_SECRET'")
+        object.__setattr__(self, "url", str(self.url))  # it may be a URL object, or a path by mistake
         try:
             parts = urlsplit(self.url)
             fits = parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0

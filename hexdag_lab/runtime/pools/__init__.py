@@ -6,6 +6,7 @@ import re
 import sys
 from collections.abc import Collection, Mapping
 from functools import partial
+from os import PathLike
 from typing import Any
 
 from ...core.base.urls import has_password, without_password
@@ -31,7 +32,7 @@ def pool_of(
 
         made = partial(pool_of, workers=workers, threads=threads, standby=standby, blobs=blobs, grouping=grouping)
         return Federation({name: made(one) for name, one in pool.items()}, region)
-    if isinstance(pool, str):
+    if isinstance(pool, str | PathLike):
         if pool == "inline":
             from .inline import InlinePool
 
@@ -45,9 +46,9 @@ def pool_of(
 
         if own is not None:
             return DaskPool(own, blobs, grouping)
-        if has_password(pool):
+        if isinstance(pool, str) and has_password(pool):
             raise ValueError(f"{without_password(pool)} is not a pool; for a store, write hx.Lab(store=…) or --store")
-        if "://" in pool:
+        if isinstance(pool, str) and "://" in pool:
             return DaskPool(pool, blobs, grouping)
         raise ValueError(f'pool is "dask", "inline", a scheduler address ("tcp://…") or a Dask Client, not {pool!r}')
     if hasattr(pool, "submit") and hasattr(pool, "withdraw"):

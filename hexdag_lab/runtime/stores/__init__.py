@@ -5,9 +5,12 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from importlib import import_module
+from pathlib import Path
+from typing import cast
 
 from ...core.base.errors import StoreUnavailable
 from ...core.base.urls import without_password
@@ -42,6 +45,20 @@ SERVERS = {
     "consul": ("consul", "ConsulStore"), "consuls": ("consul", "ConsulStore"),
 }  # fmt: skip
 """Scheme of a server -> its module and class. The module's name is also that of the extra that installs its client."""
+
+
+def checked_store(store: object) -> str | Store:
+    """The `store=` of a lab as a URL or a store. A path names a SQLite file. Raises `TypeError`, `ValueError`."""
+    if isinstance(store, os.PathLike):
+        path = Path(os.fsdecode(store))
+        if path.parts and path.parts[0].removesuffix(":") in {"sqlite", "memory", *SERVERS} - {path.parts[0]}:
+            raise ValueError("store= is a URL inside a path; pass the URL as a string")
+        if path.is_dir():
+            raise ValueError(f"store= names the folder {path}; name a file in it, such as {path / 'lab.db'}")
+        return f"sqlite:///{path}"
+    if not isinstance(store, str) and not hasattr(store, "commit"):
+        raise TypeError(f"store= takes a URL, the path of a SQLite file or a store, not {type(store).__name__}")
+    return cast("str | Store", store)
 
 
 def store_of(url: str | Store) -> Store:

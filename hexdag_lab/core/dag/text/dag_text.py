@@ -215,9 +215,10 @@ def _indented_code(code: Code, pad: str) -> str:
     return _indented(code_to_data(code), pad)
 
 
-def _text(source: str | bytes) -> str:
+def _text(source: object) -> str:
     if not isinstance(source, str | bytes):
-        raise SchemaError(f"a graph is read from str or bytes, not from {type(source).__name__}")
+        fix = "; pass the file's text: path.read_text()" if hasattr(source, "__fspath__") else ""
+        raise SchemaError(f"a graph is read from str or bytes, not from {type(source).__name__}{fix}")
     check_file("the text of this graph", len(source))
     return text_of(source)
 
