@@ -40,11 +40,6 @@ class _WorkerShell(InteractiveShell):
     def init_virtualenv(self) -> None:
         """Leave `sys.path` alone."""
 
-    def init_ipython_dir(self, ipython_dir: str | None) -> None:
-        """Use a folder of its own, because a worker may have no home folder."""
-        self._folder = TemporaryDirectory(prefix="hexdag-ipython-", ignore_cleanup_errors=True)
-        self.ipython_dir = self._folder.name
-
     def enable_gui(self, gui: str | None = None) -> None:
         """Do nothing: a worker has no windows."""
 
@@ -65,7 +60,9 @@ def prepare() -> None:
 
 
 def _new_shell() -> Any:
-    shell: Any = _WorkerShell.instance(config=Config({"HistoryManager": {"enabled": False}}))
+    # A shell needs a folder only to start. A worker may have no home folder, and is killed without a clean-up.
+    with TemporaryDirectory(prefix="hexdag-ipython-", ignore_cleanup_errors=True) as folder:
+        shell: Any = _WorkerShell.instance(ipython_dir=folder, config=Config({"HistoryManager": {"enabled": False}}))
     shell.display_formatter.formatters["image/png"].for_type("matplotlib.figure.Figure", figures.png_of)
     on_import("plotly.io._renderers", _render_as_in_kernel)
     on_import("pandas.core.config_init", _columns_as_in_kernel)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import errno
+import os
+import signal
 import socket
 import subprocess
 import sys
@@ -21,6 +23,31 @@ import hexdag_lab as hx
 lab = hx.Lab(pool="inline", store="memory://")
 os.kill(os.getpid(), signal.SIGKILL)
 """
+NOTEBOOK = """
+import os, signal, sys
+from IPython.core.interactiveshell import InteractiveShell
+shell = InteractiveShell.instance()
+for cell in (
+    "import hexdag_lab as hx; lab = hx.Lab(workers=1); run = lab.live()",
+    "@hx.node\\ndef guess(x=1.0): return x",
+    "@hx.node\\ndef loss(guess): return abs(guess)",
+    "run.wait(60); study = run.improve('loss', best='min', may_change=['guess'])",
+    "assert study.submit(params={'guess': {'x': 0.5}}).wait(60).score == 0.5",
+):
+    shell.run_cell(cell).raise_error()
+os.kill(os.getpid(), signal.SIGKILL) if sys.argv[1] == "killed" else shell.user_ns["lab"].close()
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.dask
+@pytest.mark.parametrize(("end", "code"), [("closed", 0), ("killed", -signal.SIGKILL)])
+def test_the_workers_of_a_notebook_and_its_study_leave_nothing(end: str, code: int, tmp_path: Path) -> None:
+    (temporary := tmp_path / "tmp").mkdir()
+    environment = {**os.environ, "TMPDIR": str(temporary), "IPYTHONDIR": str(tmp_path / "ipython")}
+    ended = subprocess.run([sys.executable, "-c", NOTEBOOK, end], cwd=tmp_path, env=environment, check=False)
+    assert ended.returncode == code
+    until(lambda: not list(temporary.iterdir()))
 
 
 def test_the_next_lab_removes_the_folders_of_a_killed_one_only(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
