@@ -12,6 +12,7 @@ from ...core.dag.source.pieces import Function, Piece, assigned, bound_by, globa
 from .cells import Position
 from .definitions import check_order, overwritten
 from .history import NodeHistory
+from .imports import without_unused_imports
 from .problems import MergeConflict, Unwritable
 from .project import only
 from .workspace import Workspace, has_change
@@ -174,7 +175,7 @@ class Helpers:
             space.project = project.inserted(first, piece.text)
 
     def drop_unused(self) -> None:
-        """Remove what an earlier pull has brought, if neither the run nor the file uses it any more."""
+        """Remove imports, and what an earlier pull has brought, if neither the run nor the file uses them any more."""
         space = self._space
         for (file, name), first in reversed(self._first.items()):
             found = space.project.bound(file, name) if name and (file, name) not in self._wanted else []
@@ -184,6 +185,7 @@ class Helpers:
             was_used = any(any(space.before.project.uses(one)) for one in space.before.project.bound(file, name))
             if uses and uses[0].piece.proposed and was_used and not any(space.project.uses(found[0])):
                 space.project = space.project.without(found[0])
+        space.project = without_unused_imports(space.before.project, space.project, self._wanted)
 
 
 def _shared(name: str, node: str, other: str, place: Position) -> MergeConflict:

@@ -14,6 +14,7 @@ from .cells import Position
 from .definitions import decorated, renamed
 from .functions import check_writable
 from .history import NodeHistory
+from .imports import without_import
 from .problems import MergeConflict, Unwritable
 from .project import node_decorator, only
 from .settings import editable
@@ -162,11 +163,7 @@ def _unlist(space: Workspace, mention: Position) -> None:
 def _unimport(space: Workspace, file: str, name: str, home: str) -> None:
     for place in space.project.bound(file, name):
         if isinstance(place.node, ast.ImportFrom) and space.project.defined(file, name)[-1].cell.file == home:
-            if len(place.node.names) == 1:
-                space.project = space.project.without(place)
-            else:
-                index = bound_by(place.node).index(name)
-                space.project = space.project.replaced(place, syntax.without_import(place.text, index))
+            space.project = without_import(space.project, place, name)
             return
 
 

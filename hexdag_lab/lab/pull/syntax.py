@@ -67,7 +67,7 @@ def without_item(text: str, index: int) -> str:
 
 
 def without_import(statement: str, index: int) -> str:
-    """Return `from … import …` without one of its several names."""
+    """Return an import statement without one of its several names."""
     module = cst.parse_module(statement)
     tree: Any = cst.ensure_type(module.body[0], cst.SimpleStatementLine).body[0]
     return module.code_for_node(tree.with_changes(names=_without(tree.names, index)))

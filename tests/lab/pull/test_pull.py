@@ -63,7 +63,7 @@ def test_a_text_brings_its_imports_constants_and_helpers_and_a_revert_takes_them
     assert "\n\n\n# the heart of it\n@hx.node(retries=2)\ndef fit(load, depth=1):" in folder.text
     folder.approve(run.revert(1))
     folder.pulled()
-    assert folder.text == PIPELINE.replace("import math\n", "import math\nimport statistics\n")
+    assert folder.text == PIPELINE
 
 
 def test_parameters_and_options_go_into_the_decorator_and_leave_it_again(folder):
@@ -112,7 +112,7 @@ def test_nodes_are_added_to_the_graph_and_removed_from_it(folder):
     folder.pulled()
     new = '@hx.node(params={"n": 3}, deps=["load"])\ndef twice(fit, n):\n    return double(fit) * n'
     wanted = PIPELINE.replace("@hx.node\ndef report(fit):\n    return math.floor(fit)", new)
-    assert folder.text == wanted.replace("fit, report)", "fit, twice)")
+    assert folder.text == wanted.replace("fit, report)", "fit, twice)").replace("import math\n\n", "")
 
 
 def test_a_node_whose_name_is_no_identifier_is_added(folder):
