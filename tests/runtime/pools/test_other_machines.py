@@ -18,6 +18,8 @@ from distributed import Client, LocalCluster
 import hexdag_lab as hx
 from hexdag_lab.cli.commands import doctor
 from hexdag_lab.runtime.pools.dask import connection
+from hexdag_lab.runtime.pools.dask.bundler import Bundler
+from hexdag_lab.runtime.pools.dask.worker_table import WorkerTable
 from hexdag_lab.worker.dask import connect
 from tests.runtime.kit import until
 
@@ -187,3 +189,17 @@ def test_an_adaptive_cluster_goes_back_to_zero_after_large_code_and_large_result
             run.rerun("size")
             assert run.wait(60)["size"] == 2_560_000
             until(lambda: not cluster.scheduler.workers, "no worker is left")
+
+
+def test_a_task_that_was_sent_ahead_runs_although_all_its_hosts_are_replaced(monkeypatch) -> None:
+    monkeypatch.setattr(WorkerTable, "hosts", ("127.0.0.2",))  # only a name: the host of the workers that have left
+    monkeypatch.setattr(Bundler, "all_short", lambda *_: True)
+    with (
+        LocalCluster(n_workers=0, threads_per_worker=1, processes=False, **LOOPBACK) as cluster,
+        hx.Lab(pool=cluster.scheduler_address, store="memory://") as lab,
+    ):
+        run = lab.start(hx.Dag.of(hx.NodeSpec("one", lambda: 1)))
+        until(lambda: cluster.scheduler.unrunnable, "the task waits for a worker")
+        assert all(task.loose_restrictions for task in cluster.scheduler.unrunnable)
+        cluster.scale(1)
+        assert run.wait(30) == {"one": 1}

@@ -21,6 +21,7 @@ from ....core.runs.attempt import AttemptId
 from ....worker.dask import internals
 from ....worker.dask.board import Board, MemoryKill
 from ....worker.dask.connect import nobody_at
+from ....worker.dask.preferred_hosts import PreferredHosts
 from ....worker.dask.start_log import begun, trail_of
 from ....worker.dask.tasks import probe
 from ....worker.results.blobs import FileBlobs
@@ -53,6 +54,7 @@ class DaskConnection:
         self._probed: set[str] = set()
         self._probes: set[asyncio.Task[None]] = set()  # of workers that have not answered yet
         self._warned: set[str] = set()
+        self._sends_ahead = True
         self.blobs = blobs  #: None unless all workers can reach them
         self.labs_blobs = blobs
 
@@ -61,7 +63,8 @@ class DaskConnection:
         self._topics = topics
         if self._own is None:
             await self._connect(CONNECT_TIMEOUT)
-            return await self._check_scheduler()
+            await self._check_scheduler()
+            return await self._allow_ahead()
         for boot in range(1, BOOT_ATTEMPTS + 1):
             try:
                 return await self._boot(self._own)
@@ -80,6 +83,14 @@ class DaskConnection:
         if problem:
             await self._disconnect(2)
             raise PoolUnavailable(f"{problem}; install hexdag-lab there too, and restart it")
+
+    async def _allow_ahead(self) -> None:
+        """Tasks may only prefer hosts if the scheduler lets go of that when the hosts are gone."""
+        self._sends_ahead = False
+        with suppress(Exception):  # the scheduler is slow, or has a release without the plugin
+            async with asyncio.timeout(ANSWER_TIMEOUT):
+                await self._client.register_plugin(PreferredHosts())
+            self._sends_ahead = True
 
     async def _boot(self, own: OwnCluster) -> None:
         try:
@@ -225,7 +236,7 @@ class DaskConnection:
         ahead    hosts whose workers get ready tasks before they have a free slot
         """
         options: dict[str, Any] = {"resources": resources, "workers": list(places) or None}
-        if ahead and not places and not resources:  # `allow_other_workers` would ignore places and resources
+        if ahead and self._sends_ahead and not (places or resources):  # `allow_other_workers` would ignore these
             # Dask queues similar tasks in the scheduler, but sends those with preferred workers at once.
             options |= {"workers": list(ahead), "allow_other_workers": True}
         return internals.submit(self._client, graph, order, options)
