@@ -32,6 +32,7 @@ from .toolbox import MOST_FIGURES, Toolbox, problems, sentence
 STUDY_TOKENS = 10_000  #: the default for `study`, so that a fresh context needs only one page
 MOST_AT_ONCE = 50  #: experiments in one call
 _ENDED = "the study has ended: `finish_study` shows what came of it"
+_GOES_ON = "you are done, and others still work: stop, or call `experiment` with wait= for these and finish again"
 
 
 class Idea(BaseModel):
@@ -172,11 +173,15 @@ def inspect(toolbox: Toolbox, code: str, base: str = "best", run: str = "", stud
 
 
 def finish_study(toolbox: Toolbox, experiment: str = "", run: str = "", study: str = "") -> Wait:
-    """End the study for all its agents, and propose the best or the given `experiment` to a person, with evidence."""
+    """End the study, unless others' experiments run, and propose the best or the given `experiment` to a person."""
     found = toolbox.study_of(run, study)
     before = study_of(found.feed.state)
     stopped = [id_ for id_ in before.queue if not before.experiments[id_].look]
     chosen = found.experiment(experiment or "best")
+    if theirs := [id_ for id_ in stopped if before.experiments[id_].by not in {toolbox.agent, *before.finished}]:
+        Study(connection_of(toolbox.lab), found.id, by=toolbox.agent).report_done()
+        goes_on = {"study": found.id, "status": found.status, "running": theirs, "next": _GOES_ON}
+        return Wait(_ended(found, []), lambda: goes_on)
     if found.open and chosen == BASELINE:
         found.stop(toolbox.agent)
     elif found.open or (experiment and chosen != BASELINE):

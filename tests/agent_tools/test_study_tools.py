@@ -129,6 +129,15 @@ def test_a_running_experiment_is_waited_for_and_not_submitted_twice(study, claud
     assert "no experiment beats the baseline" in done["text"]
 
 
+def test_an_agent_that_finishes_leaves_the_running_experiment_of_another_alone(lab, study, claude):
+    eve = caller(Toolbox(lab, "eve"))
+    eve("experiment", code={"predict": FOREVER}, seconds=0)
+    claude("experiment", code={"predict": FOREVER.replace("True", "1")}, seconds=0)
+    assert claude("finish_study")["running"] == ["e1"]
+    assert (study.open, study.experiment("e1").state, study.at_work()) == (True, "RUNNING", ["eve"])
+    assert (eve("finish_study")["stopped"], study.open) == (["e1", "e2"], False)
+
+
 def test_the_tools_say_which_study_they_need(lab, run, claude):
     assert "no study names claude; ask the owner" in claude("study")["problems"][0]
     improved(run, agents=["eve"])
