@@ -258,7 +258,7 @@ class Votes:
 def _studied(state: RunState, proposal: Proposal) -> list[str]:
     """The nodes that a study may change and is judged by, if a proposal opens it or is its result."""
     terms = proposal.opens if proposal.evidence is None else terms_of(state, proposal.evidence.study)
-    return [] if terms is None else [*terms.may_change, terms.objective, *filter(None, [terms.holdout])]
+    return [] if terms is None else [*terms.may_change, terms.objective, *filter(None, [terms.holdout_node])]
 
 
 def _terms(proposal: Proposal) -> Iterator[str]:

@@ -68,9 +68,9 @@ def hidden_nodes(lab: Lab, agent: str, run: Run) -> frozenset[str]:
 
 def _only_for_holdout(dag: Dag, terms: StudyTerms) -> set[str]:
     """The holdout, the nodes that it needs and the objective does not, and all that is made of these."""
-    if terms.holdout not in dag or terms.objective not in dag:
+    if terms.holdout_node not in dag or terms.objective not in dag:
         return set()
-    own = {terms.holdout, *dag.above(terms.holdout)} - {terms.objective, *dag.above(terms.objective)}
+    own = {terms.holdout_node, *dag.above(terms.holdout_node)} - {terms.objective, *dag.above(terms.objective)}
     return own | dag.below(*own)
 
 

@@ -29,6 +29,7 @@ from ..core.base.limits import MOST_CALLS, RateLimit
 from ..core.dag.changeset import Changeset, Handling
 from ..core.machine.explain.diffs import versions_diff
 from ..core.machine.state import RunState
+from ..core.machine.studies.opening import terms_of
 from ..core.runs.metrics import objective_of
 from ..core.votes.ballot import Ballot
 from ..core.votes.proposal import ProposalState
@@ -114,7 +115,7 @@ class Toolbox:
             return {"terms": "\n".join([*goal, *found.terms.lines()])}
         if (evidence := found.evidence) is None:
             return {}
-        if evidence.holdout in self._seen(run).hidden:  # a later study has the same holdout
+        if terms_of(run.state, evidence.study).holdout_node in self._seen(run).hidden:  # by a later study
             unseen: dict[str, Any] = dict.fromkeys(("holdout_before", "holdout_after", "interval"))
             evidence = replace(evidence, **unseen, verdict="unchecked", why=f"The holdout is {HIDDEN}.")
         steps = " -> ".join(["baseline", *(step.experiment for step in evidence.steps)])

@@ -618,7 +618,8 @@ class Run:
             objective: The node that returns the score, or "node.key". A sequence counts by its mean.
             may_change: The nodes that experiments may change. They may also add nodes between them.
             best: Whether "min" or "max" is better. Defaults to the node's `best=`; else "min" for the name of a loss.
-            holdout: A node like the objective, on other data. The study computes it only when it has ended.
+            holdout: A node like the objective, on other data, or "node.key" for another key than the objective's. The
+                study computes it only when it has ended.
             agents: Who may experiment besides you. Defaults to the agents that have an `experiment` function, and the
                 invited assistants.
             goal: What the agents should know and try.

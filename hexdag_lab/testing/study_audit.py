@@ -93,7 +93,7 @@ class StudyAudit:
 
     def _started(self, event: ev.EvaluationChanged, experiment: ExperimentRecord) -> Iterator[str]:
         terms, node, dag = self._terms, event.evaluation.node, self._dag.apply(experiment.change)
-        target = terms.holdout if self._ended else experiment.look or terms.objective
+        target = terms.holdout_node if self._ended else experiment.look or terms.objective
         if not target or node not in dag.above(target) | {target}:
             yield f"{node} runs for {experiment.id} {'after' if self._ended else 'before'} the end, and is not needed"
         if not self._ended and event.at >= self._study.opened_at + terms.seconds:
@@ -177,7 +177,7 @@ class StudyAudit:
             if (evidence.before, evidence.after) != (terms.baseline.mean, self._scores[experiment]):
                 yield f"the evidence of {id_} has other scores than the baseline and {experiment}"
             for one, score in ((BASELINE, evidence.holdout_before), (experiment, evidence.holdout_after)):
-                if score is not None and score != self._score(one, terms.holdout):
+                if score is not None and score != self._score(one, terms.holdout_node):
                     yield f"the evidence of {id_} has another holdout than {one}"
             if any(one.result is not None and one.result.sha256 in discarded for one in proposal.made):
                 yield f"a result that {id_} needs was deleted"

@@ -176,7 +176,7 @@ def score(guess):
 @hx.node(metric="error", best="min")
 def final(guess, labels):
     print(labels)
-    return {"error": labels + guess}
+    return {"error": labels + guess, "own": labels + guess}
 
 
 @hx.node
@@ -184,7 +184,8 @@ def check(final):
     raise ValueError(final)
 
 
-def test_no_tool_shows_the_holdout_while_the_study_is_open(lab):
+@pytest.mark.parametrize("holdout", ["final", "final.own"])
+def test_no_tool_shows_the_holdout_while_the_study_is_open(lab, holdout):
     runs = [lab.start(hx.Dag.of(guess, labels, score, final, check), run_id=name) for name in ("twin", "r")]
     change = runs[1].set_params("guess", {"step": 2})
     change.wait(30)
@@ -205,7 +206,7 @@ def test_no_tool_shows_the_holdout_while_the_study_is_open(lab):
         said |= {tool: call(tool) for tool in ("study", "experiments", "inbox")}
         return {key for key, answer in said.items() if re.search(r"(?<!return )8642\d", as_text(answer))}
 
-    study = runs[1].improve("score.error", best="min", may_change=["guess"], holdout="final", agents=["claude"])
+    study = runs[1].improve("score.error", best="min", may_change=["guess"], holdout=holdout, agents=["claude"])
     assert seen_by("claude") == set()
     assert len(others := seen_by("eve")) > 20
     study.stop()

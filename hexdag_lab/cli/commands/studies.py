@@ -53,7 +53,7 @@ def _add_terms(improve: argparse.ArgumentParser) -> None:
     improve.add_argument("objective", help="the node that returns the score, or NODE.KEY")
     improve.add_argument("--may-change", **names, required=True, help="the nodes that experiments may change")
     improve.add_argument("--best", choices=["min", "max"], help="which is better; default: by the node or its name")
-    improve.add_argument("--holdout", metavar="NODE", help="a node like the objective, on other data")
+    improve.add_argument("--holdout", metavar="NODE[.KEY]", help="a node like the objective, on other data")
     text = "who may experiment besides you; default: agents with an experiment function, and invited assistants"
     improve.add_argument("--agents", **names, help=text)
     improve.add_argument("--goal", default="", metavar="TEXT", help="what the agents should know and try")

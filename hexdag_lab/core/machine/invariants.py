@@ -203,7 +203,7 @@ def _evaluations(study: StudyState) -> Iterator[str]:
     for one in study.evaluations.values():
         if (one.result is not None) != (one.state is NodeState.SUCCEEDED):
             yield f"an evaluation of {one.node} is {one.state}, and has {'no' if one.result is None else 'a'} result"
-        if one.node == study.terms.holdout and not study.ended:
+        if one.node == study.terms.holdout_node and not study.ended:
             yield "the holdout is evaluated before the end"
 
 

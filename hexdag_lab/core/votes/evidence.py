@@ -47,7 +47,7 @@ class Evidence:
         tried: The number of experiments.
         steps: The experiments that led to it, with the gain of each.
         is_best: Whether no other experiment has a better score.
-        holdout: The holdout node; empty if there is none.
+        holdout: The holdout node, or "node.key" if its key is not the objective's; empty if there is none.
         holdout_before: The baseline's score on the holdout; None if there is none.
         holdout_after: The proposed experiment's score on the holdout.
         holdout_uses: How often the holdout has been computed, also by the run itself and by earlier studies.

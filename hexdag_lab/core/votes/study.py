@@ -54,6 +54,7 @@ class StudyTerms:
     objective, metric  the node that gives the score, and the key in its result; "" for the result itself
     baseline   the score of `version`, on which the study is opened
     basis      the nodes that experiments run or take results from
+    holdout    "node", or "node.key" if its key is not `metric`
     sandbox    None: experiments are not confined
     plain      the nodes that must hand over plain data, because they do so in the baseline
     cuts       how changed code can reach the score or its labels, each with the fix
@@ -91,6 +92,16 @@ class StudyTerms:
         name = f"{self.objective}.{self.metric}" if self.metric else self.objective
         return name if self.baseline.count is None else MEAN_OF + name
 
+    @property
+    def holdout_node(self) -> str:
+        """The node that gives the holdout's score; "" if there is none."""
+        return self.holdout.partition(".")[0]
+
+    @property
+    def holdout_metric(self) -> str:
+        """The key in the holdout's result: its own, or else the objective's."""
+        return self.holdout.partition(".")[2] or self.metric
+
     def gain(self, before: float, after: float) -> float:
         """Return by how much one score is better than an earlier one; negative if it is worse."""
         return before - after if self.best == "min" else after - before
@@ -111,7 +122,9 @@ class StudyTerms:
         if self.agents:
             said.append("These agents will see the rows that the code can read.")
         if self.holdout:
-            said.append(f"The holdout {self.holdout} is computed when the study has ended.")
+            better = "lower" if self.best == "min" else "higher"
+            alike = "" if self.holdout_metric == self.metric else f"; {better} counts as better there, too"
+            said.append(f"The holdout {self.holdout} is computed when the study has ended{alike}.")
         said.append("The run changes only if a person approves the study's proposal.")
         return (*said, *self.cuts, *self.warnings)
 

@@ -57,8 +57,8 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
     """Return the terms of a study on a run as it is now. Raises `Refused` if it cannot have that study."""
     _check_limits(asked)
     state = checked_state(connection, run_id)
-    objective, metric = _named(state.dag, asked.objective)
-    holdout = _named(state.dag, asked.holdout)[0] if asked.holdout else ""
+    objective, _, metric = asked.objective.partition(".")
+    holdout, _, key = asked.holdout.partition(".")
     if (flaw := unfit_graph(state.dag, objective, asked.may_change, holdout)) is not None:
         raise flaw
     state, basis = _saved(connection, state, objective, asked.may_change, holdout)
@@ -77,7 +77,7 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
         baseline=baseline,
         version=state.version,
         basis=FrozenDict(basis),
-        holdout=holdout,
+        holdout=holdout if key in ("", metric) else asked.holdout,
         agents=asked.agents,
         goal=asked.goal,
         experiments=asked.experiments,
@@ -91,7 +91,7 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
     )
     terms = _with_cuts(view, terms)
     known = holdout and state.nodes[holdout].result is not None
-    remarks = [unchecked(state, terms, _score(view, holdout, metric) if known else None)]
+    remarks = [unchecked(state, terms, _holdout_score(view, terms) if known else None)]
     if asked.best is None and not (spec.metric == metric and spec.metric):
         way, other = ("Lower", "max") if terms.best == "min" else ("Higher", "min")
         remarks.append(f'{way} counts as better, going by the name {metric or objective}. If not, pass best="{other}".')
@@ -107,16 +107,10 @@ def _check_limits(asked: StudyRequest) -> None:
     for name, value in times.items():
         if isinstance(value, bool) or not isinstance(value, int | float) or not 0 < value < 1e9:
             raise ValueError(f"{name} must be a number of seconds above 0, not {value!r}")
+    if asked.holdout.startswith("."):
+        raise ValueError(f'holdout is "node" or "node.key", not {asked.holdout!r}')
     if type(asked.goal) is not str or len(asked.goal) > LONGEST_GOAL:
         raise ValueError(f"goal must be a text of at most {LONGEST_GOAL:,} characters")
-
-
-def _named(dag: Dag, text: str) -> tuple[str, str]:
-    """Split "evaluate.rmse" into a node and a metric."""
-    node = text
-    while node not in dag and "." in node:
-        node = node.rpartition(".")[0]
-    return node, text[len(node) + 1 :]
 
 
 def _saved(
@@ -162,10 +156,19 @@ def _score(view: RunView, node: str, metric: str) -> Measure:
         raise Refused(f"{node} gives no score: {error}", rule="objective", fix=fix) from error
 
 
+def _holdout_score(view: RunView, terms: StudyTerms) -> Measure:
+    node = terms.holdout_node
+    try:
+        return _score(view, node, terms.holdout_metric)
+    except Refused as error:
+        fix = f'a holdout is read like the objective, unless you name a key of its own: holdout="{node}.KEY"'
+        raise Refused(error.message, rule=error.rule, fix=fix) from error
+
+
 def _with_cuts(view: RunView, terms: StudyTerms) -> StudyTerms:
     """Find out whether the objective is isolated, and whether changed code can read the files of the labels."""
     state, cuts, plain = view.state, list[str](), set[str]()
-    for judge in filter(None, (terms.objective, terms.holdout)):
+    for judge in filter(None, (terms.objective, terms.holdout_node)):
         changed = chain(state.dag, terms.may_change, judge)
         handed = sorted({wire.up for wire in state.dag.wires(judge) if wire.up in changed and wire.param is not None})
         objects = {name: why for name in handed if (why := _not_plain(view, name))}
@@ -181,7 +184,7 @@ def _with_cuts(view: RunView, terms: StudyTerms) -> StudyTerms:
 
 def _open_labels(state: RunState, terms: StudyTerms) -> Iterator[str]:
     """Warn if the sandbox allows a file from which the judges get what changed code is not given."""
-    dag, judges = state.dag, tuple(filter(None, (terms.objective, terms.holdout)))
+    dag, judges = state.dag, tuple(filter(None, (terms.objective, terms.holdout_node)))
     reached = dag.above(*terms.may_change) | dag.below(*terms.may_change) | {*terms.may_change}
     apart = {up for judge in judges for up in dag.dependencies(judge)} - reached
     readers = (state.nodes[name].files for name in sorted({*judges, *apart, *dag.above(*apart)}))

@@ -73,13 +73,14 @@ def _means(state: RunState) -> dict[tuple[str, str], dict[str, float]]:
             continue
         terms, made = terms_of(state, evidence.study), {one.node: one.result for one in proposal.made}
         baseline = state.versions[terms.version - 1].nodes
-        name = MEAN_OF + terms.metric if terms.metric else "mean"
         scores = {
-            evidence.holdout: (evidence.holdout_before, evidence.holdout_after),
-            terms.objective: (evidence.before, evidence.after),
+            terms.holdout_node: (terms.holdout_metric, evidence.holdout_before, evidence.holdout_after),
+            terms.objective: (terms.metric, evidence.before, evidence.after),
         }
         for node in sorted(scores.keys() & baseline.keys()):
-            for result, score in zip((baseline[node].result, made.get(node)), scores[node], strict=True):
+            metric, *both = scores[node]
+            name = MEAN_OF + metric if metric else "mean"
+            for result, score in zip((baseline[node].result, made.get(node)), both, strict=True):
                 if result is not None and score is not None:
                     means.setdefault((node, name), {})[result.sha256] = score
     return means

@@ -63,6 +63,40 @@ def test_the_holdout_decides_the_verdict(study, body, verdict):
     assert ("IndexError" in evidence.why) is (verdict == "unchecked")
 
 
+def mean_error(predict):
+    return {"mae": predict[0]}
+
+
+def held(predict, held_out):
+    return {"mae": 100 + predict[0], "by.row": [1000 + predict[row] for row, _ in held_out]}
+
+
+def keyed_run(lab):
+    nodes = [DAG.nodes[name] for name in ("rows", "features", "predict", "held_out")]
+    run = lab.start(hx.Dag.of(*nodes, mean_error, held))
+    run.wait(30)
+    return run
+
+
+def test_the_holdout_is_read_by_its_own_key_or_else_by_the_objectives(lab):
+    run, found = keyed_run(lab), []
+    for holdout in ("held", "held.by.row"):
+        study = run.improve("mean_error.mae", may_change=["predict"], holdout=holdout)
+        study.submit(**slope(0.0)).wait(30)
+        found.append(study.propose().evidence)
+    same, own = found
+    assert (same.holdout, same.holdout_before, same.holdout_after, same.verdict) == ("held", 101, 100, "unchecked")
+    assert (own.holdout_before, own.holdout_after, own.verdict) == (pytest.approx(1003.9666666), 1000, "better")
+    assert "Holdout held.by.row: 1,003.97 -> 1,000" in str(own)
+    assert own.holdout_uses == same.holdout_uses + 2
+    assert "lower counts as better there, too" in " ".join(study.terms.lines())
+
+
+def test_a_key_that_the_holdout_lacks_is_refused(lab):
+    with pytest.raises(hx.Refused, match=r"has no 'rmse'; it has 'mae', 'by.row'.*holdout=\"held.KEY\""):
+        keyed_run(lab).improve("mean_error.mae", may_change=["predict"], holdout="held.rmse")
+
+
 def test_the_proposal_needs_a_person_under_every_policy_and_never_expires(lab):
     for name in ("claude", "colleague"):
         lab.add_agent(hx.Agent(name, vote=lambda context: True))

@@ -65,7 +65,9 @@ def test_nodes_that_do_not_fit_are_refused(run, objective, terms, said):
     assert run.proposals == {}
 
 
-@pytest.mark.parametrize("terms", [{"experiments": 0}, {"seconds": -1}, {"timeout": "1h"}, {"best": "low"}])
+@pytest.mark.parametrize(
+    "terms", [{"experiments": 0}, {"seconds": -1}, {"timeout": "1h"}, {"best": "low"}, {"holdout": ".rows"}]
+)
 def test_limits_are_checked(run, terms):
     with pytest.raises(ValueError, match=next(iter(terms))):
         improved(run, **terms)

@@ -84,10 +84,10 @@ def propose_finding(step: Step, m: ms.ProposeFinding) -> None:
     if state.finished or m.id in state.proposals or evidence.study not in opened_studies(state):
         return
     terms = terms_of(state, evidence.study)
-    if evidence.holdout in state.nodes:
-        earlier = [p.evidence for p in state.proposals.values() if p.evidence is not None]
-        others = sum(2 for one in earlier if one.holdout == evidence.holdout and one.study != evidence.study)
-        uses = evidence.holdout_uses + others + state.nodes[evidence.holdout].started
+    if (holdout := terms.holdout_node) in state.nodes:
+        earlier = [p.evidence.study for p in state.proposals.values() if p.evidence is not None]
+        others = sum(2 for one in earlier if one != evidence.study and terms_of(state, one).holdout_node == holdout)
+        uses = evidence.holdout_uses + others + state.nodes[holdout].started
         evidence = replace(evidence, holdout_uses=uses)
     reason = terms.goal or f"{'lower' if terms.best == 'min' else 'raise'} {terms.label}"
     proposal = Proposal(

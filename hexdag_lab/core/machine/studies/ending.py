@@ -120,7 +120,7 @@ def conclude(step: Step) -> None:
 def _holdout(step: Step, chosen: ExperimentRecord) -> _Holdout | None:
     """Start what the holdout lacks. None until it is computed, first for the baseline and then for the experiment."""
     study, found = study_of(step.state), _Holdout()
-    node = study.terms.holdout
+    node = study.terms.holdout_node
     for experiment in (study.experiments[BASELINE], chosen) if node else ():
         now = progress(step.state, experiment, node)
         if now.failed is not None:
@@ -194,7 +194,7 @@ def _interval(holdout: _Holdout) -> tuple[float, float] | None:
 
 def unchecked(state: RunState, terms: StudyTerms, baseline: Measure | None) -> str:
     """Return why a study's holdout can give no verdict, and the fix; else "". `baseline`: its score, if known."""
-    node = terms.holdout
+    node = terms.holdout_node
     if not node:
         return 'There is no holdout. Add a node that scores other data, and name it: holdout="final".'
     if not holdout_counts(state.dag, terms.may_change, node):
@@ -203,7 +203,8 @@ def unchecked(state: RunState, terms: StudyTerms, baseline: Measure | None) -> s
             f"Let it take its labels from a node that is neither above nor below {' or '.join(terms.may_change)}."
         )
     if baseline is not None and (baseline.count or 0) < 2:
-        return f"The holdout {node} gives one number, so there is no interval. Let it return a loss for each row."
+        fix = f'Let it return a loss for each row, or name the key that has them: holdout="{node}.KEY".'
+        return f"The holdout {terms.holdout} gives one number, so there is no interval. {fix}"
     return ""
 
 
@@ -232,7 +233,7 @@ def _evaluations(state: RunState, experiment: ExperimentRecord) -> list[Evaluati
     terms = study_of(state).terms
     found = {
         one.key: one
-        for judge in filter(None, (terms.objective, terms.holdout))
+        for judge in filter(None, (terms.objective, terms.holdout_node))
         for one in progress(state, experiment, judge).done.values()
     }
     return list(found.values())

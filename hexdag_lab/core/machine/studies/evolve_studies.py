@@ -53,7 +53,7 @@ def _evaluation_changed(study: StudyState, e: ev.EvaluationChanged) -> StudyStat
         evaluations=study.evaluations.set(new.key, new),
         running=FrozenDict(running),
         payers=FrozenDict(payers),
-        holdouts=study.holdouts + (new.node == study.terms.holdout and new.state is NodeState.SUCCEEDED),
+        holdouts=study.holdouts + (new.node == study.terms.holdout_node and new.state is NodeState.SUCCEEDED),
     )
 
 

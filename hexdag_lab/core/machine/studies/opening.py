@@ -67,7 +67,7 @@ def unready(state: RunState, basis: Mapping[str, Basis]) -> Check | None:
 def opening_checks(state: RunState, terms: StudyTerms) -> tuple[Check, ...]:
     """The facts that speak for or against opening a study now."""
     again = "open it again with run.improve(…)"
-    if (flaw := unfit_graph(state.dag, terms.objective, terms.may_change, terms.holdout)) is not None:
+    if (flaw := unfit_graph(state.dag, terms.objective, terms.may_change, terms.holdout_node)) is not None:
         return (Check("study", False, flaw.message, fix=flaw.fix),)
     if not 0 < terms.version <= state.version:
         return (Check("baseline", False, f"there is no version {terms.version}", fix=again),)
@@ -75,7 +75,7 @@ def opening_checks(state: RunState, terms: StudyTerms) -> tuple[Check, ...]:
         return (Check("study", False, f"{terms.id} cannot be the id of a study of {state.run}", fix=again),)
     if terms.id in opened(state):
         return (Check("study", False, f"there is a study {terms.id} already", fix=again),)
-    now = basis_of(state, terms.objective, terms.may_change, terms.holdout)
+    now = basis_of(state, terms.objective, terms.may_change, terms.holdout_node)
     why = next(_changes(state, terms, everything=True), "")
     if why or now.keys() != terms.basis.keys():
         return (Check("baseline", False, f"the baseline is another one now: {why or 'its edges changed'}", fix=again),)

@@ -117,9 +117,9 @@ def task_for(
         preload=terms.preload,
         modules=terms.modules,
         plain=name in terms.plain,
-        metric=terms.metric if name in (terms.objective, terms.holdout) else None,
-        paired=name == terms.holdout,
-        against=against if name == terms.holdout else None,
+        metric={terms.objective: terms.metric, terms.holdout_node: terms.holdout_metric}.get(name),
+        paired=name == terms.holdout_node,
+        against=against if name == terms.holdout_node else None,
         look=name == experiment.look,
         try_plain=any(_reads_files(state, down) for down in found.dag.dependents(name)),
     )
