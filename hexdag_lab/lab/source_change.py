@@ -21,7 +21,7 @@ from ..core.dag.code.source_text import is_node
 from ..core.dag.code_change import reloaded
 from ..core.dag.code_text import DIGEST, REPLACED, SOURCE, TEXT_PARAMS, is_text, own_params, undecorated
 from ..core.dag.dag import Dag
-from ..core.dag.node import CALLBACKS, MODELS, NodeSpec
+from ..core.dag.node import CALLBACKS, MODELS, NodeSpec, part_of
 from ..core.dag.source.capture import definitions_of
 from ..core.dag.source.definitions import Definition, GlobalName, NodeSource, needed
 from ..core.dag.source.names import check_bindings, check_imports, resolved
@@ -135,6 +135,9 @@ class TextEditor:
         dag = self._dag
         for name in sorted({*gone, *params.keys() - texts.keys()} - set(dag)):
             raise unknown_node(name, dag)
+        gone = gone | {part for name in gone for part in dag.dependents(name) if part_of(dag.nodes[part]) == name}
+        for name in sorted({*texts, *params}.intersection(dag)):
+            check_changeable(dag.nodes[name])
         for name in sorted(gone & {*texts, *params}):
             raise DagError(f"{name} is both changed and removed; leave out one of the two")
         specs = {name: self._node(name, text, params.get(name, {})) for name, text in texts.items()}
@@ -162,6 +165,7 @@ class TextEditor:
         texts = self._by_node({name: source})
         params = params if self._by_owner else self.values(name, params, source)
         if name in self._dag and not after and len(texts) == 1:
+            check_changeable(self._dag.nodes[name])
             return reloaded(self._dag, self._node(name, source, params), rerun)
         return self._edited(texts, {name: params}, set(), {name: after}, rerun)
 
@@ -214,8 +218,15 @@ class TextEditor:
 _NONE = NodeSource("", "")
 
 
+def check_changeable(spec: NodeSpec) -> None:
+    """Raise `SchemaError` for one of a node's `outputs`: no file could hold other code or values for it."""
+    if whole := part_of(spec):
+        raise SchemaError(f"{spec.name} is one of the outputs of {whole}, and has no code of its own; change {whole}")
+
+
 def with_params(spec: NodeSpec, params: Mapping[str, Any]) -> NodeSpec:
     """Return a node with other values for some parameters. Raises `SchemaError`, `UnboundParameter`."""
+    check_changeable(spec)
     if is_text(spec) and (text := sorted(TEXT_PARAMS & params.keys())):
         raise SchemaError(f"{spec.name}: {text[0]} belongs to its code; run.rewrite({spec.name!r}, …) changes that")
     return spec.but(params={**spec.params, **params})

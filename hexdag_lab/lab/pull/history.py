@@ -72,6 +72,12 @@ class NodeHistory(NamedTuple):
     def last(self) -> NodeRevision:
         return self.states[-1]
 
+    @property
+    def upstreams(self) -> set[str]:
+        """The nodes that it depends on in the end. One of a node's `outputs` stands for that node."""
+        dag = self.last.version.dag
+        return {part_of(dag.nodes[up]) or up for up in dag.dependencies(self.name)}
+
     def changes(self, part: Callable[[NodeRevision], Hashable]) -> Iterator[NodeRevision]:
         """Yield the first state, and those in which a part of the node became different."""
         for index, state in enumerate(self.states):
@@ -115,7 +121,10 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText) -> dict
             settings = _settings(spec, source, dag)
             now = NodeRevision(version, spec, module, code, settings, deps, in_file and not forked, own_code)
             found[name] = NodeHistory(name, [*states, now])
-        found |= {name: found[name]._replace(removed=version) for name in change.removed if name in found}
+        now_parts = (name for name in change.changed if part_of(dag.nodes[name]) and not part_of(before.nodes[name]))
+        found |= {
+            name: found[name]._replace(removed=version) for name in (*change.removed, *now_parts) if name in found
+        }
         before = dag
     return found
 

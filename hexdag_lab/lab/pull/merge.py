@@ -8,7 +8,7 @@ the run has changed the same thing.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
 from ...core.base.errors import Refused
@@ -89,11 +89,21 @@ class _Merge:
                 else:
                     left_out[history.name] = str(problem)
         conflicts += [f"{name} cannot be written: {why}" for name, why in left_out.items() if self._is_needed(name)]
+        conflicts += self._clashes()
         if conflicts:
             raise Refused("\n".join(dict.fromkeys(conflicts)), rule="pull-conflict")
         self._helpers.drop_unused()
         notes, kept = (tuple(dict.fromkeys(lines)) for lines in (space.notes, space.kept))
         return Merged(space.project, tuple(sorted(space.taken)), left_out, notes, kept)
+
+    def _clashes(self) -> Iterator[str]:
+        """The names that the merge has given to two nodes, so that the file would not load."""
+        space = self._space
+        for name, whole in space.sites.clashes.items():
+            sites = filter(None, (whole, space.sites.get(name)))
+            if name not in space.before.clashes and all(membership.is_listed(space, site) for site in sites):
+                text = f"{name} would be both a node and one of the outputs of {whole.name}"
+                yield f"{text}; give one of the two another name, or undo that change with run.revert(…)"
 
     def _order(self, history: NodeHistory) -> tuple[bool, bool, bool, int, str]:
         """A decorator comes before the calls that inherit from it, and a node is removed after those that need it."""
@@ -115,7 +125,7 @@ class _Merge:
             return False
         if name not in self._present:
             below = (one for one in nodes.values() if one.removed is None and one.name in self._present | self._added)
-            return any(name in one.last.version.dag.dependencies(one.name) for one in below)
+            return any(name in one.upstreams for one in below)
         ups = {up for state in nodes[name].states for up in state.version.dag.dependencies(name)}
         return any(up in nodes and nodes[up].removed and up in self._present for up in ups)
 

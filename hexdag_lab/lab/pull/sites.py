@@ -92,6 +92,17 @@ class NodeSites:
         return max(calls, key=size, default=None)
 
     @cached_property
+    def clashes(self) -> dict[str, NodeSite]:
+        """The names that are both a node and one of the `outputs` of another, each with that other node."""
+        found: dict[str, NodeSite] = {}
+        for site in filter(None, map(self.get, self._by_name)):
+            given = keywords(site.place.node).get("outputs")
+            names = given and self.value(site.place.cell.file, given)
+            if isinstance(names, tuple | list):
+                found |= {name: site for name in names if isinstance(name, str) and self.get(name)}
+        return found
+
+    @cached_property
     def _by_name(self) -> dict[str, list[NodeSite]]:
         found: dict[str, list[NodeSite]] = {}
         for cell in self.project.cells:

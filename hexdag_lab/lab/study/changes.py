@@ -15,6 +15,7 @@ from ...core.base.limits import check_params
 from ...core.dag.changeset import Changeset, NodeChange
 from ...core.dag.code_text import own_params
 from ...core.dag.dag import Dag
+from ...core.dag.node import part_of
 from ...core.dag.source.definitions import Definition, GlobalName, sources_in
 from ...core.dag.source.pieces import Function
 from ...core.dag.source.proposed import checked_tree
@@ -41,8 +42,10 @@ def change_for(
     study, gone = study_of(state), tuple(remove)
     for name in (*code, *params, *gone):  # the core checks this too, but the editor would complain of something else
         if name in state.dag and name not in study.terms.may_change:
+            whole = part_of(state.dag.nodes[name])
+            what = f"{name}, which is one of the outputs of {whole}" if whole else name
             fix = f"change only {listed(study.terms.may_change)}, or add nodes that they take"
-            raise Refused(f"this study may not change {name}", rule="may-change", fix=fix)
+            raise Refused(f"this study may not change {what}", rule="may-change", fix=fix)
     before = state.dag.apply(study.experiments[parent].change)
     for name in sorted(params.keys() - {*before, *code}):
         fix = f'give params by node: {{"{study.terms.may_change[-1]}": {{"{name}": …}}}}'

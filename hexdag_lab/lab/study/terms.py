@@ -15,6 +15,7 @@ from ...core.base.errors import HexdagError, Refused, SchemaError
 from ...core.base.frozen import FrozenDict
 from ...core.dag.code_text import full_source
 from ...core.dag.dag import Dag
+from ...core.dag.node import part_of
 from ...core.dag.source.capture import SECRET
 from ...core.dag.source.definitions import Definition, NodeSource, SourceTable
 from ...core.machine.execution.attempts import capable
@@ -57,6 +58,7 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
     """Return the terms of a study on a run as it is now. Raises `Refused` if it cannot have that study."""
     _check_limits(asked)
     state = checked_state(connection, run_id)
+    asked = asked._replace(may_change=_without_parts(state.dag, asked.may_change))
     objective, _, metric = asked.objective.partition(".")
     holdout, _, key = asked.holdout.partition(".")
     if (flaw := unfit_graph(state.dag, objective, asked.may_change, holdout)) is not None:
@@ -111,6 +113,17 @@ def _check_limits(asked: StudyRequest) -> None:
         raise ValueError(f'holdout is "node" or "node.key", not {asked.holdout!r}')
     if type(asked.goal) is not str or len(asked.goal) > LONGEST_GOAL:
         raise ValueError(f"goal must be a text of at most {LONGEST_GOAL:,} characters")
+
+
+def _without_parts(dag: Dag, may_change: tuple[str, ...]) -> tuple[str, ...]:
+    """A node's `outputs` change with it. One of them does not stand for the node, as the others may be the labels."""
+    parts = {name: whole for name in may_change if name in dag and (whole := part_of(dag.nodes[name]))}
+    for name, whole in parts.items():
+        if whole not in may_change:
+            text = f"{name} is one of the outputs of {whole}, and has no code of its own"
+            fix = f"name {whole} in may_change, which lets all its outputs change, or add a node that takes {name}"
+            raise Refused(text, rule="study", fix=fix)
+    return tuple(name for name in may_change if name not in parts)
 
 
 def _saved(
