@@ -8,9 +8,11 @@ from __future__ import annotations
 import ast
 import linecache
 import sys
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import lru_cache
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from importlib.util import decode_source
 from pathlib import Path
@@ -23,8 +25,9 @@ import psutil
 from ...core.dag.code.content_digest import module_of, plain_function
 from ...core.dag.code.reached_names import as_written
 from ...core.dag.code.source_text import codes_in, compiled, functions_in, shape_of, source_of, tree_bytes
-from ...core.dag.node import Node
+from ...core.dag.node import Node, NodeSpec
 from ...core.dag.source.pieces import lines_of
+from ...worker.module_files import imports_in
 from ...worker.ship import is_own
 
 if TYPE_CHECKING:
@@ -64,10 +67,8 @@ class LoadedModules:
 
     def look(self) -> None:
         """Compare the modules with their files. Call it before and after each cell."""
-        if any(
-            name.endswith("autoreload") for name in getattr(self._extensions, "loaded", ())
-        ):  # it loads edits itself
-            self._loaded.clear()
+        if any(name.endswith("autoreload") for name in getattr(self._extensions, "loaded", ())):
+            self._loaded.clear()  # it loads edits itself
             return
         for name, module, spec in _own_modules():
             with suppress(OSError):  # a module whose file is gone stays as it is
@@ -96,6 +97,23 @@ class LoadedModules:
                 )
             elif old := self._left_over(known.members, getattr(module, "__dict__", known.members)):
                 yield f"{name} was reloaded, but the notebook still has its old {', '.join(old)}; run the import again"
+
+    def overridden(self, specs: Iterable[NodeSpec]) -> Iterator[str]:
+        """Yield a sentence for each constant that a cell has set in a module which a node imports from its file."""
+        changed = [
+            (name, key)
+            for name, known in sorted(self._loaded.items())
+            for key, value in _constants_in(known.text).items()
+            if not known.edited and not _is_same(getattr(sys.modules.get(name), key, value), value)
+        ]
+        for spec in specs if changed else ():
+            imported = set(imports_in(spec.fn.__code__, "")) if isinstance(spec.fn, FunctionType) else set()
+            for name, key in changed:
+                if name in imported and f"{name}.{key}" in dict(spec.code.reached):
+                    yield (
+                        f"{spec.code.name} imports {name} from its file, so it does not see the notebook's value of "
+                        f"{name}.{key}; move the import out of the function"
+                    )
 
     def _left_over(self, before: dict[str, Any], now: dict[str, Any]) -> list[str]:
         """Return the notebook's names for what a reload has replaced, as after `from helpers import clean`."""
@@ -168,6 +186,26 @@ def _tree(text: bytes) -> ast.Module | None:
         return ast.parse(text)
     except (SyntaxError, ValueError, RecursionError):
         return None
+
+
+@lru_cache(maxsize=100)
+def _constants_in(text: bytes) -> dict[str, object]:
+    """Return the public names that a module assigns only once, to a number, a string or the like."""
+    tree = _tree(text) or ast.Module([], [])
+    stores = Counter(part.id for part in ast.walk(tree) if isinstance(part, ast.Name) and type(part.ctx) is ast.Store)
+    found: dict[str, object] = {}
+    for statement in tree.body:
+        match statement:
+            case ast.Assign([ast.Name(name)], ast.Constant(value)) | ast.AnnAssign(
+                ast.Name(name), _, ast.Constant(value)
+            ):
+                if stores[name] == 1 and not name.startswith("_"):
+                    found[name] = value
+    return found
+
+
+def _is_same(value: object, constant: object) -> bool:
+    return type(value) is type(constant) and value == constant
 
 
 def _code_in(text: bytes) -> bytes:

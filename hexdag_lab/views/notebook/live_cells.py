@@ -48,6 +48,7 @@ class LiveCells:
         if sync.problem:
             yield sync.problem
         yield from self._graph.modules.remarks()
+        yield from self._graph.modules.overridden(one.spec for one in defined.values())
         for name, param in sync.waiting.items():
             if not self._is_template(name):
                 yield f"{name} waits: nothing fills its parameter {param!r}"
