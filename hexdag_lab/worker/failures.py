@@ -14,6 +14,7 @@ from inspect import ismemberdescriptor
 from itertools import groupby, zip_longest
 from math import isfinite
 from pathlib import Path
+from pickle import PicklingError
 from types import TracebackType
 from typing import Any
 
@@ -41,12 +42,20 @@ def failure_of(error: BaseException) -> Failure:
         trace = ""
     types = tuple([name_of_error(kind) for kind in type(error).__mro__[:-1]])
     kind, wait = type(error).__name__, _retry_after(error)
-    failure = Failure(kind, message_of(error), encodable(trace[-MAX_TRACE:]), types, final, wait)
+    failure = Failure(kind, _with_fix(error), encodable(trace[-MAX_TRACE:]), types, final, wait)
     with suppress(Exception):  # attributes may be the user's properties
         notes = getattr(error, "__notes__", ())[:MAX_DETAILS]
         failure = replace(failure, notes=tuple(encodable(str(note)[:MAX_DETAIL]) for note in notes))
         failure = replace(failure, attributes=_attributes(error))
     return failure
+
+
+def _with_fix(error: BaseException) -> str:
+    """The text of an error, and the fix if the same code would work in a cell."""
+    text = message_of(error)
+    if isinstance(error, PicklingError) and re.search("attribute lookup|not found as|not the same object", text):
+        return f"{text}; in a node, pickle cannot find your code by name, so use joblib.Parallel or cloudpickle"
+    return text
 
 
 def _attributes(error: BaseException) -> tuple[tuple[str, str], ...]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import linecache
 import os
+import pickle
 import sys
 import threading
 from collections.abc import Generator, Iterator
@@ -411,3 +412,12 @@ def test_a_result_that_cannot_be_kept_in_the_background_stays_and_says_so() -> N
     work()
     assert [note.text for note in made.of(Note)] == ["could not save its result: the disk is full"]
     assert not made.of(ms.ResultKept)
+
+
+def squared(value):
+    return value**2
+
+
+def test_a_helper_that_pickle_cannot_find_as_in_a_process_pool_fails_with_the_fix() -> None:
+    failure = attempt(lambda: pickle.dumps(squared)).failure
+    assert failure.message.endswith("pickle cannot find your code by name, so use joblib.Parallel or cloudpickle")
