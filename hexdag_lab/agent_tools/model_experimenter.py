@@ -79,7 +79,9 @@ class _Work:
     async def _recovers(self, error: NoAnswer, pauses: list[float]) -> bool:
         """Whether to start again after a conversation has failed before its first experiment."""
         if isinstance(error, ContextFull):
-            self._study.report_done("its context was full before its next experiment; use a model with a larger one")
+            self._study.report_done(
+                "its context was full before its next experiment; use a model with a larger context"
+            )
         elif error.outcome is CallOutcome.REFUSED and self._sent_images:  # many models only read text
             self._takes_images = self._sent_images = False
         elif error.outcome in _PASSING:
@@ -128,7 +130,7 @@ class _Work:
     def _use(self, name: str, arguments: dict[str, Any]) -> Sequence[str | ToolImage] | str:
         if name == "finish_study" and self._others_work():
             self._study.report_done()
-            return "You are done. The study goes on for its other agents."
+            return "You are done. The study continues with its other agents."
         own = {key: value for key, value in arguments.items() if key not in ("run", "study")}  # it has only this study
         answer = asyncio.run(call(self._toolbox, name, own, tools=self._tools))
         if not (answer.images and self._takes_images):

@@ -44,7 +44,7 @@ def overview(study: Study) -> dict[str, Any]:
         return found
     left = f"{terms.experiments - record.tried} experiments, {span(max(0.0, record.deadline - time.time()))}"
     rules = [
-        f"Change only {listed(terms.may_change)}, or add nodes that they take.",
+        f"Change only {listed(terms.may_change)}, or add nodes that feed into them.",
         f"A parameter named like a node gets its result: only {listed(sorted(readable(state.dag, terms.may_change)))}.",
         "Import inside your functions. Keep every row, and do not use the labels that are scored.",
     ]

@@ -31,7 +31,7 @@ from .toolbox import MOST_FIGURES, Toolbox, problems, sentence
 
 STUDY_TOKENS = 10_000  #: the default for `study`, so that a fresh context needs only one page
 MOST_AT_ONCE = 50  #: experiments in one call
-_ENDED = "the study has ended: `finish_study` shows what came of it"
+_ENDED = "the study has ended: `finish_study` shows its outcome"
 _GOES_ON = "you are done, and others still work: stop, or call `experiment` with wait= for these and finish again"
 
 
@@ -48,7 +48,7 @@ class Idea(BaseModel):
 
 
 def study(toolbox: Toolbox, run: str = "", study: str = "", tokens: int = STUDY_TOKENS) -> dict[str, Any]:
-    """Read this first to improve a score: goal, limits, rules, the best code, its inputs, and all that was tried."""
+    """Read this first to improve a score: goal, limits, rules, the best code, its inputs, and everything tried."""
     found = toolbox.study_of(run, study)
     best, tried = found.best, found.experiments
     answer = study_text.overview(found)
@@ -75,7 +75,7 @@ def experiment(
     """Try a change without a vote, and get its score and its gain over `base` ("best", "baseline" or an id).
 
     `code`: by node, Python text with its whole function and any new helpers. `params`: values by node and parameter.
-    `reason`: the idea, in a line. `experiments`: several such objects, run side by side. `wait`: ids that still run."""
+    `reason`: the idea, in a line. `experiments`: several such objects, run side by side. `wait`: ids still running."""
     found = toolbox.study_of(run, study)
     ideas = [{"base": base, "reason": reason, **one} for one in experiments or ()]
     if code or params or remove or not (ideas or wait):
@@ -153,7 +153,7 @@ def experiments(toolbox: Toolbox, experiment: str = "", run: str = "", study: st
 
 
 def inspect(toolbox: Toolbox, code: str, base: str = "best", run: str = "", study: str = "") -> Wait:
-    """Look at data, at no cost in experiments. `code` defines look(…), whose parameters name nodes.
+    """Look at data without using an experiment. `code` defines look(…), whose parameters name nodes.
 
     Shows what it prints, plots and returns."""
     found = toolbox.study_of(run, study)

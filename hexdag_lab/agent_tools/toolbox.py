@@ -198,7 +198,7 @@ class Toolbox:
         return {**names, "text": framed_lines(text, "diff", WHOLE)}
 
     def why(self, node: str, run: str = "") -> dict[str, Any]:
-        """Where a node is, why it does not move (null while it does), and what has happened to it."""
+        """A node's state, why it is not progressing (null while it is), and its history."""
         found = self._seen(self._run(run))
         seen = found.view.node(node)
         story = [framed(line, f"story of {node}", SHORT) for line in found.story(node)]
@@ -222,7 +222,7 @@ class Toolbox:
         return {**answer, "images": figures[:MOST_FIGURES]} if figures else answer
 
     def metrics(self, run: str = "") -> dict[str, Any]:
-        """The numbers that matter, by node."""
+        """The metrics, by node."""
         found = self._run(run)
         return {"run": found.id, "text": metrics_text(self._seen(found).metrics(), WHOLE) or "there are none yet"}
 
@@ -265,7 +265,7 @@ class Toolbox:
         if now.requests or (now.done and not now.decided):
             answer["next"] = f"its author revises it by proposing with in_reply_to={proposal!r}, or calls `withdraw`"
         elif not now.done:
-            answer["next"] = "call `outcome` again, or do other work: later answers bring its `news`"
+            answer["next"] = "call `outcome` again, or do other work: later answers include its `news`"
         return answer
 
     def done(self, proposal: str) -> Future[Any]:
@@ -282,7 +282,7 @@ class Toolbox:
 
     def inbox(self) -> dict[str, Any]:
         """Open proposals of all runs: the change as the lab computes it, the checks, and who is still needed. And the
-        questions of nodes, which `answer` answers. `proposal` has the whole of a long diff."""
+        questions of nodes, which `answer` answers. `proposal` shows a long diff in full."""
         waiting = self.lab.inbox()
         found = [self._listed(handle.id) for handle in waiting if handle.kind != "question"]
         asking = [(h, self.lab.open_run(h.id.rpartition("/")[0])) for h in waiting if isinstance(h, QuestionHandle)]
@@ -379,7 +379,7 @@ class Toolbox:
     def set_params(
         self, node: str, params: dict[str, Any], reason: str, run: str = "", in_reply_to: str = ""
     ) -> dict[str, Any]:
-        """Propose other values for parameters of a node, which then runs again, with what depends on it."""
+        """Propose new parameter values for a node, which then reruns with its dependents."""
 
         def make(target: Run) -> ProposalHandle:
             editor = TextEditor(target.state, connection_of(self.lab).shipping, {}, by_owner=False)
@@ -389,13 +389,13 @@ class Toolbox:
         return self._proposed(run, make)
 
     def retry(self, reason: str, node: str = "", run: str = "", in_reply_to: str = "") -> dict[str, Any]:
-        """Propose that a node runs again that has failed or was cancelled; default: all of them."""
+        """Propose to retry a failed or cancelled node; default: all of them."""
         return self._proposed(
             run, lambda target: target.retry(node or None, self.agent, reason, in_reply_to=in_reply_to)
         )
 
     def rerun(self, node: str, reason: str, run: str = "", in_reply_to: str = "") -> dict[str, Any]:
-        """Propose that a node runs again that has a result."""
+        """Propose to rerun a node that has a result."""
         return self._proposed(run, lambda target: target.rerun(node, self.agent, reason, in_reply_to=in_reply_to))
 
     def revert(self, to: int, reason: str, run: str = "", in_reply_to: str = "") -> dict[str, Any]:
@@ -413,7 +413,7 @@ class Toolbox:
     ) -> dict[str, Any]:
         """Ask the people of a run: a new node whose result is the answer. It is proposed like any other node.
 
-        `to`: who is to answer; default: any person. `node` shows the answer as its result."""
+        `to`: who should answer; default: any person. `node` shows the answer as its result."""
 
         def make(target: Run) -> ProposalHandle:
             people = [name for name, seat in target.agents.items() if seat.human]
@@ -442,7 +442,7 @@ class Toolbox:
         return {"accepted": True, **self._state(made.id), "text": now.text}
 
     def withdraw(self, proposal: str) -> dict[str, Any]:
-        """Take back one of your open proposals."""
+        """Withdraw one of your open proposals."""
         try:
             self._outcome(proposal)  # raises if there is none
             self.lab.proposal(proposal).withdraw(self.agent)
@@ -467,9 +467,9 @@ class Toolbox:
     def answer(
         self, question: str, value: str | int | float | bool | list[Any] | dict[str, Any] | None, seen: int = 0
     ) -> dict[str, Any]:
-        """Answer a question of a node with one of its options, a text, or a value that fits its form, a JSON schema.
+        """Answer a node's question with one of its options, free text, or a value that fits its form, a JSON schema.
 
-        `seen`: what `inbox` told with the question."""
+        `seen`: as `inbox` gave it."""
         try:
             self._join(self.lab.open_run(question.rpartition("/")[0]))
             self.lab.answer(question, self.agent, value, VIA, seen)

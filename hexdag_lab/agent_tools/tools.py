@@ -31,7 +31,7 @@ from .toolbox import WAIT, Toolbox, problems, sentence
 
 TOKENS, LEAST_TOKENS, MOST_TOKENS = 3000, 150, 20_000  #: of one answer
 MOST_WAIT = 50.0  #: seconds; most hosts give a tool a minute
-_CUT = "the rest is left out; `outcome` has all about a proposal, and `experiments` about an experiment"
+_CUT = "the rest is left out; `outcome` shows a proposal in full, and `experiments` an experiment"
 
 
 @dataclass(frozen=True)

@@ -71,7 +71,7 @@ class SettingsEdit(NamedTuple):
 
     def _replace_file(self) -> None:
         if _text(self.path) != self.before:
-            raise HexdagError(f"{self.path} has changed in the meantime, so it stays as it is; try again")
+            raise HexdagError(f"{self.path} has changed in the meantime, so it was left unchanged; try again")
         self.path.parent.mkdir(parents=True, exist_ok=True)
         aside = self.path.with_name(f".{self.path.name}.{os.getpid()}")
         try:
@@ -154,7 +154,7 @@ def _free(name: str, taken: dict[str, list[str]]) -> str:
 
 
 def _unreadable(path: Path, error: Exception) -> HexdagError:
-    text = f"{path} cannot be changed, so it stays as it is: {error}"
+    text = f"{path} cannot be changed, so it was left unchanged: {error}"
     return HexdagError(f"{text}. Correct it, or add the server by hand: lab.invite(name, None).command starts it")
 
 
@@ -167,10 +167,10 @@ def _read(host: str, folder: Path) -> tuple[Path, str]:
         if not stat.S_ISREG(about.st_mode):
             raise HexdagError(f"{path} is not a file; move it away")
         if not about.st_mode & stat.S_IWUSR or not os.access(path, os.W_OK):
-            raise HexdagError(f"{path} is read-only, so it stays as it is; make it writable: chmod u+w {path}")
+            raise HexdagError(f"{path} is read-only, so it was left unchanged; make it writable: chmod u+w {path}")
         if os.name == "posix" and (about.st_mode & stat.S_IWOTH or os.getuid() not in (about.st_uid, 0)):
-            text = f"{path} is shared: others may write to it, and would choose what your agents start"
-            raise HexdagError(f"{text}. It stays as it is; chmod o-w {path}, or use a folder of your own")
+            text = f"{path} is shared: others can write to it, and so could control what your agents start"
+            raise HexdagError(f"{text}. It was left unchanged; chmod o-w {path}, or use a folder of your own")
     return path, _text(path)
 
 
@@ -178,7 +178,7 @@ def _text(path: Path) -> str:
     try:
         return path.read_bytes().decode("utf-8") if path.exists() else ""
     except UnicodeDecodeError as error:
-        raise HexdagError(f"{path} is not UTF-8 text, so it stays as it is: {error}") from error
+        raise HexdagError(f"{path} is not UTF-8 text, so it was left unchanged: {error}") from error
 
 
 def _plain(text: str) -> str:

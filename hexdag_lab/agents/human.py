@@ -47,7 +47,7 @@ class HumanAgent(Agent):
         word = plain_word(self.otherwise)
         if word == "approve":
             raise ValueError(
-                f"{self.id}: a missing vote of a person cannot count as a yes; let the policy approve at its deadline: "
+                f"{self.id}: a person's missing vote cannot count as approval; let the policy approve at its deadline: "
                 'hx.Deadline(seconds=…, otherwise="approve")'
             )
         if word is not None and word not in SILENCES:

@@ -85,7 +85,7 @@ class Endpoint:
             object.__setattr__(self, "url", str(self.url))  # it may be a URL object, or a path by mistake
             parts = urlsplit(self.url)
             if parts.scheme not in ("http", "https") or not parts.hostname:
-                raise SchemaError("url must be that of an OpenAI-compatible server, as 'http://127.0.0.1:8080/v1'")
+                raise SchemaError("url must point to an OpenAI-compatible server, such as 'http://127.0.0.1:8080/v1'")
             if parts.username or parts.password or parts.query:
                 raise SchemaError("url contains a secret; put the key in an environment variable and use key='NAME'")
         if self.output not in (None, "native", "tool"):

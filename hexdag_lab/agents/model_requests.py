@@ -189,8 +189,8 @@ class ModelAttempt:
         if about_context or isinstance(error, errors.ModelContextWindowExceededError):
             return ContextFull(outcome, f"the prompt is too long for {name} at {host}{code}; lower context_tokens")
         sentences = {
-            CallOutcome.SLOW: f"{name} at {host} gave no answer within {self.seconds:.3g} s; raise seconds",
-            CallOutcome.DOWN: f"{host} is unreachable; check that it is running, and the address",
+            CallOutcome.SLOW: f"{name} at {host} did not respond within {self.seconds:.3g} s; raise seconds",
+            CallOutcome.DOWN: f"{host} is unreachable; check the address, and that it is running",
             CallOutcome.UNAUTHORISED: f"{host} refuses the key{key}{code}; check the key and its access to {name}",
             CallOutcome.RATE_LIMITED: f"the rate limit of {host} is reached{code}; raise seconds to wait longer",
             CallOutcome.SERVER_ERROR: f"{host} has an internal error{code}; retry later",
@@ -209,7 +209,7 @@ class ModelAttempt:
         elif (self.endpoint, self.mind.answer_tokens) in _SHORT_CONTEXT:
             fix = f"the server refuses answer_tokens={self.mind.answer_tokens}, so lower it or enlarge the context"
         else:
-            fix = "no more was left, so raise tokens, cost or the run's budget"
+            fix = "no more tokens were available, so raise tokens, cost or the run's budget"
         return f"{self.endpoint.name}'s answer was cut off at {self.answer_tokens} tokens; {fix}"
 
 

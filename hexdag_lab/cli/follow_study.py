@@ -34,7 +34,7 @@ def follow_opening(lab: Lab, run: Run, study: Study, console: Console, *, wait: 
         if study.state is not None:
             follow_to_the_end(lab, run, study, console)
     elif lab.leads:
-        console.print(f"no other process leads the lab; to go on: hexdag-lab attach {run.id}", soft_wrap=True)
+        console.print(f"no other process leads the lab; to continue: hexdag-lab attach {run.id}", soft_wrap=True)
     else:
         console.print(f"another process leads it; to watch: hexdag-lab experiments {run.id} --follow", soft_wrap=True)
 
@@ -68,7 +68,7 @@ def follow_to_the_end(lab: Lab, run: Run, study: Study, console: Console, *, vot
     try:
         follow_study(lab, study, console)
     except KeyboardInterrupt:
-        how = "is paused, and its time limit still runs" if lab.leads else "goes on in the process that leads it"
+        how = "is paused, but its time limit keeps running" if lab.leads else "continues in the process that leads it"
         print(f"\nhexdag-lab: study {study.id} {how}", end="", file=sys.stderr)
         raise
     proposal = study.proposal

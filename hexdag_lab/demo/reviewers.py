@@ -34,7 +34,7 @@ def minimalist(evidence: Evidence, diff: str) -> Ballot:
     more = len(_lines(diff, "+")) - len(_lines(diff, "-"))
     if more > 0:
         return Ballot("reject", f"{more} more line{'s' * (more > 1)} to maintain")
-    return Ballot("approve", "The code gets no longer")
+    return Ballot("approve", "The code is no longer than before")
 
 
 def reviewers() -> list[Agent]:

@@ -70,7 +70,7 @@ class Story:
         where = ", in a sandbox" if confined else ""
         self.say(f"A study lets them change the nodes examples and predict{where}. The run stays as it is.")
         if model:
-            self.say(f"{model} writes up to {EXPERIMENTS} experiments. That can take some minutes.")
+            self.say(f"{model} writes up to {EXPERIMENTS} experiments. That can take a few minutes.")
         else:
             self.say("Their experiments are replayed from a recording. Every score is computed now.")
         if not confined:
@@ -130,7 +130,7 @@ class Story:
         self.line(f"Validation  {_change(evidence.before, evidence.after)}  best of {evidence.tried}, so optimistic")
         if evidence.holdout_before is not None and evidence.holdout_after is not None:
             change, count = _change(evidence.holdout_before, evidence.holdout_after), self._run.result("test_labels")
-            self.line(f"Holdout     {change}  on {len(count)} images whose labels the agents never got")
+            self.line(f"Holdout     {change}  on {len(count)} images whose labels the agents never saw")
         why = clean(evidence.why, 400)
         if evidence.interval is not None:
             why = "(95 % interval of the change: {:+.1f} to {:+.1f} points)".format(*evidence.interval)
@@ -156,12 +156,12 @@ class Story:
                 self.line(Text.assemble(f"{reviewer.id:<14}{reviewer.trust:<5}", choice, clean(ballot.reason, 200)))
         if not proposal.terminal:
             total = sum(reviewer.trust for reviewer in reviewers)
-            self.say(f"{yes:.1f} of {total:.1f} is a majority. But code from agents also needs a person's yes.")
+            self.say(f"{yes:.1f} of {total:.1f} is a majority. But code from agents also needs human approval.")
 
     def approve(self, proposal: ProposalHandle, person: str) -> None:
         """Approve in the person's place. Only for the recording, which is part of this package."""
         self._step("5. You decide")
-        self.say("Nobody is asked this time, so the demo approves its own recording for you.")
+        self.say("There is no prompt this time, so the demo approves its own recording for you.")
         proposal.vote(person, "approve", "scripted by the demo", "rule")
         proposal.wait()
 
@@ -174,7 +174,7 @@ class Story:
     def outcome(self, proposal: ProposalHandle) -> None:
         """Pull an approved change into the file, or say why it stays as it is."""
         if not proposal.terminal:
-            self.say("The proposal waits for you. To approve it and take it into the file:")
+            self.say("The proposal waits for you. To approve it and pull it into the file:")
             for command in (f"vote {proposal.id} approve", f"attach {self._run.id}"):
                 self.line(f"  hexdag-lab {command}")
             self.line(f"  hexdag-lab pull {self._run.id} {self._file}")

@@ -24,7 +24,7 @@ def bench_of(connection: Connection, agent: str) -> Bench:
     def context(given: object) -> Context:
         run = _latest(connection) if given is None else given
         if not isinstance(run, Run):
-            raise TypeError(f"run must be a Run, as lab.attach(run_id) returns it, not {run!r}")
+            raise TypeError(f"run must be a Run, as returned by lab.attach(run_id), not {run!r}")
         if agent not in run.agents:
             raise NotAllowed(f"{agent} is not a member of run {run.id}", rule="no-seat", fix="lab.add_agent(agent)")
         return connection.client.desk.context(run.id, agent, run.view.seen_by(agent))

@@ -19,14 +19,14 @@ from ..runtime.publish.run_view import RunView
 def check_start(dag: Dag, given: Mapping[str, Any], schedule: str, agents: Container[str]) -> None:
     """Raise an error for invalid arguments of `lab.start`."""
     if schedule not in ("ready", "waves"):
-        raise ValueError(f'schedule is "ready" or "waves", not {schedule!r}')
+        raise ValueError(f'schedule must be "ready" or "waves", not {schedule!r}')
     if (refused := large_graph(len(dag))) is not None:
         raise refused
     check_inputs(dag, given)
     for name, spec in dag.nodes.items():
         if spec.agent is not None and spec.agent not in agents:
             fix = f"lab.add_agent(hx.Agent({spec.agent!r}, role='executor'))"
-            text = f"node {name} is given to {spec.agent!r}, which is not in this lab"
+            text = f"node {name} is assigned to {spec.agent!r}, which is not in this lab"
             raise NotAllowed(text, rule="agent", fix=fix)
 
 

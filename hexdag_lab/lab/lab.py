@@ -178,7 +178,9 @@ class Lab:
                     raise LabInUse("this process leads this lab itself; close it first, then another process can lead")
                 return
             if controller not in ("here", "process") or (controller == "process" and leader is not None):
-                raise ValueError(f'controller is "here", or "process" and no leader=; not {controller!r}, {leader!r}')
+                raise ValueError(
+                    f'controller must be "here", or "process" without leader=; not {controller!r}, {leader!r}'
+                )
             if regions is not None:
                 checked_regions(regions, region, pool)
             self.policy = policy_of("solo" if policy is None else policy)
@@ -449,7 +451,9 @@ class Lab:
             connection.command(run, joins)
         keep_experimenting(connection)
         if late and agent.on_event is not None and not past and in_kernel():
-            print(f"{agent.id} hears events from now on; lab.add_agent(agent, past=True) starts with the earlier ones")
+            print(
+                f"{agent.id} receives events from now on; lab.add_agent(agent, past=True) starts with the earlier ones"
+            )
         return agent
 
     def invite(

@@ -24,7 +24,7 @@ class Notifiers:
         door = where if isinstance(where, Webhook) else Messenger(where)
         kinds = chosen_notices(about, isinstance(door, Webhook))
         if "token=" in link and person is None:
-            text = "the token in the link lets its reader vote; say which person gets it"
+            text = "the token in the link lets anyone who has it vote; name the recipient"
             raise ValueError(f"{text}, with to=… or --notify PERSON=…")
         key = (door, person, kinds, link)
         if key not in self._made:

@@ -100,4 +100,4 @@ def _converted(node: str, name: str, value: Any, kind: Any) -> Any:
             return value if isinstance(made, Iterator) else made
         problem = "A bool is not a number"
     text = f"{node}: the parameter {name} takes {shown(kind)}, not {reprlib.repr(value)} ({problem})"
-    raise SchemaError(f"{text}; pass such a value, or change the annotation in its code")
+    raise SchemaError(f"{text}; pass a value of that type, or change the annotation in its code")

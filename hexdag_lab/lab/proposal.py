@@ -284,7 +284,7 @@ class ProposalHandle(ProposalView):
             Refused: If the proposal is still open.
         """
         if not isinstance(good, bool):
-            raise TypeError(f"good is True or False, not {good!r}")
+            raise TypeError(f"good must be True or False, not {good!r}")
         self._command(ms.Judge(time.time(), self._id, name_of(by or self._connection.owner), good, reason))
 
     def propose_again(self, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:

@@ -184,7 +184,7 @@ def warn_of_outdated(view: RunView, names: Iterable[str]) -> None:
     why = "; ".join(
         dict.fromkeys(causes[root] if old == [root] else f"{root}: {causes[root]}" for root in roots[:_NAMED])
     )
-    fix = "" if view.behind.keys() >= set(roots) else ". run.run_stale() runs what is outdated again"
+    fix = "" if view.behind.keys() >= set(roots) else ". run.run_stale() reruns the outdated nodes"
     _warn(safe(f"{listed(old)} {'is' if len(old) == 1 else 'are'} outdated ({why}){fix}"), StaleWarning)
 
 

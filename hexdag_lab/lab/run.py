@@ -385,12 +385,12 @@ class Run:
             >>> run.propose(run.dag.add_node(report), reason="for Monday's meeting").wait()
         """
         if apply_from not in ("now", "wave") and not str(apply_from).startswith("after:"):
-            raise ValueError(f'apply_from is "now", "wave" or "after:NODE", not {apply_from!r}')
+            raise ValueError(f'apply_from must be "now", "wave" or "after:NODE", not {apply_from!r}')
         if isinstance(priority, bool) or not isinstance(priority, int):
-            raise TypeError(f"priority is a whole number, not {priority!r}")
+            raise TypeError(f"priority must be a whole number, not {priority!r}")
         changeset = changeset_of(self.state, change, self._connection.given.get(self.id))
         if changeset.empty:
-            raise DagError("this change changes nothing")
+            raise DagError("this change has no effect")
         shipped, why = self._connection.shipping.changeset(changeset), reason or changeset.reason
         if name_of(by or self._connection.owner) == self.state.owner:
             self._connection.names.share(
@@ -874,7 +874,7 @@ class Run:
         self._connection.command(self.id, ms.Finish(time.time(), name_of(by or self._connection.owner)))
 
     def prune(self, keep: int = pruning.KEEP, *, by: Agent | str | None = None) -> int:
-        """Drop the large results that only old versions have, and free their disk space.
+        """Drop the large results that only old versions use, and free their disk space.
 
         The journal, code, metrics and previews stay, and going back makes the results again. Values set by hand,
         results of nodes with `effects=True`, and all that other runs use stay too.
@@ -1008,7 +1008,7 @@ class Run:
         """
         events = self.events()
         if not 1 <= seq <= len(events):
-            raise ValueError(f"run {self.id} has events 1 to {len(events)}, and no {seq}")
+            raise ValueError(f"run {self.id} has events 1 to {len(events)}, but not {seq}")
         state = replayed(events[:seq])
         for later in events[seq:]:
             state = pruning.results_pruned(state, later) if isinstance(later, ResultsPruned) else state

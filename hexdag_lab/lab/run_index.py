@@ -93,7 +93,7 @@ async def free_id(store: Store) -> str:
 def checked_id(id_: Any, what: str = "a run id") -> str:
     """The id of a run, or another name, if it is valid."""
     if not isinstance(id_, str) or not 0 < len(id_) <= 100 or not all(c.isalnum() or c in "-_." for c in id_):
-        raise ValueError(f"{what} has letters, digits, '-', '_' and '.', at most 100; not {id_!r}")
+        raise ValueError(f"{what} must be at most 100 letters, digits, '-', '_' and '.', not {id_!r}")
     return id_
 
 

@@ -144,8 +144,8 @@ class TextEditor:
         specs |= {name: with_params(dag.nodes[name], params[name]) for name in params.keys() - texts.keys()}
         for name in after.keys() & set(dag):
             if after[name]:
-                text = f"{name} is in the graph already, after {', '.join(dag.dependencies(name)) or 'nothing'}"
-                raise SchemaError(f"{text}; leave out after, and change its edges apart from its code")
+                text = f"{name} is already in the graph, after {', '.join(dag.dependencies(name)) or 'nothing'}"
+                raise SchemaError(f"{text}; leave out after, and change its edges separately from its code")
         names = {*dag, *specs} - gone
         entries = [
             Entry(spec, _wires(spec, dag.wires(name) if name in dag else (), after.get(name, ()), names))

@@ -111,14 +111,14 @@ def told_left(say: Callable[[str], None], leave: str) -> Tell:
         if (now := time.monotonic()) >= due:
             due = now + NEXT_WORD
             results = "1 large result is" if count == 1 else f"{count} large results are"
-            say(f"{results} still being written ({size / 1e6:,.1f} MB); {leave} leaves without waiting")
+            say(f"{results} still being written ({size / 1e6:,.1f} MB); {leave} exits without waiting")
 
     return tell
 
 
 def _would_block(people: str) -> WouldBlock:
-    text = f"only a person can decide now ({people}), and a cell that waits keeps the buttons from working"
-    fix = "decide before the next cell (ipykernel 7 hears buttons at any time)" if deaf_in_cells() else "use `await`"
+    text = f"only a person can decide now ({people}), and the buttons do not work while a cell is waiting"
+    fix = "decide before the next cell (ipykernel 7 handles buttons at any time)" if deaf_in_cells() else "use `await`"
     return WouldBlock(
         text, rule="would-block", fix=f"end the cell and {fix}, or do it in code: p.vote(...), question.answer(...)"
     )

@@ -143,10 +143,10 @@ def _no_such_metric(value: Any, path: str, where: str = "the result") -> str:
         if (inner := _child(value, name)) is not _MISSING:
             return _no_such_metric(inner, rest, f"{name!r} of {where}")
     if _is(value, "Series") and len(value) > _LISTED:
-        return f"{where} has no {path!r}: it is a Series of {len(value):,} rows. Name no metric, and its mean counts"
+        return f"{where} has no {path!r}: it is a Series of {len(value):,} rows. Leave out the metric to use its mean"
     if names := _names(value):
         return f"{where} has no {path!r}; it has {names}. Name one of these as the metric, or return {path!r} too"
-    return f"{where} has no {path!r}: it is {brief(value)}. Return a dict with that key, or name no metric"
+    return f"{where} has no {path!r}: it is {brief(value)}. Return a dict with that key, or leave out the metric"
 
 
 def _sequence(value: Any, what: str) -> NDArray[np.float64]:

@@ -37,11 +37,11 @@ class Asking(NamedTuple):
     def of(cls, text: Any, options: Any, to: Any, form: Any, default: Any, seconds: float | None) -> Asking:
         """A question of these arguments. Raises `SchemaError` if they do not go together."""
         if not (isinstance(text, str) and text.strip()):
-            raise SchemaError(f"a question is text, not {brief(text)}")
+            raise SchemaError(f"a question must be text, not {brief(text)}")
         if options is not None and form is not None:
             raise SchemaError("a question has options or a form, not both")
         if seconds is not None and default is NOT_GIVEN:
-            raise SchemaError("seconds= needs default=: what counts if nobody has answered by then")
+            raise SchemaError("seconds= needs default=: the answer to use if nobody has answered by then")
         shown = {} if options is None else _by_label(options)
         usual = None if default is NOT_GIVEN else _default_text(default, shown)
         schema = "" if form is None else json.dumps(_schema(form))
@@ -52,7 +52,7 @@ class Asking(NamedTuple):
         """The value of an answer; None: the default. Raises `SchemaError` if it does not fit, as after a change."""
         if answer is None:
             if self.default is NOT_GIVEN:
-                raise SchemaError("the default has counted, and there is none any more")
+                raise SchemaError("the default was used, but the question no longer has one")
             return self.default
         if why := misfit(self.ask, answer):
             raise SchemaError(why)
@@ -78,7 +78,7 @@ def _by_label(options: Any) -> dict[Any, Any]:
     pairs = [(_label(shown), value) for shown, value in given]
     found = {str(label): (label, value) for label, value in pairs}
     if not pairs or len(found) < len(pairs):
-        raise SchemaError(f"options must be different from each other, and at least one: {[str(p[0]) for p in pairs]}")
+        raise SchemaError(f"options must be distinct, and there must be at least one: {[str(p[0]) for p in pairs]}")
     return dict(found.values())
 
 

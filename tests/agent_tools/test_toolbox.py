@@ -161,7 +161,7 @@ def test_all_else_is_proposed_as_well(lab, scout):
 
 def test_the_same_again_is_told_and_not_put_to_the_vote_twice(scout):
     assert scout.retry("once more")["accepted"]
-    assert "has proposed the same before" in scout.retry("please")["problems"][0]
+    assert "has proposed the same change before" in scout.retry("please")["problems"][0]
 
 
 def test_one_that_floods_is_told_to_wait(scout, monkeypatch):

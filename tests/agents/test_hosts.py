@@ -109,13 +109,13 @@ def test_a_damaged_file_stays_as_it_is(host, tmp_path):
     path = file(host, tmp_path)
     for text in DAMAGED:
         path.write_bytes(text)
-        with pytest.raises(hx.HexdagError, match="stays as it is"):
+        with pytest.raises(hx.HexdagError, match="was left unchanged"):
             hosts.added(host, tmp_path, "claude", command(LAB), LAB)
         assert path.read_bytes() == text
 
 
 @pytest.mark.skipif(os.name != "posix", reason="modes of files")
-@pytest.mark.parametrize(("mode", "sentence"), [(0o444, "is read-only"), (0o666, "is shared: others may write to it")])
+@pytest.mark.parametrize(("mode", "sentence"), [(0o444, "is read-only"), (0o666, "is shared: others can write to it")])
 def test_a_file_that_is_read_only_or_shared_stays_as_it_is(mode, sentence, tmp_path):
     path = file("cursor", tmp_path)
     path.write_text("{}")

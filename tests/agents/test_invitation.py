@@ -82,7 +82,7 @@ def test_it_outlives_the_lab_and_ends_when_its_seat_is_taken_away(tmp_path, caps
                 invitation = lab.invite("claude", None)  # who is invited once more keeps its token
                 assert (await claude.call("node", node="fit"))["state"] == "FAILED"
                 invitation.withdraw()
-                assert "taken back by marie" in (await claude.call("runs"))["error"]
+                assert "revoked by marie" in (await claude.call("runs"))["error"]
 
     asyncio.run(chat())
 
@@ -115,7 +115,7 @@ def test_it_reaches_a_store_whose_password_is_only_in_a_private_file(tmp_path, m
             aside.rename(private)
             invitation.withdraw()
             assert "S3cretPw" not in private.read_text() + settings.read_text()
-            assert "the invitation of claude was taken back" in Shell(tmp_path)(*command[3:], code=2)
+            assert "the invitation of claude was revoked" in Shell(tmp_path)(*command[3:], code=2)
     finally:
         server.kill()
 
@@ -148,7 +148,7 @@ def test_nobody_is_invited_by_the_name_of_a_person(tmp_path):
         for name in ("marie", "executor"):
             with pytest.raises(hx.NotAllowed, match="is already an agent of this lab"):
                 lab.invite(name, None)
-        with pytest.raises(ValueError, match="the name of an agent has letters"):
+        with pytest.raises(ValueError, match="the name of an agent must be at most 100 letters"):
             lab.invite("../claude", None)
 
 

@@ -126,7 +126,7 @@ CASES = [
     (Misbehaviour(status=429, retry_after=3600), "rate limited", "is reached (HTTP 429)", 1),
     (Misbehaviour(status=500), "server error", "has an internal error (HTTP 500)", 1),
     (Misbehaviour(status=404), "refused", "refuses the request (HTTP 404)", 1),
-    (Misbehaviour(seconds=30), "slow", "gave no answer within 1 s", 1),
+    (Misbehaviour(seconds=30), "slow", "did not respond within 1 s", 1),
     (Misbehaviour(drop=True), "down", "is unreachable", 1),
     (Misbehaviour(body=b"<html>"), None, "", 1),
     (
@@ -178,7 +178,7 @@ def test_an_endpoint_that_is_not_there_is_down(room: Room) -> None:
         free.bind(("127.0.0.1", 0))
         url = f"http://127.0.0.1:{free.getsockname()[1]}/v1"
     proposal, run = voted(room, reviewer(url))
-    assert "is unreachable; check that it is running" in said(proposal)[1]
+    assert "is unreachable; check the address, and that it is running" in said(proposal)[1]
     assert calls(run)[0].outcome == "down"
 
 
@@ -266,7 +266,7 @@ def test_a_key_that_is_not_set_is_said_by_the_name_of_its_variable(
     [
         ({"key": "sk-abc-123"}, "key must be the name of an environment variable, not the key"),
         ({"url": "http://me:secret@127.0.0.1/v1"}, "url contains a secret"),
-        ({"url": "127.0.0.1:8080"}, "url must be that of an OpenAI-compatible server"),
+        ({"url": "127.0.0.1:8080"}, "url must point to an OpenAI-compatible server"),
         ({"url": None, "model": "gpt-5"}, "has no provider; use 'openai:gpt-5', or add url="),
         ({"output": "xml"}, "output must be 'native', 'tool' or None"),
         ({"price": 3}, r"price must be \(in, out\)"),

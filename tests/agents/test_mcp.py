@@ -185,7 +185,7 @@ def test_one_looks_proposes_is_refused_by_a_check_and_mends_it_and_another_one_v
         ([step("look", source="import os")], "source: Extra inputs are not permitted"),
         ([step("look", after=["nowhere"])], "Input should be"),
         ([{"do": "remove_node", "name": "load"}], "load"),  # it is done, so it stays
-        ([], "changes nothing"),
+        ([], "has no effect"),
     ],
 )
 def test_what_does_not_fit_is_told_in_sentences_and_nothing_is_proposed(

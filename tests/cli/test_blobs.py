@@ -170,7 +170,7 @@ def test_a_parameter_that_looks_like_a_reference_is_not_a_missing_blob(shell: Sh
 @pytest.mark.parametrize("file", ["lab.db", "key"])
 def test_an_export_does_not_overwrite_the_lab(shell: Shell, file: str) -> None:
     work(".hexdag")
-    assert "a file of the lab itself" in shell("export", "r", f".hexdag/{file}", code=2)
+    assert "one of the lab's own files" in shell("export", "r", f".hexdag/{file}", code=2)
     shell("audit", "r")
 
 

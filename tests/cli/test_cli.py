@@ -132,7 +132,7 @@ def test_proposals_are_seen_and_decided_from_other_processes(pipeline: Shell) ->
     assert "run run-1 started" in told[0]
     assert "the run ended: SUCCEEDED" in told[-1]
     assert "v1" in pipeline("replay", "run-1", "--at", "2")
-    assert f"has events 1 to {len(told)}, and no 999" in pipeline("replay", "run-1", "--at", "999", code=2)
+    assert f"has events 1 to {len(told)}, but not 999" in pipeline("replay", "run-1", "--at", "999", code=2)
     assert "is APPLIED by" in pipeline("vote", "run-1/ask-more", "reject", code=2)
 
 
@@ -188,13 +188,13 @@ def test_interrupted_it_says_how_to_go_on(pipeline: Shell) -> None:
         (["run", "pipeline.py:nope"], "pipeline.py has no Dag named 'nope'; it has dag, failing"),
         (["run", "pipeline.py:other"], "pipeline.py has no Dag named 'other'"),
         (["run", "wrong.py"], "wrong.py, line 2: ZeroDivisionError"),
-        (["run", "cycle.py"], "cycle.py, line 2: CycleError: these edges close a cycle: a -> b -> a"),
+        (["run", "cycle.py"], "cycle.py, line 2: CycleError: these edges form a cycle: a -> b -> a"),
         (["run", "syntax.py"], "SyntaxError"),
         (["run", "letter.txt"], "'letter.txt' is not a Python file"),
         ([*run("sed=1")], "input 'sed' matches no free parameter; the graph takes propose, seed, wait"),
         ([*run("seed")], "--input must be NAME=VALUE, not 'seed'"),
-        (["run", "pipeline.py", "--pool", "nope"], "pool is"),
-        (["run", "pipeline.py", "--pool", "inline", "--run-id", "a b"], "a run id has letters"),
+        (["run", "pipeline.py", "--pool", "nope"], "pool must be"),
+        (["run", "pipeline.py", "--pool", "inline", "--run-id", "a b"], "a run id must be at most 100 letters"),
         (["run", "pipeline.py", "--pool", "inline", "--store", "oracle://x"], "there is no store for 'oracle://x'"),
     ],
 )
@@ -228,12 +228,12 @@ def test_unknown_names_and_the_store_before_or_after_the_command(pipeline: Shell
     for command, what in [
         (["attach", "run-9", "--pool", "inline"], "there is no run 'run-9' in this store"),
         (["diff", "run-9", "1", "2"], "there is no run 'run-9'"),
-        (["diff", "run-1", "1", "2"], "run run-1 has versions 1 to 1, and no 2"),
+        (["diff", "run-1", "1", "2"], "run run-1 has versions 1 to 1, but not 2"),
         (["story", "run-1", "nope"], "there is no node 'nope' in v1 of run run-1"),
     ]:
         assert f"hexdag-lab: {what}" in pipeline(*command, *store, code=2)
     again = pipeline("run", "pipeline.py", "--pool", "inline", "--run-id", "run-1", *store)
-    assert "run run-1 has succeeded already" in again
+    assert "run run-1 has already succeeded" in again
     pipeline.environment["HEXDAG_STORE"] = store[1]
     assert "load succeeded" in pipeline("story", "run-1", "load")
 

@@ -47,7 +47,7 @@ def test_a_second_start_shows_what_there_is_and_runs_nothing(night):
     night.data.touch()
     today = datetime.now().astimezone().strftime("%Y-%m-%d")
     assert f"run night-{today} in" in night()
-    assert f"run night-{today} has succeeded already" in night()
+    assert f"run night-{today} has already succeeded" in night()
     assert night.ran() == ["load", "fit"]
 
 
@@ -58,7 +58,7 @@ def test_one_that_has_failed_says_so_each_time_and_is_retried_only_if_that_is_wa
     night.data.touch()
     assert "fit = 6" in night("--retry")
     assert night.ran() == ["load", "fit", "fit"]
-    assert "has succeeded already" in night("--retry")
+    assert "has already succeeded" in night("--retry")
 
 
 def test_other_braces_are_refused():

@@ -1,4 +1,4 @@
-"""`up` leads a lab for others, `standby` waits for its end, and both say what is wrong in one line."""
+"""`up` leads a lab for others, `standby` waits for it to end, and both say what is wrong in one line."""
 
 from __future__ import annotations
 
@@ -113,7 +113,7 @@ def test_a_store_that_is_down_is_said_within_5_seconds(shell: Shell) -> None:
         (("--store", "memory://"), "other processes cannot use a store in memory"),
         (("--pool", "nonsense"), "nonsense"),
         (("--notify", "marie=nonsense://x"), "'nonsense' is not a service that apprise supports"),
-        (("--notify", "json://127.0.0.1:9", "--link", "https://lab/?token=x"), "say which person gets it"),
+        (("--notify", "json://127.0.0.1:9", "--link", "https://lab/?token=x"), "name the recipient"),
     ],
 )
 def test_what_cannot_be_is_said(shell: Shell, words: tuple[str, ...], said: str) -> None:

@@ -35,7 +35,7 @@ def test_an_invited_assistant_works_through_a_study_in_a_shell(shell, lab):
     assert "may not change loss" in shell("experiment", "--remove", "loss", code=2)
     assert "Verdict: better" in json.loads(shell("tool", "finish-study", "--json"))["evidence"]
     invitation.withdraw()
-    assert "taken back" in shell("study", "--agent", "claude", code=2)
+    assert "revoked" in shell("study", "--agent", "claude", code=2)
 
 
 @pytest.mark.slow

@@ -124,7 +124,7 @@ def test_without_a_sandbox_the_recording_runs_and_the_demo_says_so(
     [
         (("--seed", "-1"), "--seed must be 0 or more"),
         (("--model", "llama"), "--model needs a provider"),
-        (("--llm", "127.0.0.1:1"), "url must be that of an OpenAI-compatible server"),
+        (("--llm", "127.0.0.1:1"), "url must point to an OpenAI-compatible server"),
     ],
 )
 def test_a_bad_option_is_named_before_anything_starts(shell: Shell, arguments: tuple[str, ...], error: str) -> None:

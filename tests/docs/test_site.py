@@ -203,7 +203,7 @@ def test_the_table_of_events_has_all_of_them(part: Any) -> None:
 @pytest.mark.slow
 def test_the_table_of_refusals_has_rule_message_and_fix(part: Any) -> None:
     table = part("code_tables").refusal_table()
-    assert "| `nothing-failed` | `Refused` | no node of run … has failed | run.rerun(node) runs one" in table
+    assert "| `nothing-failed` | `Refused` | no node of run … has failed | run.rerun(node) reruns a node" in table
     assert "| `unsigned-code` | `NotAllowed` | this code is not signed with the lab's key, so it is not run |" in table
     source = 'text = f"no {it}" + ("!" if loud else "?")\nraise Refused(text, rule="none", fix="add one")'
     assert list(part("code_tables").refusals(source)) == [("none", "Refused", "no …! / ?", "add one")]

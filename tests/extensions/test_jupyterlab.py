@@ -246,7 +246,7 @@ def test_an_agent_of_the_chat_is_invited_by_the_owner_who_has_seen_what_that_cha
         with pytest.raises(ClientError, match="only dana, whose lab it is, can invite agents"):
             await Client(lab, "eve").invite("claude", str(folder), True)
         settings.write_text("{")
-        with pytest.raises(ClientError, match="cannot be changed, so it stays as it is"):
+        with pytest.raises(ClientError, match="cannot be changed, so it was left unchanged"):
             await dana.invite("claude", str(folder), False)
 
     with leads(tmp_path) as lab:

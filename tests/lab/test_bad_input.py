@@ -40,7 +40,7 @@ def test_an_unknown_upstream() -> None:
 def test_a_duplicate_node_name() -> None:
     with pytest.raises(hx.DuplicateNode, match="load"):
         hx.Dag.of(load, load)
-    with pytest.raises(hx.DuplicateNode, match="there already is a node 'load'"):
+    with pytest.raises(hx.DuplicateNode, match="there is already a node 'load'"):
         hx.Dag.of(load).add_node(load)
 
 
@@ -93,7 +93,7 @@ def test_a_function_that_cannot_be_shipped(lab: hx.Lab, running: hx.Run) -> None
 def test_what_is_no_graph_and_no_schedule(lab: hx.Lab, dag: hx.Dag) -> None:
     with pytest.raises(TypeError, match="start takes a Dag, not list"):
         lab.start([load])
-    with pytest.raises(ValueError, match='schedule is "ready" or "waves"'):
+    with pytest.raises(ValueError, match='schedule must be "ready" or "waves"'):
         lab.start(dag, schedule="sometimes")
     with pytest.raises(hx.SchemaError, match="budget must be a number"):
         lab.start(dag, budget="much")
@@ -154,7 +154,7 @@ def test_unknown_nodes_of_a_run(running: hx.Run) -> None:
         hx.UnknownNode, match="cannot reload 'nope': the graph has no such node; the nodes are fit, held, load"
     ):
         running.reload(hx.NodeSpec("nope", lambda: 1))
-    with pytest.raises(hx.UnknownNode, match="versions 1 to 1, and no 2"):
+    with pytest.raises(hx.UnknownNode, match="versions 1 to 1, but not 2"):
         running.diff(1, 2)
 
 

@@ -140,7 +140,7 @@ def test_an_observer_may_not_propose_from_a_node_either(lab: hx.Lab) -> None:
 
 
 def test_a_node_of_an_agent_that_nobody_knows_is_refused_at_the_start(lab: hx.Lab) -> None:
-    with pytest.raises(hx.NotAllowed, match="node research is given to 'researcher'") as refused:
+    with pytest.raises(hx.NotAllowed, match="node research is assigned to 'researcher'") as refused:
         lab.start(hx.Dag.of(research))
     assert "lab.add_agent" in refused.value.fix
 

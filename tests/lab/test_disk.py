@@ -312,7 +312,7 @@ def test_a_study_keeps_its_inputs_and_goes_with_its_run(tmp_path: Path) -> None:
         study.opening.wait(30)
         edit(run, 2).prune(keep=1)
         assert study.submit(params={"model": {"n": 2}}).wait(30).score == 3 * SIZE
-        with pytest.raises(hx.Refused, match="study r~s1 is still at work"):
+        with pytest.raises(hx.Refused, match="study r~s1 is still running"):
             lab.delete("r")
         study.stop()
         study.wait(30)
@@ -358,7 +358,7 @@ def test_a_blob_that_is_written_again_meanwhile_stays(
         else:
             name = "names_in" if moment == "while journals are read" else "_remove"
             monkeypatch.setattr(blob_collection, name, write_first(getattr(blob_collection, name)))
-        with pytest.warns(UserWarning, match="100 kB stay for now"):
+        with pytest.warns(UserWarning, match="100 kB remain for now"):
             assert run.prune(keep=1) == SIZE + 2
         assert stored(blobs) == [1, 3]
         open_gate(tmp_path / "gate")

@@ -183,7 +183,7 @@ def test_a_late_answer_does_not_reach_the_question_that_has_replaced_its_own(lab
     old = next_question(lab, run)
     run.propose(hx.Changeset.on(run.dag).replace_node("n", hx.question("n", "Delete customers?"), running="restart"))
     until(lambda: [question.text for question in lab.inbox()] == ["Delete customers?"])
-    with pytest.raises(hx.AlreadyDecided, match="does not wait"):
+    with pytest.raises(hx.AlreadyDecided, match="is no longer waiting"):
         old.answer("dana", "yes")
     next_question(lab, run).answer("dana", "no")
     assert run.wait(10) == {"n": "no"}

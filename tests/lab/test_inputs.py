@@ -22,7 +22,7 @@ def test_the_annotation_of_the_parameter_decides():
 
 
 def test_what_could_be_two_things_is_refused_by_its_name():
-    with pytest.raises(hx.SchemaError, match=r"3\.10 may be the number 3\.1 or a text"):
+    with pytest.raises(hx.SchemaError, match=r"3\.10 may be the number 3\.1 or a string"):
         read_inputs(hx.Dag.of(open_to_all), {"version": "3.10"})
     assert read_inputs(hx.Dag.of(open_to_all), {"version": '"3.10"'}) == {"version": "3.10"}
     with pytest.raises(

@@ -98,7 +98,7 @@ def test_a_hook_that_fails_stops_nobody(lab: hx.Lab, dag: hx.Dag) -> None:
     assert run.wait(10)
     failures = {event.agent: event.failure for event in run.events() if event.kind == "HooksSeen" and event.failure}
     assert "ZeroDivisionError" in failures["broken"]
-    assert "returns a Changeset or None" in failures["odd"]
+    assert "must return a Changeset or None" in failures["odd"]
 
 
 def test_runs_inbox_and_workers(lab: hx.Lab, running: hx.Run, dag: hx.Dag) -> None:
@@ -139,7 +139,7 @@ def test_run_ids_count_up_and_may_be_chosen(lab: hx.Lab, dag: hx.Dag) -> None:
     with pytest.raises(hx.Refused, match="run mine already exists"):
         lab.start(dag, run_id="mine")
     for bad in ("", "a b", "a/b", "x" * 101, 7):
-        with pytest.raises(ValueError, match="a run id has letters"):
+        with pytest.raises(ValueError, match="a run id must be at most 100 letters"):
             lab.start(dag, run_id=bad)
 
 

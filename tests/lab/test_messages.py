@@ -114,7 +114,7 @@ def test_an_address_that_cannot_be_is_refused_without_showing_it(lab, arguments,
 def test_other_arguments_that_cannot_be(lab):
     with pytest.raises(ValueError, match="about has needed, reminder, failed, rests"):
         lab.notify("json://127.0.0.1:9/", about="everything")
-    with pytest.raises(ValueError, match="which person gets it, with to="):
+    with pytest.raises(ValueError, match="name the recipient, with to="):
         lab.notify("json://127.0.0.1:9/", link="http://127.0.0.1:5006/?token=secret")
 
 

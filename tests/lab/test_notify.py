@@ -58,7 +58,7 @@ def test_her_silence_counts_as_she_has_said(lab: hx.Lab, slow_dag: hx.Dag) -> No
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ({"otherwise": "approve"}, "a missing vote of a person cannot count as a yes"),
+        ({"otherwise": "approve"}, "a person's missing vote cannot count as approval"),
         ({"otherwise": "perhaps"}, "one of abstain, reject or None"),
         ({"remind": -1}, "0 or more"),
         ({"remind": float("nan")}, "0 or more"),

@@ -92,7 +92,7 @@ def test_the_record_of_an_earlier_release_holds_nothing(connection, name):
 
 def test_a_claim_is_refused_taken_over_and_free_again_after_its_release(connection):
     one = NotebookClaim(connection, "r", "one.ipynb", take_over=False)
-    with pytest.raises(hx.Refused, match=r"the notebook one\.ipynb follows run r already"):
+    with pytest.raises(hx.Refused, match=r"the notebook one\.ipynb already follows run r"):
         NotebookClaim(connection, "r", "two.ipynb", take_over=False)
     two = NotebookClaim(connection, "r", "two.ipynb", take_over=True)
     assert (one.lost_to(), two.lost_to()) == ("two.ipynb", "")

@@ -212,9 +212,9 @@ def test_a_change_that_is_wrong_on_its_own_base_raises_where_it_is_made(running:
 
 
 def test_what_cannot_be_proposed(running: hx.Run) -> None:
-    with pytest.raises(hx.DagError, match="changes nothing"):
+    with pytest.raises(hx.DagError, match="has no effect"):
         running.propose(hx.Changeset.on(running.dag))
-    with pytest.raises(hx.DagError, match="changes nothing"):
+    with pytest.raises(hx.DagError, match="has no effect"):
         running.propose(running.dag)
     with pytest.raises(TypeError, match="a Changeset or a Dag"):
         running.propose("add a node")

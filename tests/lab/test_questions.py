@@ -134,10 +134,10 @@ def test_a_default_counts_when_nobody_has_answered(lab):
 @pytest.mark.parametrize(
     ("arguments", "said"),
     [
-        ({"text": ""}, "a question is text"),
+        ({"text": ""}, "a question must be text"),
         ({"text": "?", "options": "yes"}, "options must be a list"),
         ({"text": "?", "options": []}, "at least one"),
-        ({"text": "?", "options": ["a", "a"]}, "different from each other"),
+        ({"text": "?", "options": ["a", "a"]}, "must be distinct"),
         ({"text": "?", "options": ["a"], "form": int}, "not both"),
         ({"text": "?", "seconds": 3}, "needs default="),
         ({"text": "?", "seconds": -1, "default": 0}, "above 0"),

@@ -110,12 +110,12 @@ def test_what_runs_in_a_region_that_is_cut_off_goes_on_and_what_asks_for_it_wait
     until(lambda: run.nodes["long"].state == "RUNNING")
     far.there = False
     until(lambda: run.why("long"))
-    assert str(run.why("long")).startswith("region us is cut off since ")
-    assert str(run.why("long")).endswith("; what runs there goes on")
+    assert str(run.why("long")).startswith("region us has been cut off since ")
+    assert str(run.why("long")).endswith("; nodes that are running there continue")
     assert run.nodes["beside"].state == "SUCCEEDED", "nobody else waits for it"
     change = hx.Changeset.on(run.dag).add_node(hx.NodeSpec("new", lambda: 2, requires={"region:us"}))
     assert run.propose(change).wait(10) == "APPLIED", "a region that is away is expected back, so it passes the checks"
-    assert str(run.why("new")).startswith("region us is cut off since ")
+    assert str(run.why("new")).startswith("region us has been cut off since ")
     (eu, us) = lab.regions()
     assert (eu.home, eu.reachable, us.reachable, us.workers) == (True, True, False, 0)
     offers = [event for event in run.events() if event.kind == "PoolOffered"]
@@ -186,7 +186,7 @@ def test_where_the_store_is_cut_off_nothing_is_decided_and_says_since_when_while
         store.away = True
         monkeypatch.setattr(regions, "SILENCE", 0.3)
         said = until(lambda: lab.cut_off)
-        assert said.startswith("region eu is cut off from the others since ")
+        assert said.startswith("region eu has been cut off from the others since ")
         assert (proposal.state, proposal.why) == ("OPEN", said)
         with pytest.raises(
             hx.StoreUnavailable, match="votes and changes are not possible until it is back; drafts can be edited"

@@ -334,7 +334,7 @@ def test_in_a_notebook_an_agent_that_comes_late_says_so_once(monkeypatch, capsys
         assert capsys.readouterr().out == ""
         for _ in range(2):  # its cell is run again
             lab.add_agent(hx.Agent("late", on_event=lambda event, context: None))
-        told = "late hears events from now on; lab.add_agent(agent, past=True) starts with the earlier ones\n"
+        told = "late receives events from now on; lab.add_agent(agent, past=True) starts with the earlier ones\n"
         assert capsys.readouterr().out == told
 
 

@@ -161,5 +161,5 @@ def test_a_proposal_on_a_version_whose_node_has_changed_since_is_a_conflict(run:
 
 
 def test_a_base_that_is_no_version_is_refused(run: hx.Run) -> None:
-    with pytest.raises(hx.UnknownNode, match="versions 1 to 1, and no 7"):
+    with pytest.raises(hx.UnknownNode, match="versions 1 to 1, but not 7"):
         run.rewrite("fit", FIRST, base=7)

@@ -150,7 +150,7 @@ def test_at_shows_the_past_and_runs_nothing(running: hx.Run) -> None:
     assert running.at(running.seq).nodes == running.nodes
     assert gates.calls == calls
     for seq in (0, running.seq + 1):
-        with pytest.raises(ValueError, match=r"has events 1 to \d+, and no"):
+        with pytest.raises(ValueError, match=r"has events 1 to \d+, but not"):
             running.at(seq)
 
 

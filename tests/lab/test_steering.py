@@ -41,7 +41,7 @@ def test_a_node_goes_on_elsewhere_from_its_next_safe_point(walking: hx.Run) -> N
     assert walking.wait(10) == {"walk": 4}
     assert [call for call in gates.calls if call != "held"] == ["step 1", "step 2", "step 3", "step 4"]
     assert walking.nodes["walk"].attempt == 2
-    assert "walk goes on on another worker: at its safe point 3" in "\n".join(walking.story("walk"))
+    assert "walk resumes on another worker: at its safe point 3" in "\n".join(walking.story("walk"))
 
 
 def test_what_comes_to_no_safe_point_in_time_goes_on_from_the_last_and_its_late_step_is_refused(

@@ -91,7 +91,7 @@ def test_one_that_fails_or_runs_out_of_time_says_so_and_the_vote_goes_on(lab, ru
     with pytest.raises(hx.RunFailed, match="broken: ZeroDivisionError"):
         p.try_out(by="dana").wait(20)
     states = {name: (tried.state.value, tried.why) for name, tried in p.trial.nodes.items()}
-    assert states["after"] == ("SKIPPED", "an input of it is not there")
+    assert states["after"] == ("SKIPPED", "one of its inputs is missing")
     assert states["asks"] == ("FAILED", "it waits for people or agents, and a trial is one attempt")
     assert "TimeoutError: no result after 0.05 s" in states["slow"][1]
     assert p.state == "OPEN"
@@ -119,7 +119,7 @@ def test_only_a_person_whose_yes_would_be_enough_may_do_it(lab):
 
 def test_what_cannot_be_tried_says_why(lab, run):
     p = proposed(run, hx.NodeSpec("later", lambda held: held))
-    with pytest.raises(hx.Refused, match="an input is not there yet"):
+    with pytest.raises(hx.Refused, match="an input is not ready"):
         p.try_out(by="dana")
     with pytest.raises(hx.Refused, match="has changed since you looked at it"):
         p.try_out(by="dana", seen="0" * 64)

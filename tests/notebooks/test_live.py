@@ -69,7 +69,7 @@ def test_another_notebook_is_asked_whether_to_take_over(kernel):
     other = Kernel(kernel.folder)
     try:
         error = other.ended(other.start(OPEN.replace('lab = hx.Lab(pool="inline"', "lab = hx.Lab(leader=False"))).error
-        assert "follows run mine already; run.follow(take_over=True)" in error
+        assert "already follows run mine; run.follow(take_over=True)" in error
         other.run("run = lab.attach('mine').follow(take_over=True)")
         assert "follows run mine now" in kernel.run("run.status").text
     finally:

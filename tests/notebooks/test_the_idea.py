@@ -52,7 +52,7 @@ run run-1 started
 research started
 research waits for run-1/research-1
 v2 by researcher: +1 node
-research goes on: the proposal is APPLIED
+research continues: the proposal is APPLIED
 research started
 research succeeded
 the run ended: SUCCEEDED

@@ -220,7 +220,7 @@ def _restarted(server: Any, run: hx.Run, gate: Path) -> float:
     before, began = len(run.events()), time.monotonic()
     gate.touch()
     server.start()
-    until(lambda: len(run.events()) > before, "the run goes on")
+    until(lambda: len(run.events()) > before, "the run continues")
     return time.monotonic() - began
 
 

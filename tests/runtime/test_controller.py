@@ -304,9 +304,7 @@ def test_a_pool_that_takes_nothing_fails_the_node_and_not_the_lab(store: Watched
             await super().submit(tasks, code)
 
     with hx.Lab(pool=Refusing(), store=store) as lab:
-        with pytest.raises(
-            hx.RunFailed, match="one: AttemptLost: the pool did not take it: the cable is out; given up"
-        ):
+        with pytest.raises(hx.RunFailed, match="one: AttemptLost: the pool did not take it: the cable is out; gave up"):
             lab.start(hx.Dag.of(one)).wait(30)
         assert lab.start(hx.Dag.of(hx.NodeSpec("other", one))).wait(30) == {"other": 1}
 
@@ -427,7 +425,7 @@ def test_who_waits_when_the_lab_is_closed_is_told(store: Watched, gate: Path) ->
     waiting = run.feed.until(lambda state: state.over)
     doors = lab.doors
     lab.close()
-    assert "lab.attach(run_id) goes on" in str(waiting.exception(30))
+    assert "lab.attach(run_id) resumes" in str(waiting.exception(30))
     assert "the lab is closed" in str(doors.command(run.id, ms.Pause(time.time(), "me")).exception(30))
     assert "the lab is closed" in str(doors.feed("another").until(lambda state: state.over).exception(30))
     open_gate(gate)

@@ -140,7 +140,7 @@ def test_a_node_that_kills_its_workers_fails_in_the_end_and_others_go_on(lab: hx
         return 1
 
     run = lab.start(hx.Dag.of(hx.NodeSpec("deadly", deadly), hx.NodeSpec("below", lambda deadly: 0).after("deadly")))
-    with pytest.raises(RunFailed, match="deadly: AttemptLost: its worker died; given up after 4 lost attempts"):
+    with pytest.raises(RunFailed, match="deadly: AttemptLost: its worker died; gave up after 4 lost attempts"):
         run.wait(60)
     assert run.nodes["below"].state == "BLOCKED"
     assert lab.start(hx.Dag.of(harmless)).wait(30) == {"harmless": 1}

@@ -197,7 +197,7 @@ def stale_hook(event: Any, context: Any) -> Any:
     ("hook", "why"),
     [
         (bad_hook, "ValueError: cannot take it"),
-        (odd_hook, "on_event returned str; it returns a Changeset or None"),
+        (odd_hook, "on_event returned str; it must return a Changeset or None"),
         (stale_hook, "its proposal was refused: this change is not based on a version of this run"),
     ],
 )

@@ -97,9 +97,9 @@ def test_a_service_whose_store_is_gone_says_so_waits_and_goes_on(tmp_path: Path)
             until(lambda: any(run.nodes[name].state == "RUNNING" for name in behind_the_gate))
             server.kill()
             (tmp_path / "gate1").touch()  # results come while nothing can be journaled
-            up.says("runs wait, and go on when their store is back")
+            up.says("runs are waiting, and will resume when their store is back")
             server.start()
-            up.says("the store is back, and runs go on")
+            up.says("the store is back, and runs have resumed")
             assert len(run.wait(30)) == LAYERS * WIDTH
         started = [event.node for event in run.events() if event.kind == "NodeSucceeded"]
         assert sorted(started) == sorted(run.dag.nodes), "each once"

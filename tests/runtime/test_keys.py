@@ -185,7 +185,7 @@ def test_a_file_that_holds_no_key_is_named(tmp_path: Path, text: str) -> None:
     path = Keys(tmp_path).path("bob")
     assert path is not None
     path.write_text(text)
-    with pytest.raises(SchemaError, match=f"the key of bob in {path} .*move it away to get a new one"):
+    with pytest.raises(SchemaError, match=f"the key of bob in {path} .*move it elsewhere to get a new one"):
         Keys(tmp_path).public("bob")
     with pytest.raises(SchemaError, match="the key of bob"):
         Keys().hold("bob", path)

@@ -119,7 +119,7 @@ def test_a_graceful_move_loses_and_repeats_no_step(lab: hx.Lab, tmp_path: Path, 
     assert second == pid_of(lab, to)
     assert run.nodes["train"].worker == to
     assert run.nodes["train"].attempt == 2
-    assert any(f"train goes on on {to}: at its safe point" in line for line in run.story("train"))
+    assert any(f"train resumes on {to}: at its safe point" in line for line in run.story("train"))
 
 
 def test_a_node_that_is_to_move_anywhere_waits_for_another_worker_and_does_not_come_back(
@@ -158,7 +158,7 @@ def test_a_node_moves_off_a_frozen_worker_whose_late_step_is_refused(lab: hx.Lab
     assert run.wait(60) == {"train": STEPS}
     until(lambda: str(pid) in (tmp_path / "ended").read_text(), "the late attempt has ended")
     assert pid not in all_once(tmp_path)[1:]
-    assert any("did not come to its next safe point in time" in line for line in run.story("train"))
+    assert any("did not reach its next safe point in time" in line for line in run.story("train"))
 
 
 def test_a_node_goes_on_from_its_last_safe_point_after_its_worker_is_killed(lab: hx.Lab, tmp_path: Path) -> None:

@@ -137,7 +137,7 @@ def test_a_server_that_is_down_is_tried_again_until_it_is_there(telling: Telling
 def test_a_silent_server_takes_no_more_than_the_seconds_it_is_given(telling: Telling) -> None:
     with hooks(lambda number: 60.0) as server:
         notifier = telling(server.url, asked(ANN, policy=Supermajority(1)).state, seconds=0.2)
-        until(lambda: notifier.failed >= 2 and "no answer within 0.2 s" in notifier.trouble)
+        until(lambda: notifier.failed >= 2 and "did not respond within 0.2 s" in notifier.trouble)
 
 
 @pytest.mark.parametrize("status", [302, 400, 404])
@@ -184,10 +184,10 @@ def _down(tried: list[Notice]) -> Callable[[Notice], None]:
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ({"url": "ftp://host"}, "url is the address"),
-        ({"url": "https://"}, "url is the address"),
-        ({"url": "https://host:port/"}, "url is the address"),
-        ({"url": "https://[host/"}, "url is the address"),
+        ({"url": "ftp://host"}, "url must be the webhook's address"),
+        ({"url": "https://"}, "url must be the webhook's address"),
+        ({"url": "https://host:port/"}, "url must be the webhook's address"),
+        ({"url": "https://[host/"}, "url must be the webhook's address"),
         ({"secret": "s3cr=t"}, "name of an environment variable"),
         ({"secret": "HEXDAG_NOT_SET"}, "HEXDAG_NOT_SET is empty"),
         ({"seconds": 0}, "above 0"),

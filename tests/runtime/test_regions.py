@@ -210,7 +210,7 @@ def test_what_runs_behind_a_link_that_is_cut_goes_on_and_is_told_late_where_it_b
         until(lambda: run.nodes["far"].state == "RUNNING")
         host.cut()
         began = time.monotonic()
-        until(lambda: "region away is cut off since" in (run.why("far") or ""))
+        until(lambda: "region away has been cut off since" in (run.why("far") or ""))
         open_gate(gate)
         until(lambda: time.monotonic() - began > CUT, seconds=2 * CUT)
         assert run.propose(hx.Changeset.on(run.dag).add_node(hx.NodeSpec("beside", lambda: 1))).wait(10) == "APPLIED"

@@ -291,7 +291,7 @@ def test_the_key_is_the_same_whoever_makes_it_first(tmp_path: Path) -> None:
 @pytest.mark.parametrize("text", ["", "zz", "ab" * 31, "ä"])
 def test_a_key_file_that_holds_no_key_is_named(tmp_path: Path, text: str) -> None:
     (tmp_path / "key").write_text(text)
-    with pytest.raises(SchemaError, match=f"the lab's key in {tmp_path}/key .*move it away to get a new one"):
+    with pytest.raises(SchemaError, match=f"the lab's key in {tmp_path}/key .*move it elsewhere to get a new one"):
         Seal.of_file(tmp_path / "key")
 
 

@@ -307,7 +307,7 @@ def test_a_full_disk_refuses_whole_commits_and_the_store_goes_on_afterwards(tmp_
     message, counts, next_seq = said
     assert str(tmp_path / "lab.db") in message
     assert "disk" in message
-    assert "nothing acknowledged is lost" in message
+    assert "no committed data is lost" in message
     acknowledged, rows = map(int, counts.split())
     assert acknowledged == rows > 0
     assert int(next_seq) == acknowledged + 1

@@ -180,7 +180,7 @@ def test_where_another_lab_cannot_be_read_nothing_goes(
     lost = orphan(tmp_path)
     aged(tmp_path)
     FileBlobs(tmp_path / "blobs").use_for("redis://127.0.0.1:9/0")
-    with pytest.raises(StoreUnavailable, match=r"also those of the store redis://127.0.0.1:9/0.*--also URL"):
+    with pytest.raises(StoreUnavailable, match=r"shared with the store redis://127.0.0.1:9/0.*--also URL"):
         gc(tmp_path)
     assert FileBlobs(tmp_path / "blobs").has(lost)
 

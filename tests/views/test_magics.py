@@ -184,7 +184,7 @@ def test_a_change_is_shown_and_proposed_only_when_that_is_said(notebook: Noteboo
     shown = notebook.run("%%propose the tail is long\nmore = hx.NodeSpec('more', load)\nchange.add_node(more)")
     assert "+ more" in shown
     assert '+hx.NodeSpec("more", load)' in shown
-    assert "nothing is proposed yet" in shown
+    assert "nothing has been proposed yet" in shown
     assert not run.proposals
     notebook.run("p = run.propose(change)")
     assert (notebook.names["p"].state, notebook.names["p"].reason) == ("APPLIED", "the tail is long")
@@ -262,9 +262,9 @@ def with_a_model(notebook: Notebook, script: Any, **options: Any) -> tuple[hx.Ru
 def test_words_become_a_change_that_is_shown_and_proposed_only_when_that_is_said(notebook: Notebook) -> None:
     run, endpoint = with_a_model(notebook, change(CLEANS), goal="a tidy table")
     shown = notebook.run(f"%%propose\n{WORDS}")
-    assert "scout (scripted) makes a change of it; that takes at most 20 s" in shown
+    assert "scout (scripted) is drafting the change; this takes at most 20 s" in shown
     assert "+ clean_1" in shown
-    assert "nothing is proposed yet" in shown
+    assert "nothing has been proposed yet" in shown
     assert not run.proposals
     assert "What you are asked for: Please clean the table right after load." in endpoint.asked[0].prompt
     assert "Goal: a tidy table" in endpoint.asked[0].prompt
@@ -294,9 +294,9 @@ def test_where_the_catalogue_cannot_make_it_the_model_says_what_is_missing(noteb
     ("script", "options", "said"),
     [
         (Misbehaviour(status=401), {}, "refuses the key"),
-        (Misbehaviour(seconds=30), {"seconds": 0.3}, "gave no answer within 0.3 s"),
+        (Misbehaviour(seconds=30), {"seconds": 0.3}, "did not respond within 0.3 s"),
         ("no JSON at all", {}, "gave no valid answer in 3 requests"),
-        (Misbehaviour(drop=True), {}, "is unreachable; check that it is running"),
+        (Misbehaviour(drop=True), {}, "is unreachable; check the address, and that it is running"),
         (change(CLEANS), {"tokens": 10}, "its limit of 10 tokens for this run is reached"),
     ],
     ids=["refused", "slow", "malformed", "down", "over its limit"],
@@ -306,7 +306,7 @@ def test_a_model_that_gives_no_change_is_told_in_a_line_with_its_cause(
 ) -> None:
     run, _ = with_a_model(notebook, script, **options)
     shown = notebook.run(f"%%propose\n{WORDS}")
-    assert "UsageError: %%propose: scout could not make a change: " in shown
+    assert "UsageError: %%propose: scout could not draft a change: " in shown
     assert said in shown
     assert "Traceback" not in shown
     assert not run.proposals
@@ -360,7 +360,7 @@ def test_who_is_asked_must_have_a_model_and_what_comes_of_words_is_never_propose
     assert "'dana' is not an agent with a language model in this lab; --ask scout" in notebook.run(
         "%%propose --ask dana\nTidy up."
     )
-    assert "--yes does not work with a request in words" in notebook.run(f"%%propose --yes\n{WORDS}")
+    assert "--yes does not work with a plain-language request" in notebook.run(f"%%propose --yes\n{WORDS}")
     assert not endpoint.asked
     assert not run.proposals
 

@@ -69,11 +69,11 @@ def test_a_cell_of_a_lab_that_is_closed_says_how_to_go_on(tmp_path: Path) -> Non
     cell = Screen(lab, only=run)
     until(lambda: "pane" in cell.parts)
     lab.close()
-    until(lambda: "lab.attach(run_id) goes on with the run" in cell.parts["notice"])
+    until(lambda: "lab.attach(run_id) resumes the run" in cell.parts["notice"])
     assert not run.feed._observers
     cell.parts.clear()
     cell.bench.receive({"t": "hello"})  # as when a notebook shows the cell once more
-    until(lambda: "lab.attach(run_id) goes on with the run" in cell.parts.get("notice", ""))
+    until(lambda: "lab.attach(run_id) resumes the run" in cell.parts.get("notice", ""))
     cell.bench.stop()
     open_gate(gate)
 

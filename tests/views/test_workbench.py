@@ -175,7 +175,7 @@ def test_a_cell_shows_its_run_when_the_store_is_back(lab: hx.Lab, run: hx.Run, m
 
     monkeypatch.setattr(lab, "open_run", away)
     cell = Screen(lab, only=run)
-    until(lambda: "This page continues when it does" in cell.parts.get("notice", ""))
+    until(lambda: "This page resumes when it is back" in cell.parts.get("notice", ""))
     until(lambda: cell.parts["notice"] == "" and "run" in cell.parts and cell.graph)
     assert cell.graph[0]["t"] == "graph"
     cell.bench.stop()
@@ -413,7 +413,7 @@ def test_versions_runs_and_nodes_of_the_same_name_can_be_compared(lab: hx.Lab, r
         until(lambda sides=sides: screen.parts.get("compare", {}).get("one") == sides[0])
         assert (screen.parts["compare"].get("names"), screen.parts["compare"]["error"]) == (names, "")
     for side, told in (
-        ("v9", "versions 1 to 2, and no 9"),
+        ("v9", "versions 1 to 2, but not 9"),
         ("run:gone", "no run 'gone'"),
         ("node:gone", "no node 'gone'"),
     ):

@@ -13,10 +13,10 @@ def add(commands: Commands) -> None:
     key = commands.add("key", _key, "print the public key of an agent's private key")
     key.add_argument("file", help="the file with the private key; created if it does not exist")
     audit = commands.add("audit", _audit, "check that a run's journal is unchanged, and list who approved what", "run")
-    audit.add_argument("--head", default=None, metavar="FILE", help="compare it with a head that was saved before")
-    audit.add_argument("--save", default=None, metavar="FILE", help="save the head; keep it in another place")
+    audit.add_argument("--head", default=None, metavar="FILE", help="compare it with a previously saved head")
+    audit.add_argument("--save", default=None, metavar="FILE", help="save the head, to keep somewhere else")
     audit.add_argument(
-        "--blobs", default=None, metavar="URL", help="where the blobs are; default: where the store says"
+        "--blobs", default=None, metavar="URL", help="where the blobs are; default: the location recorded in the store"
     )
     audit.add_argument("--json", action="store_true", help="print the whole report as JSON")
 

@@ -25,17 +25,17 @@ def add(commands: Commands) -> None:
         "--key", default=None, metavar="FILE", help="sign with this key; default: the lab's key for the agent"
     )
     vote.add_argument(
-        "--most-lost", type=float, metavar="SECONDS", help="approve only while at most this much work is thrown away"
+        "--most-lost", type=float, metavar="SECONDS", help="approve only if at most this much work is discarded"
     )
-    vote.add_argument("--most-cost", type=float, metavar="COST", help="approve only while it costs at most this")
+    vote.add_argument("--most-cost", type=float, metavar="COST", help="approve only if it costs at most this much")
     vote.add_argument("--renew", action="store_true", help="renew an expired proposal, and vote on it")
     trial = commands.add("try", _try, "run the nodes of a proposal once before the vote", "proposal")
     trial.add_argument("--by", default=None, help="the person who tries it; default: your login name")
     trial.add_argument(
         "--no-sample", dest="sample", action="store_false", help="run on all data, even if the node has a sample"
     )
-    answer = commands.add("answer", _answer, "answer a question of a node", "question")
-    answer.add_argument("value", help="one of its options, a text, or JSON for a form")
+    answer = commands.add("answer", _answer, "answer a node's question", "question")
+    answer.add_argument("value", help="one of its options, free text, or JSON for a form")
     answer.add_argument("--by", default=None, help="the agent who answers; default: your login name")
     answer.add_argument(
         "--key", default=None, metavar="FILE", help="sign with this key; default: the lab's key for the agent"

@@ -35,14 +35,14 @@ def add(commands: Commands) -> None:
     """Add it to the parser."""
     demo = commands.add("demo", _demo, "let two agents improve a pipeline on real data, and review their change")
     demo.add_argument("--yes", action="store_true", help="approve the recorded change without asking; never a model's")
-    demo.add_argument("--seed", type=int, default=0, help="chooses how the images are split; default: %(default)s")
+    demo.add_argument("--seed", type=int, default=0, help="the seed for splitting the images; default: %(default)s")
     demo.add_argument("--pool", **POOL)
     demo.add_argument("--run-id", default=None, help="the id of the run; default: the next free run-N")
     demo.add_argument(
         "--serve",
         action=argparse.BooleanOptionalAction,
         default=None,
-        help="start a dashboard, until you press Ctrl-C; default: if you are asked in a terminal",
+        help="start a dashboard, until you press Ctrl-C; default: only when the demo prompts you in a terminal",
     )
     demo.add_argument("--owner", default=None, help="your name; default: your login name")
     demo.add_argument(
@@ -156,7 +156,7 @@ def _ask(proposal: ProposalHandle, person: str) -> None:
 
 def _farewell(story: Story, options: argparse.Namespace, address: str) -> None:
     if options.store != DEFAULT_STORE:
-        story.say(f"Its lab is in {where(options.store)}; give that to other commands as --store.")
+        story.say(f"Its lab is in {where(options.store)}; pass that to other commands as --store.")
     command = "hexdag-lab"
     if not shutil.which(command):  # `make demo` activates no environment
         command = str(Path(sys.executable).with_name(command)).removeprefix(f"{Path.cwd()}/")

@@ -130,7 +130,7 @@ def _widgets() -> CheckResult:
     lacking = [pip for name, pip in wanted.items() if not _has_extension(name)]
     if not lacking:
         return CheckResult("widgets", "JupyterLab can display them")
-    text = f"JupyterLab does not find the extension of {' and '.join(lacking)}, so graphs in cells are only pictures"
+    text = f"JupyterLab cannot find the extension of {' and '.join(lacking)}, so graphs in cells are static pictures"
     command = f"{sys.executable} -m pip install --force-reinstall {' '.join(lacking)}"
     return CheckResult("widgets", text, f"{command}, in the environment that JupyterLab runs in")
 
@@ -152,7 +152,7 @@ def _has_extension(name: str) -> bool:
 def _sandbox() -> CheckResult:
     """Only studies need it, so its lack is not a problem."""
     why = obstacle()
-    return CheckResult("sandbox", f"not available for studies: {why}" if why else "this machine can confine studies")
+    return CheckResult("sandbox", f"not available for studies: {why}" if why else "this machine can sandbox studies")
 
 
 def _loopback(port: int) -> CheckResult:
@@ -234,7 +234,7 @@ async def _blobs(url: str) -> list[CheckResult]:
                     fix = f"{missing_blobs.FIX}; hexdag-lab audit {run} lists all"
                     lines = tuple(f"run {run}: {blob} is missing" for blob in missing[: missing_blobs.SHOWN])
                     problems.append(CheckResult("blobs", text, fix, lines))
-            return problems or [CheckResult("blobs", f"{depot.blobs!r} has all that the runs need")]
+            return problems or [CheckResult("blobs", f"{depot.blobs!r} has everything that the runs need")]
     except (HexdagError, OSError, ValueError) as error:
         return [CheckResult("blobs", str(error), "check access to the store and its blobs")]
 
@@ -274,7 +274,7 @@ async def _worker(client: Client, address: str) -> CheckResult:
             other = await packages.worker_differences(client, address)
     except OSError:
         return CheckResult(
-            "workers", f"{address} does not answer", "try again if a node keeps it busy; else restart it"
+            "workers", f"{address} does not answer", "try again if a node is keeping it busy; otherwise restart it"
         )
     if other:
         return CheckResult("workers", f"{address}: {other}", packages.FIX)

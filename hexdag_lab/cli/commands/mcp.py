@@ -22,7 +22,7 @@ TOKEN = "HEXDAG_TOKEN"  #: the environment variable with the token for `--url`, 
 
 def add(commands: Commands) -> None:
     """Add it to the parser."""
-    text = "connect an external agent by the Model Context Protocol, on standard input and output"
+    text = "connect an external agent over the Model Context Protocol, on standard input and output"
     mcp = commands.add("mcp", _mcp, text)
     mcp.add_argument("--agent", action="append", help="the agent of the lab that connects; repeatable with --http")
     text = "the operations for new nodes; default: none"
@@ -33,9 +33,13 @@ def add(commands: Commands) -> None:
     )
     text = f"connect to such an address, with the token in {TOKEN}, for clients that start a process"
     how.add_argument("--url", default=None, help=text)
-    text = "add the lab to the settings of a program with agents, and give its agent a seat"
+    text = "add the lab to a coding assistant's settings, and invite its agent"
     how.add_argument("--install", choices=hosts.HOSTS, default=None, help=text)
-    mcp.add_argument("--remove", action="store_true", help="with --install: take the lab out again, and the seat back")
+    mcp.add_argument(
+        "--remove",
+        action="store_true",
+        help="with --install: remove the lab from the settings, and revoke the invitation",
+    )
     mcp.add_argument("--yes", action="store_true", help="write the settings without asking")
     mcp.add_argument("--port", type=int, default=0, help="the port for --http; default: a free one")
     text = "the directory to work in; for --install, the one that the program is opened in"
@@ -95,5 +99,5 @@ def _agreed(options: argparse.Namespace, edit: hosts.SettingsEdit) -> bool:
     """Show a change, and ask whether to write it."""
     print(edit, flush=True)
     if not options.yes and not sys.stdin.isatty():
-        raise ValueError("nothing is written yet; add --yes to write it")
+        raise ValueError("nothing has been written yet; add --yes to write it")
     return options.yes or input("Write it? [y/N] ").strip().lower() in ("y", "yes")

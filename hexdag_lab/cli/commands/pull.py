@@ -37,9 +37,9 @@ def _pull(options: argparse.Namespace) -> int:
     elif not pulled.left_out:
         print(f"{options.file} has all changes of run {options.run}")
     remarks = [*pulled.left_out, *pulled.notes]
-    remarks += [f"your edits stay, and are not in the run: {', '.join(pulled.kept)}"] if pulled.kept else []
+    remarks += [f"your edits were kept, and are not in the run: {', '.join(pulled.kept)}"] if pulled.kept else []
     if options.check and pulled.diff:
-        remarks.append(f"{options.file} is behind run {options.run}; without --check, this is written")
+        remarks.append(f"{options.file} is behind run {options.run}; run without --check to write these changes")
     for remark in remarks:
         print(f"hexdag-lab: {remark}", file=sys.stderr)
     return 1 if pulled.left_out or (options.check and pulled.diff) else 0

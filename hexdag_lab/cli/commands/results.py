@@ -64,7 +64,7 @@ def add(commands: Commands) -> None:
     compare.add_argument("a", help="a version, a node, or another run")
     compare.add_argument("b", nargs="?", default=None, help="the other version or node")
     compare.add_argument("--json", action="store_true", help="print it as JSON")
-    finish = commands.add("finish", _finish, "end a resting run for good: it takes no further changes", "run")
+    finish = commands.add("finish", _finish, "end a resting run permanently, so that it accepts no more changes", "run")
     finish.add_argument("--by", default=None, help="who ends it; default: your login name")
 
 

@@ -19,9 +19,7 @@ from ...runtime.stores import where
 from ..loading import load
 from ..parser import POOL, Commands, must_exist, pair, screen, watched
 
-INPUT = (
-    "an input of the graph; repeatable; the value is read by the parameter's annotation; without one, as JSON or text"
-)
+INPUT = "an input of the graph; repeatable; parsed by the parameter's annotation, or else as JSON or text"
 
 
 def add(commands: Commands) -> None:
@@ -95,7 +93,7 @@ def _has_ended(options: argparse.Namespace, id_: str, console: Any) -> bool:
         run = lab.open_run(id_)
         _traces(run)
         run.wait()
-        console.print(f"run {id_} has succeeded already", soft_wrap=True)
+        console.print(f"run {id_} has already succeeded", soft_wrap=True)
         return True
 
 
@@ -104,7 +102,7 @@ def _continued(lab: Lab, id_: str, dag: Dag, retry: bool) -> Run:
     run = lab.attach(id_)
     current = with_current_code(dag)
     if not (same_graph(run.versions[0].dag, current) or same_graph(run.dag, current)):  # the latter after a pull
-        print(f"hexdag-lab: run {id_} was started with another graph, and keeps it", file=sys.stderr)
+        print(f"hexdag-lab: run {id_} was started with a different graph, and keeps it", file=sys.stderr)
     if retry and run.resting and run.status != "SUCCEEDED":
         run.retry()
     return run

@@ -28,8 +28,8 @@ MIN_TTL = 1.0  #: seconds of a lease
 
 def add(commands: Commands) -> None:
     """Add them to the parser."""
-    up = commands.add("up", _up, "run the lab as a service, which notebooks and dashboards use over the store")
-    up.add_argument("--idle", type=float, default=None, metavar="SECONDS", help="stop after this time without work")
+    up = commands.add("up", _up, "run the lab as a service, which notebooks and dashboards reach through the store")
+    up.add_argument("--idle", type=float, default=None, metavar="SECONDS", help="stop after being idle for this long")
     standby = commands.add(
         "standby", _standby, "wait, and replace the leader if it is killed, hangs or becomes unreachable"
     )
@@ -59,7 +59,10 @@ def add(commands: Commands) -> None:
             help="additional workers that replace failed ones",
         )
         command.add_argument(
-            "--blobs", default=None, metavar="URL", help="move the lab's blobs here; default: where the store says"
+            "--blobs",
+            default=None,
+            metavar="URL",
+            help="move the lab's blobs here; default: the location recorded in the store",
         )
         command.add_argument(
             "--no-grouping", dest="grouping", action="store_false", help="run each short node in a Dask task of its own"
@@ -67,11 +70,11 @@ def add(commands: Commands) -> None:
         command.add_argument("--owner", default=None, help="the owner of the lab; default: your login name")
         command.add_argument(
             "--ttl", type=float, default=SERVICE_SECONDS, metavar="SECONDS",
-            help="a standby takes over if the leader is silent for this time; default: %(default)s",
+            help="a standby takes over if the leader is silent for this long; default: %(default)s",
         )  # fmt: skip
         command.add_argument(
             "--notify", action="append", default=[], metavar="[PERSON=]ADDRESS",
-            help="whom to tell when a run needs people, fails or ends: mailto://…, slack://…; repeatable. The variable "
+            help="whom to notify when a run needs people, fails or ends: mailto://…, slack://…; repeatable. The variable "
             "HEXDAG_NOTIFY has more, separated by spaces",
         )  # fmt: skip
         command.add_argument(

@@ -36,19 +36,26 @@ def add(commands: Commands) -> None:
     gc.add_argument(
         "--forget", action="append", default=[], metavar="URL", help="a lab that used these blobs and no longer exists"
     )
-    du = commands.add("du", _du, "show what takes the disk space of the lab")
-    prune = commands.add("prune", _prune, "drop the large results that only old versions have")
+    du = commands.add("du", _du, "show what uses the lab's disk space")
+    prune = commands.add("prune", _prune, "drop the large results that only old versions use")
     prune.add_argument("run", nargs="*", help="the ids of the runs; default: all runs of the store")
     for command in (du, prune):
         command.add_argument(
-            "--keep", type=_versions, default=KEEP, metavar="N", help=f"the latest versions that stay; default: {KEEP}"
+            "--keep",
+            type=_versions,
+            default=KEEP,
+            metavar="N",
+            help=f"how many recent versions to keep; default: {KEEP}",
         )
     delete = commands.add("delete", _delete, "remove a run that is not at work, with its journal and results", "run")
     for command in (prune, delete):
         command.add_argument("--by", default=None, help="the person who does it; default: your login name")
     for command in (export, into, compact, gc):
         command.add_argument(
-            "--blobs", default=None, metavar="URL", help="where the blobs are; default: where the store says"
+            "--blobs",
+            default=None,
+            metavar="URL",
+            help="where the blobs are; default: the location recorded in the store",
         )
 
 
@@ -102,7 +109,7 @@ def _compact(options: argparse.Namespace) -> int:
     async def work() -> None:
         async with depot_of(options.store, options.blobs) as depot:
             if depot.seal is None:
-                text = "this process does not have the lab's key, which has to sign snapshots"
+                text = "this process does not have the lab's key, which is needed to sign snapshots"
                 raise NotAllowed(text, rule="no-key", fix="run the command where the lab is, or copy the key file")
             await depot.place.claim_for_command()
             compaction = Compaction(depot.store, depot.blobs, depot.seal)

@@ -43,7 +43,9 @@ def add(commands: Commands) -> None:
         command.add_argument("--by", help="who does it; default: your login name")
         command.add_argument("--pool", default="dask", help=POOL)
     for command in (improve, submit):
-        command.add_argument("--no-wait", dest="wait", action="store_false", help="return without waiting for its end")
+        command.add_argument(
+            "--no-wait", dest="wait", action="store_false", help="return without waiting for it to end"
+        )
     for command in (improve, ledger, submit, finish):
         command.add_argument("--json", action="store_true", help="print the result as JSON")
 
@@ -52,22 +54,30 @@ def _add_terms(improve: argparse.ArgumentParser) -> None:
     names: dict[str, Any] = {"action": "extend", "type": _names, "metavar": "NAME,…"}
     improve.add_argument("objective", help="the node that returns the score, or NODE.KEY")
     improve.add_argument("--may-change", **names, required=True, help="the nodes that experiments may change")
-    improve.add_argument("--best", choices=["min", "max"], help="which is better; default: by the node or its name")
+    improve.add_argument("--best", choices=["min", "max"], help="which is better; default: from the node or its name")
     improve.add_argument("--holdout", metavar="NODE[.KEY]", help="a node like the objective, on other data")
     text = "who may experiment besides you; default: agents with an experiment function, and invited assistants"
     improve.add_argument("--agents", **names, help=text)
     improve.add_argument("--goal", default="", metavar="TEXT", help="what the agents should know and try")
-    improve.add_argument("--experiments", type=int, default=100, metavar="N", help="at most; default: %(default)s")
+    improve.add_argument(
+        "--experiments",
+        type=int,
+        default=100,
+        metavar="N",
+        help="the maximum number of experiments; default: %(default)s",
+    )
     improve.add_argument("--seconds", type=float, default=8 * 3600, help="how long it stays open; default: 8 hours")
-    text = "the most work for one experiment; default: %(default)s"
+    text = "the time limit for one experiment; default: %(default)s"
     improve.add_argument("--timeout", type=float, default=600, metavar="SECONDS", help=text)
-    sandbox = improve.add_argument_group("what the code may reach")
+    sandbox = improve.add_argument_group("what the code may access")
     sandbox.add_argument("--read", action="append", default=[], metavar="PATH", help="a file or folder; repeatable")
     sandbox.add_argument("--env", **names, default=[], help="environment variables")
     sandbox.add_argument("--network", action="store_true", help="the network, and the servers on this machine")
     sandbox.add_argument("--gpu", action="store_true", help="the machine's GPUs")
-    sandbox.add_argument("--memory", metavar="SIZE", help="for one experiment, such as 4GB; default: half of all")
-    sandbox.add_argument("--no-sandbox", action="store_true", help="everything: it runs with your rights")
+    sandbox.add_argument(
+        "--memory", metavar="SIZE", help="for one experiment, such as 4GB; default: half of the machine's memory"
+    )
+    sandbox.add_argument("--no-sandbox", action="store_true", help="everything: it runs with your permissions")
 
 
 def _names(text: str) -> list[str]:

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 #: the tools that are also commands of their own; `experiments` and `finish-study` are those of people
 SHORT = {
-    "study": "as an agent: read a study's goal, its best code, and all that was tried",
+    "study": "as an agent: read a study's goal, its best code, and everything tried so far",
     "experiment": "as an agent: try code or parameters in a study, and wait for the score",
     "inspect": "as an agent: look at the data of a study with a function of your own",
 }
@@ -103,7 +103,7 @@ def _call(options: argparse.Namespace) -> int:
 def _only_guest(lab: Lab) -> str:
     names = sorted(name for name, found in invited(connection_of(lab)).items() if found.token)
     if len(names) != 1:
-        raise ValueError(f"use --agent to name the agent that calls; invited are: {', '.join(names) or 'none'}")
+        raise ValueError(f"use --agent to name the agent that calls; invited agents: {', '.join(names) or 'none'}")
     return names[0]
 
 

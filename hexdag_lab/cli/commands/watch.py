@@ -108,7 +108,7 @@ def _print_addresses(options: argparse.Namespace, port: int, tokens: dict[str, s
         print(json.dumps(addresses), flush=True)
         threading.Thread(target=_until_input_ends, daemon=True).start()
     else:
-        print(f"the dashboard of {where(options.store)}; each address votes as the agent before it:")
+        print(f"the dashboard of {where(options.store)}; each address votes as the agent named next to it:")
         print(*(f"  {agent}: {address}" for agent, address in addresses.items()), sep="\n", flush=True)
         if prefix := access.hub_prefix():
             print("over JupyterHub, at the address of your hub:")

@@ -28,7 +28,7 @@ def add(commands: Commands) -> None:
     worker.add_argument("--standby", action="store_true", help="wait, and replace a worker that fails")
     worker.add_argument("--host", default=None, help="its address for other workers")
     worker.add_argument(
-        "--wait", type=float, default=10.0, metavar="SECONDS", help="timeout for the scheduler; default: 10"
+        "--wait", type=float, default=10.0, metavar="SECONDS", help="how long to wait for the scheduler; default: 10"
     )
     for word in ("ca-file", "cert", "key"):
         worker.add_argument(

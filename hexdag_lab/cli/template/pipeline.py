@@ -25,7 +25,9 @@ def load(path: str = "measurements.csv") -> list[float]:
     header, *rows = csv.reader(lines, delimiter=delimiter)
     names = [name.strip().lower() for name in header]
     if "value" not in names:
-        raise ValueError(f"{path} has no column 'value' in its first line; name it so, and save the file as CSV UTF-8")
+        raise ValueError(
+            f"{path} has no column 'value' in its first line; rename the column, and save the file as CSV UTF-8"
+        )
     thousands = re.compile(r"\d\.\d{3}$" if delimiter == ";" else r"\d,\d{3}$")  # could be 1974 or 1.974
     values = []
     for number, row in enumerate(rows, start=2):

@@ -61,7 +61,7 @@ class CycleError(DagError):
 
     def __init__(self, path: Sequence[str]) -> None:
         self.path = tuple(path)
-        super().__init__(f"these edges close a cycle: {' -> '.join(self.path)}; remove one of them")
+        super().__init__(f"these edges form a cycle: {' -> '.join(self.path)}; remove one of them")
 
     def __reduce__(self) -> tuple[Any, ...]:
         return type(self), (self.path,)
@@ -188,7 +188,7 @@ class RunFailed(HexdagError):
 class StaleWarning(UserWarning):
     """A value that was read is older than its code, its inputs or its files. The message names the cause.
 
-    `run.run_stale()` runs what is outdated again. In a followed notebook, so does running a node's cell."""
+    `run.run_stale()` reruns the outdated nodes. In a followed notebook, so does running a node's cell."""
 
 
 class NoRetry(HexdagError):

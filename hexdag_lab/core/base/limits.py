@@ -93,7 +93,7 @@ def many_open(proposals: int) -> Refused | None:
     """Why one more proposal is refused while so many are open; None if it can be made."""
     if proposals < MOST_OPEN:
         return None
-    text = f"{proposals:,} proposals of this run are open, and there can be no more"
+    text = f"{proposals:,} proposals of this run are open, which is the limit"
     return Refused(text, rule="too-many-open", fix="decide or withdraw some: lab.inbox()")
 
 

@@ -404,7 +404,7 @@ class Changeset:
         try:
             target = onto.apply(made)
         except CycleError as error:
-            return Conflict("cycle", error.path, f"adds {_ends(self)}", "other edges close a cycle with it")
+            return Conflict("cycle", error.path, f"adds {_ends(self)}", "other edges form a cycle with it")
         except DagError as error:
             kind = _KINDS.get(type(error), "dangling")
             return Conflict(kind, tuple(self.nodes) or _names(self), f"wants {self.summary}", str(error))

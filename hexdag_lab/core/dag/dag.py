@@ -106,7 +106,7 @@ class Dag:
         for spec in specs:
             for dep in spec.deps:
                 if dep not in names:
-                    raise unknown_node(dep, names, f"{spec.name} is to run after it")
+                    raise unknown_node(dep, names, f"{spec.name} is set to run after it")
         known = names.__contains__
         wired = ((spec, wire(spec, spec.deps, known, new=shared)) for spec in specs)
         return cls._built({spec.name: Entry(spec.placed(), wires) for spec, wires in wired}, 1)
@@ -126,7 +126,7 @@ class Dag:
         levels, below = levels_and_downs((name, [w[0] for w in entry.wires]) for name, entry in entries.items())
         for up, names in below.items():
             if up not in entries:
-                raise unknown_node(up, entries, f"{names[0]} is to run after it")
+                raise unknown_node(up, entries, f"{names[0]} is set to run after it")
         for entry in entries.values():
             check_models(*entry, lambda up: entries[up].spec)
         places = {name: (level, downs_of(below.get(name, ()))) for name, level in levels.items()}

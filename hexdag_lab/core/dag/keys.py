@@ -44,7 +44,7 @@ def never_reused(spec: NodeSpec) -> str:
     if LANGUAGE_MODEL in spec.requires:
         return "it asks a language model"
     if not spec.code.known or not (spec.when is None or spec.when.code.known):
-        return "its code cannot be seen as a whole"
+        return "its code cannot be fully inspected"
     return ""
 
 

@@ -231,7 +231,7 @@ class NodeSpec:
         parts = self.parts()
         if not parts:
             raise TypeError(
-                f"{self.name} is a node, not its result. {self.name}.result() has the value; to hand parts of it to "
+                f"{self.name} is a node, not its result. {self.name}.result() has the value; to pass parts of it to "
                 'other nodes, name them: @hx.node(outputs=("train", "test"))'
             )
         return parts[key] if isinstance(key, int) else {spec.name: spec for spec in parts}[key]

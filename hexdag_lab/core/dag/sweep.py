@@ -48,7 +48,7 @@ def _name(node: str, point: tuple[Any, ...]) -> str:
     try:
         check_name(name if all(words) else "")
     except InvalidName:
-        text = f"{node}.sweep: the values {str(point)[:80]} give no valid node name"
+        text = f"{node}.sweep: the values {str(point)[:80]} do not make a valid node name"
         raise InvalidName(f"{text}; {_BY_HAND.format(node)}") from None
     return name
 

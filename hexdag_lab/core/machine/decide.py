@@ -177,7 +177,7 @@ def _finish(step: Step, m: ms.Finish) -> None:
     state = step.state
     refused: Refused | None = proposals.may_steer(state, m.by)
     if refused is None and not state.resting:
-        text = f"run {state.run} is {state.status}: only a run that rests can be finished"
+        text = f"run {state.run} is {state.status}: only a resting run can be finished"
         refused = Refused(text, rule="running", fix="run.wait() or run.cancel() first")
     if refused is None and not state.finished:
         step.emit(ev.RunClosed, by=m.by)

@@ -207,7 +207,7 @@ def _place_edges(
             raised = raise_levels(up, down, levels.__getitem__, downs.__getitem__)
             if isinstance(raised, tuple):
                 others = tuple(edge_key(*pair) for pair in pairwise(raised) if pair != (up, down))
-                held[w.key] = _Reason("cycle", others, f"it would close the cycle {' -> '.join(raised)}")
+                held[w.key] = _Reason("cycle", others, f"it would create the cycle {' -> '.join(raised)}")
                 continue
             levels.update(raised)
             downs[up].add(down)

@@ -180,5 +180,5 @@ def _running(name: str, removed: bool) -> Refusal:
 
 
 def _finished(name: str, removed: bool) -> Refusal:
-    fix = 'say finished="keep" to drop it from the graph' if removed else 'say finished="keep" or finished="rerun"'
+    fix = 'pass finished="keep" to drop it from the graph' if removed else 'pass finished="keep" or finished="rerun"'
     return Refusal(name, "finished", f"{name} has finished", fix)

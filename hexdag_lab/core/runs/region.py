@@ -21,7 +21,9 @@ class Reach:
     since: float | None = None
 
     def __str__(self) -> str:
-        return f"region {self.name} " + ("answers" if self.since is None else f"is cut off since {clock(self.since)}")
+        return f"region {self.name} " + (
+            "answers" if self.since is None else f"has been cut off since {clock(self.since)}"
+        )
 
 
 @record

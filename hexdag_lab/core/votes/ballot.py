@@ -103,7 +103,7 @@ def ceiling(value: object, what: str, choice: Choice) -> float | None:
     if isinstance(value, bool) or not isinstance(value, int | float | Fraction) or not 0 <= value < inf:
         raise ValueError(f"{what} must be a number, 0 or more, not {value!r}")
     if choice is not Choice.APPROVE:
-        raise ValueError(f"{what} is a limit of a yes, and this is {choice}")
+        raise ValueError(f"{what} only applies to an approval, but this vote is {choice}")
     return float(value)
 
 

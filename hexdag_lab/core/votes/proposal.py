@@ -61,12 +61,12 @@ MEANING: dict[ProposalState, str] = {
     P.DRAFT: "being written",
     P.CHECKING: "its checks run",
     P.OPEN: "open to votes",
-    P.APPROVED: "approved, and applied as soon as it may be",
+    P.APPROVED: "approved, and waiting to be applied",
     P.APPLIED: "applied: it is part of the graph",
     P.REJECTED: "rejected",
     P.EXPIRED: "nobody decided in time",
     P.WITHDRAWN: "withdrawn by its proposer",
-    P.CONFLICTED: "the graph moved on and the change no longer fits",
+    P.CONFLICTED: "the graph has changed, and the change no longer applies",
     P.SUPERSEDED: "nothing left to do: the graph has it already, or another proposal takes its place",
 }
 

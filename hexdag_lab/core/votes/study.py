@@ -10,8 +10,8 @@ from ..runs.value import Kept
 
 MARK = "~"  #: between the id of a run and the number of its study; no run's own id has it
 PAUSES = (
-    "The study pauses when this kernel or script ends, and goes on after lab.attach(…). "
-    'With hx.Lab(controller="process") it goes on by itself.'
+    "The study pauses when this kernel or script ends, and resumes after lab.attach(…). "
+    'With hx.Lab(controller="process") it keeps running.'
 )
 MEAN_OF = "mean of "  #: begins the name of a score that is the mean of a sequence
 
@@ -132,7 +132,7 @@ class StudyTerms:
         return f"open a study of {listed(self.may_change)} to improve {self.label}"
 
 
-UNCONFINED = "No sandbox: the code runs with the owner's rights, and can read her files, secrets and keys."
+UNCONFINED = "No sandbox: the code runs with the owner's permissions, and can read their files, secrets and keys."
 
 
 def listed(names: tuple[str, ...] | list[str]) -> str:

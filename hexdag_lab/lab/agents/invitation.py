@@ -165,8 +165,8 @@ def with_password(store: str, agent: str) -> str:
         return store
     if url := file.read_text("utf-8"):
         return url
-    text = f"the invitation of {agent} was taken back"
-    raise NotAllowed(text, rule="not-invited", fix=f"lab.invite({agent!r}) gives a new one")
+    text = f"the invitation of {agent} was revoked"
+    raise NotAllowed(text, rule="not-invited", fix=f"lab.invite({agent!r}) creates a new one")
 
 
 class Guest:
@@ -217,8 +217,8 @@ def _taken(agent: str) -> NotAllowed:
 
 
 def _taken_back(found: Invited) -> NotAllowed:
-    text = f"the invitation of {found.agent} was taken back by {found.by}"
-    return NotAllowed(text, rule="not-invited", fix=f"ask {found.by}: lab.invite({found.agent!r}) gives a new one")
+    text = f"the invitation of {found.agent} was revoked by {found.by}"
+    return NotAllowed(text, rule="not-invited", fix=f"ask {found.by}: lab.invite({found.agent!r}) creates a new one")
 
 
 def _token_file(connection: Connection, agent: str) -> Path:
@@ -260,7 +260,7 @@ async def _invited(store: Store, seal: Seal) -> dict[str, Invited]:
         return {}
     outer = json.loads(value.data)
     if not seal.good(str(outer["mac"]), "invited", str(outer["body"])):
-        text = "the invitations in this store are not signed with the lab's key, so they do not count"
+        text = "the invitations in this store are not signed with the lab's key, so they are ignored"
         raise NotAllowed(text, rule="unsigned", fix="invite the agents again, in a process that can read the key")
     return dict(loads(outer["body"]))
 

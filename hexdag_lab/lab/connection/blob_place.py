@@ -28,7 +28,7 @@ from .blob_users import BlobUser, file_id, forget, register, sqlite_path, user_o
 from .gitignore import ignore_keys
 
 POLL_INTERVAL = 2.0  #: seconds between a follower's checks for a new place
-NAME_IT = "name their place with hx.Lab(blobs=…) or --blobs"
+NAME_IT = "give their location with hx.Lab(blobs=…) or --blobs"
 _log = logging.getLogger(__name__)
 
 
@@ -79,8 +79,8 @@ class BlobPlace:
         self._use(recorded)
         if not _same(recorded, self.blobs):
             if await self._store.get(store_schema.BLOBS) is not None or await self._has_runs():
-                text = f"this lab keeps large values at {recorded.where}, and this one at {self.blobs!r}"
-                fix = "unless that is the same place, runs fail; without blobs= the lab's place is used"
+                text = f"this lab keeps large values at {recorded.where}, but this process uses {self.blobs!r}"
+                fix = "runs fail unless both are the same location; leave out blobs= to use the lab's"
                 warnings.warn(f"{text}: {fix}", stacklevel=2)
             return
         user = await user_of(self._store) if sqlite_path(self._url) else None
@@ -190,12 +190,12 @@ class BlobPlace:
         try:
             there = await asyncio.to_thread(lambda: {blob.sha256 for blob in old.listed()})
         except StoreUnavailable as error:
-            _log.warning("no blobs are copied from the lab's old place: %s", error)
+            _log.warning("no blobs are copied from the lab's old location: %s", error)
             return
         with suppress(HexdagError):  # if a journal cannot be read, any blob may be in use
             there &= await names_in(self._store, Journal(self._store, old))
         if there:
-            _log.warning("copying %d blobs from %s to the lab's new place, %r", len(there), old.where, self.blobs)
+            _log.warning("copying %d blobs from %s to the lab's new location, %r", len(there), old.where, self.blobs)
             await asyncio.to_thread(_copy, sorted(there), old, self.blobs)
         user = await user_of(self._store)
         if user is not None and user.file == file_id(self._url):  # the entry in a copy is that of its original
@@ -211,7 +211,7 @@ class BlobPlace:
             return self._default
         mac, _, url = value.data.decode(errors="replace").partition(" ")
         if not await self._trusts(mac, "blobs", url):
-            text = f"the place of this lab's blobs is not signed with the key in {self._home / 'key'}"
+            text = f"the location of this lab's blobs is not signed with the key in {self._home / 'key'}"
             raise NotAllowed(text, rule="no-key", fix=f"copy the lab's key there, or {NAME_IT}")
         if not url:
             raise StoreUnavailable("this lab keeps its blobs in an object without a URL; pass it as hx.Lab(blobs=…)")

@@ -171,7 +171,7 @@ class Entrance(NamedTuple):
         known = await self.store.get(store_schema.LAB)
         if known is not None and known.data != self.shipping.key.fingerprint:
             raise LabInUse(
-                f"{getattr(self.store, 'where', self.store)} holds a lab with another key than the one in"
+                f"{getattr(self.store, 'where', self.store)} holds a lab whose key differs from the one in"
                 f" {self.home / 'key'}: copy that lab's key there, or give this lab a name of its own, ?lab=NAME"
             )
 
@@ -217,5 +217,5 @@ def refuse_unled(state: RunState, run: str, message: Message) -> None:
             raise effect.value
     if isinstance(message, DECISIONS):
         return
-    text, run = "no process leads this lab now, so there would be no answer", parent_of(run)
+    text, run = "no process leads this lab now, so nothing would respond", parent_of(run)
     raise Refused(text, rule="no-leader", fix=f"lab.attach({run!r}), or: hexdag-lab attach {run}")

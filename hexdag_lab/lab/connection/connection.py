@@ -130,7 +130,7 @@ class Connection:
     def check_open(self) -> None:
         """Raise `HexdagError` if the lab was closed."""
         if not self.open:
-            raise HexdagError("this lab is closed; hx.Lab(…) opens it again, and lab.attach(run_id) goes on with a run")
+            raise HexdagError("this lab is closed; hx.Lab(…) opens it again, and lab.attach(run_id) resumes a run")
 
     def feed(self, run: str) -> Feed:
         """Return the published states of a run."""
@@ -304,7 +304,7 @@ class Connection:
         self.lead_if_free()
         if not self.led:
             raise Refused(
-                "no process leads this lab now, so it has no workers", rule="no-leader", fix="open it to lead it"
+                "no process leads this lab now, so it has no workers", rule="no-leader", fix="open it as the leader"
             )
         answer(self.client.drain(worker), timeout)
 

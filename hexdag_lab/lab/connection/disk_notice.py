@@ -37,5 +37,5 @@ class DiskNotice:
                 return ""
             return (
                 f"replaced results take up to {size(total)} of disk. run.prune(), or `hexdag-lab prune"
-                f" {max(sizes, key=sizes.__getitem__)}`, drops those that the latest {KEEP} versions do not have"
+                f" {max(sizes, key=sizes.__getitem__)}`, drops those that the latest {KEEP} versions do not use"
             )

@@ -49,11 +49,11 @@ class Launch(NamedTuple):
         could use."""
         if not isinstance(store, str) or store.startswith("memory:"):
             raise ValueError(
-                f'controller="process" needs a store that other processes reach, as sqlite:///…; not {store}'
+                f'controller="process" needs a store that other processes can reach, such as sqlite:///…; not {store}'
             )
         url = getattr(blobs, "url", blobs)
         if url is not None and not isinstance(url, str | os.PathLike):
-            raise TypeError(f'controller="process" takes blobs by their URL, not {blobs!r}')
+            raise TypeError(f'controller="process" needs blobs= as a URL, not {blobs!r}')
         options = ["--threads", str(threads), "--standby-workers", str(standby), "--owner", owner]
         options += ["--workers", str(workers)] if workers else []
         options += [] if grouping else ["--no-grouping"]

@@ -53,8 +53,8 @@ def warn_of_ignored(given: Mapping[str, Any], opened: Mapping[str, Any], functio
     usual = signature(function).parameters
     ignored = [_shown(name, value) for name, value in given.items() if value not in (usual[name].default, opened[name])]
     if ignored:
-        text = f"this lab is open in this process, and stays as it was opened: {', '.join(ignored)} is ignored"
-        warnings.warn(f"{text}; lab.close() first, then hx.Lab(…) opens it so", stacklevel=3)
+        text = f"this lab is already open in this process, and keeps its settings: {', '.join(ignored)} is ignored"
+        warnings.warn(f"{text}; to change them, call lab.close() first, then hx.Lab(…)", stacklevel=3)
 
 
 def _shown(name: str, value: object) -> str:

@@ -67,7 +67,7 @@ class Service:
             controller = await self._entrance.lead(insist=True)
             if controller is None:
                 holder = await store.holder(store_schema.LEADER)
-                raise LabInUse(f"another process leads this lab ({holder}); `hexdag-lab standby` waits for its end")
+                raise LabInUse(f"another process leads this lab ({holder}); `hexdag-lab standby` waits for it to end")
             if (why := await self._lead(controller)) is not None:
                 raise why
         finally:
@@ -90,7 +90,7 @@ class Service:
 
     async def _wait_to_lead(self) -> Controller | None:
         """A controller that leads, as soon as there is no other leader; None if the service is stopped before."""
-        self._say("stands by until nobody leads")
+        self._say("stands by until the lab has no leader")
         away = False
         async with holding(
             self._entrance.store, store_schema.STANDBY, self._entrance.owner, self._entrance.ttl or SERVICE_SECONDS
@@ -143,13 +143,13 @@ class Service:
     async def _adopt(self, controller: Controller) -> None:
         """Continue all unfinished runs, and ask again about those for which the store does not answer."""
         going_on, left = await self._continued(controller, await self._unfinished())
-        runs = f", and goes on with {', '.join(going_on)}" if going_on else ""
+        runs = f", and resumes {', '.join(going_on)}" if going_on else ""
         self._say(f"{LEADS}{runs}")
         while left:
             await asyncio.sleep(AGAIN)
             going_on, left = await self._continued(controller, left)
             if going_on:
-                self._say(f"goes on with {', '.join(going_on)}")
+                self._say(f"resumes {', '.join(going_on)}")
 
     async def _unfinished(self) -> list[str]:
         while True:
@@ -172,7 +172,7 @@ class Service:
             except StoreAway:
                 away.append(run)
             except (HexdagError, OSError) as error:
-                self._say(f"run {run} cannot go on: {error}")
+                self._say(f"run {run} cannot be resumed: {error}")
         return going_on, away
 
     async def _stop_or_idle(self, controller: Controller) -> None:
@@ -206,4 +206,4 @@ async def end(store: str, holder: str) -> None:
             if await found.holder(store_schema.LEADER) != holder:
                 return
             await asyncio.sleep(POLL_INTERVAL)
-    raise HexdagError(f"process {pid} has been told to end, and still leads after {TIMEOUT:g} s")
+    raise HexdagError(f"process {pid} was asked to stop, but is still the leader after {TIMEOUT:g} s")

@@ -82,7 +82,12 @@ class SharedSurroundings:
                 [*names, *(f"the settings of {name}" for name in wanted.settings.keys() - shared.settings)]
             )
             self._pending.append(
-                (run, RunNotice(lost, f"nodes do not see what is too large for the lab's store: {lost}; use a file"))
+                (
+                    run,
+                    RunNotice(
+                        lost, f"nodes do not get values that are too large for the lab's store: {lost}; use a file"
+                    ),
+                )
             )
             self.show()
         return shared is not None

@@ -99,7 +99,7 @@ class SharedDraft:
             Refused: If the draft exists, and began with another graph.
         """
         if of is not None:
-            _given(of, Dag | Run, "a graph or a run that a draft begins with")
+            _given(of, Dag | Run, "a graph or a run to start the draft from")
         with self._lock:
             self._takes_part = True
             self.refresh()
@@ -120,7 +120,7 @@ class SharedDraft:
             return
         graphs = [version.dag for version in of.versions] if isinstance(of, Run) else [of, with_current_code(of)]
         if of != self._given and known.id not in [edits.BASE + graph.digest.hex() for graph in graphs]:
-            text = f"draft {self.name} already exists with another graph"
+            text = f"draft {self.name} already exists with a different graph"
             raise Refused(text, rule="other-base", fix=f"lab.draft({self.name!r}) opens it; or choose another name")
 
     # -- looking
@@ -387,7 +387,7 @@ class SharedDraft:
         target = run or self._run
         if target is None:
             raise Refused(f"draft {self.name} does not belong to a run", rule="no-run", fix="draft.submit(run)")
-        _given(target, Run, "a run, as lab.attach(run_id) gives it")
+        _given(target, Run, "a run, as returned by lab.attach(run_id)")
         for choice in choices:
             _given(choice, Resolution, "one of draft.choices(conflict)")
         change = _handled(self._change(choices, target.feed.state.dag), target, Handling(running, finished))
@@ -432,7 +432,7 @@ class SharedDraft:
         with suppress(HexdagError):
             self._link.send()
         if self.unsent:
-            text = "draft %s: the store has not taken its last changes (%d), and the lab is closed; save() keeps such"
+            text = "draft %s: the lab closed before its last changes (%d) were stored; save() writes them to a file"
             _log.warning(text, self.name, self.unsent)
 
     def __repr__(self) -> str:

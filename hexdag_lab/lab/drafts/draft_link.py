@@ -60,8 +60,8 @@ class DraftLink:
             writes: tuple[Write, ...] = reading("it", writes_from_data, unpack(row.data))
         except SchemaError as error:
             raise SchemaError(
-                f"row {row.seq} of draft {self._name} is damaged, or of a newer hexdag_lab: {error}. draft.save(path)"
-                " writes what a notebook has read of it, and lab.draft(another_name).merge(path) goes on from there"
+                f"row {row.seq} of draft {self._name} is damaged, or from a newer hexdag_lab: {error}. draft.save(path)"
+                " writes what a notebook has read of it, and lab.draft(another_name).merge(path) continues from there"
             ) from error
         return writes
 

@@ -84,7 +84,7 @@ class NotebookClaim:
         try:
             connection.in_store(self._hold)
             if other := connection.in_store(lambda store: self._take(store, take_over=take_over)):
-                text = f"the notebook {other} follows run {run_id} already"
+                text = f"the notebook {other} already follows run {run_id}"
                 fix = f"run.follow(take_over=True) follows it from here instead, after run = lab.attach({run_id!r})"
                 raise Refused(text, rule="followed", fix=fix)
             connection.keep_going(run_id)

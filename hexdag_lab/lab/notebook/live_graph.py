@@ -279,7 +279,7 @@ class LiveGraph(FollowingRun):
                 else:
                     self.sync = self._synced()
             except (HexdagError, OSError) as error:
-                self.sync = GraphSync(f"the graph stays as it is: {error}", self.sync.behind)
+                self.sync = GraphSync(f"the graph is unchanged: {error}", self.sync.behind)
             finally:
                 self._updating = 0
             self.on_sync()
@@ -309,14 +309,14 @@ class LiveGraph(FollowingRun):
         )
         held, seconds = dict[str, str](), 0.0
         if found.problem:
-            problem = f"the graph stays as it is: {found.problem}"
+            problem = f"the graph is unchanged: {found.problem}"
             behind |= dict.fromkeys(found.differing, f"its cell is not in the graph: {found.problem}")
         else:
             try:
                 planned = self._planned(found)
                 why, held, seconds = self._propose(planned), planned.held, planned.seconds
             except HexdagError as error:
-                why = f"the graph stays as it is: {error}"
+                why = f"the graph is unchanged: {error}"
             if why:
                 problem, held = why, {}
                 changed = (*found.change.touches, *readers(state.dag, state.inputs, found.change))
@@ -375,7 +375,7 @@ class LiveGraph(FollowingRun):
             self._retried.clear()
         if proposal is None or proposal.state in (ProposalState.APPLIED, ProposalState.SUPERSEDED):
             return ""
-        return f"{proposal.id} is {proposal.state}, so the graph stays as it is: {proposal.why}"
+        return f"{proposal.id} is {proposal.state}, so the graph is unchanged: {proposal.why}"
 
     @property
     def _reason(self) -> str:

@@ -30,13 +30,13 @@ class Document(NamedTuple):
             old = self.data.decode(self.encoding)
             text = with_cells(old, [(cell.index, cell.text) for cell in cells])
             if problem := "" if _invalid(old) else _invalid(text):
-                raise _unreadable(f"{self.name} would be no valid notebook: {problem}", "copy the change by hand")
+                raise _unreadable(f"{self.name} would not be a valid notebook: {problem}", "copy the change by hand")
         else:
             text = cells[0].text
         try:
             return text.encode(self.encoding)
         except UnicodeEncodeError as error:
-            what = f"{self.name} is saved as {self.encoding}, which has no {error.object[error.start]!r}"
+            what = f"{self.name} is saved as {self.encoding}, which cannot encode {error.object[error.start]!r}"
             raise _unreadable(what, "save it as UTF-8, without its coding comment") from None
 
 

@@ -128,7 +128,9 @@ class FunctionMerge:
             self._give_own(name, theirs, state.version.number)
             return
         if caller:
-            text = f"{caller} calls {name} as it is in {place.where}, but the run has another function for that node"
+            text = (
+                f"{caller} calls {name} as it is in {place.where}, but the run has a different function for that node"
+            )
             raise MergeConflict(f"{text}; let {caller} call a copy of it")
         if not theirs.name:
             raise Unwritable(f"its function is now {theirs.text}, which cannot replace a def; use hx.NodeSpec for it")
@@ -136,7 +138,7 @@ class FunctionMerge:
             if (found := space.sites.get(other)) is None or not found.is_call:
                 gone = "" if found else f", or run.remove({other!r}) if the file no longer makes it"
                 raise Unwritable(
-                    f"{other} shares its function, and stays as it is; give one a function of its own{gone}"
+                    f"{other} shares its function, and stays as it is; give one of them its own function{gone}"
                 )
             was, old = latest_function(space.nodes[other])
             self._give_own(other, old, was.version.number)
@@ -167,4 +169,4 @@ class FunctionMerge:
 def check_writable(function: Piece) -> None:
     """Raise `Unwritable` if the text of a function is not all of it."""
     if function.lacks:
-        raise Unwritable(f"the run's text of its function lacks {function.lacks}; copy it by hand")
+        raise Unwritable(f"the run's source for its function is missing {function.lacks}; copy it by hand")

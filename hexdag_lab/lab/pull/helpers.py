@@ -86,7 +86,7 @@ class Helpers:
                 return False
             if piece.kind != "module" and self._is_provided(node, piece):
                 return False
-            raise Unwritable(f"it uses the module {piece.module} of its proposer; get that file, and pull its folder")
+            raise Unwritable(f"it uses the module {piece.module} from its proposer; get that file, and pull its folder")
         found = self._found(file, piece)
         if not found:
             root = piece.name.partition(".")[0]
@@ -124,7 +124,7 @@ class Helpers:
         if computed and any(use.owners for use in earlier) and assigned(mine.node):
             return True  # the expression gave the value that the run had before
         if computed:
-            self._space.notes.append(f"{piece.name} stays as it is in {mine.where}; the run may have another value")
+            self._space.notes.append(f"{piece.name} stays as it is in {mine.where}; the run may have a different value")
             return False
         if has_change(mine.text, earlier[-1].piece.text if earlier else "", piece.text):
             self._space.kept.append(piece.name)
@@ -137,13 +137,13 @@ class Helpers:
     def _write(self, history: NodeHistory, piece: Piece) -> None:
         space, file = self._space, self._file(history.name, piece)
         if piece.lacks:
-            raise Unwritable(f"the run has no text for {piece.name} ({piece.lacks}); define {piece.name} in {file}")
+            raise Unwritable(f"the run has no source for {piece.name} ({piece.lacks}); define {piece.name} in {file}")
         if piece.origin and space.project.file_of(piece.origin) == file:
             raise Unwritable(f"it imports {piece.origin}, which is the file itself; copy it by hand")
         if found := self._found(file, piece):
             place = only(found, piece.name)
             if len(bound_by(place.node)) > 1 or isinstance(place.node, ast.Import | ast.ImportFrom):
-                raise MergeConflict(f"the run has another {piece.name} than {place.where}; remove it there")
+                raise MergeConflict(f"the run has a different {piece.name} from {place.where}; remove it there")
             space.project = overwritten(space.project, place, piece.text)
         else:
             self._add(history.name, piece, file)
@@ -190,4 +190,4 @@ class Helpers:
 
 def _shared(name: str, node: str, other: str, place: Position) -> MergeConflict:
     text = f"{node} and {other} use different versions of {name} in the run, but {place.where} can hold only one"
-    return MergeConflict(f"{text}; give both nodes the same {name}, or rewrite one with a helper of another name")
+    return MergeConflict(f"{text}; give both nodes the same {name}, or rewrite one with a differently named helper")

@@ -62,7 +62,7 @@ def pull(connection: Connection, state: RunState, target: Path, *, check: bool) 
             _check_not_followed(connection, state.run, target)
         files.write(new, {document.name: document.data for document in changed})
     by_hand = [(name, rec.set_by) for name, rec in sorted(state.nodes.items()) if is_set_by_hand(rec)]
-    notes = [f"{name} has a value that {who} set by hand, which no file holds" for name, who in by_hand]
+    notes = [f"{name} has a value that {who} set by hand, which cannot be written to a file" for name, who in by_hand]
     return Pulled(
         diff="".join(line for document in changed for line in _diff(document.cells, cells[document.name])),
         message=commit_message(state, merged.versions) if changed else "",

@@ -148,7 +148,7 @@ def _with_param(call: str, name: str, value: str | None) -> str:
     given = keywords(statement.value).get("params")
     old = "{}" if given is None else ast.get_source_segment(call, given) or "{}"
     if value is None and given is not None and name not in _entries(given):
-        raise Unwritable(f"its parameter {name} is to go, but is set in {old}; remove it there")
+        raise Unwritable(f"its parameter {name} was removed in the run, but is set in {old}; remove it there")
     new = syntax.with_entry(old, name, value)
     return syntax.with_keyword(call, "params", None if "".join(new.split()) in ("{}", "dict()") else new)
 
@@ -218,7 +218,7 @@ def merge_edges(space: Workspace, history: NodeHistory, *, is_new: bool) -> None
             _unlink(space, name, up, listing[0])
         else:
             if up in dag and up not in dag.dependencies(name) and not change.in_file and {""} in named.values():
-                raise Unwritable(f"its edge from {up} is to go, but its upstreams are computed; remove it by hand")
+                raise Unwritable(f"its edge from {up} was removed, but its upstreams are computed; remove it by hand")
             continue
         space.taken.add(change.version.number)
 
@@ -258,5 +258,5 @@ def _unlink(space: Workspace, name: str, up: str, place: Position) -> None:
         call, index = cell.place(parent), parent.args.index(place.node)  # type: ignore[arg-type]
         new = call, cell.place(parent.func.value).text if alone else syntax.without_item(call.text, index)
     else:
-        raise Unwritable(f"its edge from {up} is to go, but others share it in {place.where}; remove it by hand")
+        raise Unwritable(f"its edge from {up} was removed, but others share it in {place.where}; remove it by hand")
     space.project = space.project.replaced(*new)

@@ -44,7 +44,7 @@ def change_for(
         if name in state.dag and name not in study.terms.may_change:
             whole = part_of(state.dag.nodes[name])
             what = f"{name}, which is one of the outputs of {whole}" if whole else name
-            fix = f"change only {listed(study.terms.may_change)}, or add nodes that they take"
+            fix = f"change only {listed(study.terms.may_change)}, or add nodes that feed into them"
             raise Refused(f"this study may not change {what}", rule="may-change", fix=fix)
     before = state.dag.apply(study.experiments[parent].change)
     for name in sorted(params.keys() - {*before, *code}):

@@ -123,7 +123,7 @@ class Experimenters:
                     why = message_of(error) if isinstance(error, Refused) else f"{type(error).__name__}: {error}"
                     study.report_error(why)
                     if failures == MOST_FAILURES:
-                        _log.warning("%s is not asked for experiments any more: %s", name, why)
+                        _log.warning("%s is no longer asked for experiments: %s", name, why)
                         self._given_up[id_, name] = function
                         _rest(study, idle, study.terms.experiments)
                         return

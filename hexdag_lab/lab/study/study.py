@@ -37,7 +37,7 @@ from .changes import change_for, look_in
 from .experiment import Experiment
 
 POLL_INTERVAL = 0.05  #: seconds between two checks whether all agents have run out of ideas
-_FIX = "submit it again with that changed"
+_FIX = "change that, and submit it again"
 
 
 class Study:
@@ -407,7 +407,9 @@ class Study:
         self._command(ms.EndStudy(time.time(), name_of(by or self._by), propose=chosen))
         wait(self.feed, lambda state: state.resting, timeout, lambda state: "")
         if (proposal := self.proposal) is None:
-            raise AlreadyDecided(f"run {self._run} is finished", rule="run-over", fix="go on from it: run.fork()")
+            raise AlreadyDecided(
+                f"run {self._run} is finished", rule="run-over", fix="to continue from it, use run.fork()"
+            )
         return proposal
 
     # -- plumbing
@@ -434,7 +436,7 @@ class Study:
         self._command(ms.ExperimenterAbsent(time.time(), self._by, why))
 
     def report_done(self, why: str = "") -> None:
-        """Record that this handle's agent makes no more experiments. `why`: the limit that has stopped it.
+        """Record that this handle's agent runs no more experiments. `why`: the limit that has stopped it.
 
         :meta private:"""
         self._command(ms.ExperimenterDone(time.time(), self._by, why))
@@ -476,7 +478,9 @@ def _by_node(given: object, what: str) -> dict[str, Any]:
     if given is not None and not isinstance(given, Mapping):
         example = '{"model": "def model(…): …"}' if what == "code" else '{"model": {"depth": 6}}'
         raise Refused(
-            f"{what} must be a dict by node, not {type(given).__name__}", rule="unfit-code", fix=f"as {example}"
+            f"{what} must be a dict keyed by node name, not {type(given).__name__}",
+            rule="unfit-code",
+            fix=f"as {example}",
         )
     return {composed(node_name(node)): value for node, value in (given or {}).items()}
 

@@ -65,7 +65,7 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
         raise flaw
     state, basis = _saved(connection, state, objective, asked.may_change, holdout)
     if asked.sandbox is not None and (obstacle := connection.cannot_confine()):
-        fix = "open the study where code can be confined, or pass sandbox=False to run it with your own rights"
+        fix = "open the study where code can be confined, or pass sandbox=False to run it with your own permissions"
         raise Refused(f"experiments cannot be confined here: {obstacle}", rule="sandbox", fix=fix)
     view, spec = RunView(state, connection.client.reader(run_id)), state.dag.nodes[objective]
     metric, baseline = _baseline(view, objective, metric)
@@ -96,13 +96,15 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
     remarks = [unchecked(state, terms, _holdout_score(view, terms) if known else None)]
     if asked.best is None and not (spec.metric == metric and spec.metric):
         way, other = ("Lower", "max") if terms.best == "min" else ("Higher", "min")
-        remarks.append(f'{way} counts as better, going by the name {metric or objective}. If not, pass best="{other}".')
+        remarks.append(
+            f'{way} is assumed to be better, based on the name {metric or objective}. If not, pass best="{other}".'
+        )
     return replace(terms, warnings=(*filter(None, remarks), *_warnings(connection, view, terms)))
 
 
 def _check_limits(asked: StudyRequest) -> None:
     if asked.best not in (None, "min", "max"):
-        raise ValueError(f'best is "min" or "max", not {asked.best!r}')
+        raise ValueError(f'best must be "min" or "max", not {asked.best!r}')
     if type(asked.experiments) is not int or not 0 < asked.experiments < 10**9:
         raise ValueError(f"experiments must be a whole number, 1 or more, not {asked.experiments!r}")
     times: dict[str, object] = {"seconds": asked.seconds, "timeout": asked.timeout}
@@ -112,7 +114,7 @@ def _check_limits(asked: StudyRequest) -> None:
     if asked.holdout.startswith("."):
         raise ValueError(f'holdout is "node" or "node.key", not {asked.holdout!r}')
     if type(asked.goal) is not str or len(asked.goal) > LONGEST_GOAL:
-        raise ValueError(f"goal must be a text of at most {LONGEST_GOAL:,} characters")
+        raise ValueError(f"goal must be a string of at most {LONGEST_GOAL:,} characters")
 
 
 def _without_parts(dag: Dag, may_change: tuple[str, ...]) -> tuple[str, ...]:
@@ -139,7 +141,9 @@ def _saved(
         return [name for name, result in results if result is not None and result.where == "pool"]
 
     if any(name in state.lost for name in in_pool(state)) and remake_lost(connection, state):
-        text = "a study needs a baseline, and some of its results were lost with their workers; they are made again"
+        text = (
+            "a study needs a baseline, and some of its results were lost with their workers; they are being recomputed"
+        )
         raise Refused(text, rule="baseline", fix="wait for them: run.wait()")
     with suppress(TimeoutError):
         feed.wait(lambda now: all(now.dag.nodes[name].durable is False for name in in_pool(now)), STORED_WITHIN)
@@ -189,7 +193,7 @@ def _with_cuts(view: RunView, terms: StudyTerms) -> StudyTerms:
         if objects and judge == terms.objective:
             got = listed([f"{name} ({why})" for name, why in objects.items()])
             cuts.append(
-                f"Not isolated: {judge} gets an object from {got}, so changed code runs where the score is made. "
+                f"Not isolated: {judge} gets an object from {got}, so changed code runs where the score is computed. "
                 f"Let a node return the predictions as an array, and let {judge} take only those and the labels."
             )
     return replace(terms, isolated=not cuts, plain=tuple(sorted(plain)), cuts=(*cuts, *_open_labels(state, terms)))
@@ -260,11 +264,11 @@ def _lacking(view: RunView, terms: StudyTerms, name: str) -> Iterator[str]:
     if files is not None and files.stamps and _meets_changed_code(view, terms, name):
         closed = [path for path in files.paths if not _allows(terms, files, path)]
         if closed:
-            yield f"{name} reads {listed(closed[:3])}, which changed code may not: hx.Sandbox(read={closed[:3]})."
+            yield f"{name} reads {listed(closed[:3])}, which changed code cannot access: hx.Sandbox(read={closed[:3]})."
     if spec.source and (
         secrets := [part.name or part.module for part in spec.source.definitions if SECRET in part.lacks]
     ):
-        yield f"{name} uses {listed(secrets)}, so experiments can read that secret. Move it to a node above."
+        yield f"{name} uses {listed(secrets)}, so experiments can read that secret. Move it to an upstream node."
 
 
 def _meets_changed_code(view: RunView, terms: StudyTerms, name: str) -> bool:

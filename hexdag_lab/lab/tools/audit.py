@@ -20,7 +20,7 @@ def audit(store: Any, run: str, head: Path | str | None = None, blobs: Any = Non
     """Whether a run's journal is as it was written, and who approved what.
 
     head   a file that `save_head` has written, kept where whoever can write the store cannot
-    blobs  where the blobs are; default: where the store says
+    blobs  where the blobs are; default: the location recorded in the store
 
     Raises `Refused` if there is no such run, `SchemaError` if the file holds no head, `StoreUnavailable`.
     """

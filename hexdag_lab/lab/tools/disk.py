@@ -37,7 +37,7 @@ def prune(connection: Connection, run: str, keep: int, by: str) -> int:
 def mark_pruned(connection: Connection, run: str, keep: int, by: str) -> None:
     """Journal which results of a run are pruned. `collect` then frees their blobs."""
     if type(keep) is not int or keep < 1:
-        raise ValueError(f"keep is the number of latest versions whose results stay, at least 1; not {keep!r}")
+        raise ValueError(f"keep must be the number of recent versions whose results to keep, at least 1, not {keep!r}")
     _depot(connection)
     _await_writes(connection, run)
     connection.unread.load(lambda id_, version: id_ == run and version <= connection.feed(run).state.version - keep)
@@ -98,8 +98,10 @@ def collect(connection: Connection, done: str) -> int:
     except StoreUnavailable as error:
         raise StoreUnavailable(f"{done}, but `hexdag-lab gc` has to free its disk space: {error}") from error
     if left:
-        text = f"{done}, but {size(left)} stay for now, because nodes at work may have made the same results again"
-        warnings.warn(f"{text}; repeat this when they have ended", stacklevel=4)
+        text = (
+            f"{done}, but {size(left)} remain for now, because running nodes may have produced the same results again"
+        )
+        warnings.warn(f"{text}; try again when they have finished", stacklevel=4)
     return freed
 
 

@@ -131,14 +131,14 @@ def from_functions(module: ModuleType, *more: ModuleType) -> Dag:
             raise SchemaError(f"module {one.__name__} has no functions of its own whose names do not begin with '_'")
         if twice := sorted(steps.keys() & found.keys()):
             text = f"the modules {found[twice[0]].__module__} and {one.__name__} both define {twice[0]}"
-            raise DuplicateNode(f"{text}; rename one, or let the name of a helper begin with '_'")
+            raise DuplicateNode(f"{text}; rename one, or start the helper's name with '_'")
         found |= steps
     return Dag.of(*found.values())
 
 
 def _module(given: object) -> ModuleType:
     if not isinstance(given, ModuleType):
-        raise SchemaError(f"from_functions takes a module, not {given!r}; of functions themselves: Dag.of(load, fit)")
+        raise SchemaError(f"from_functions takes a module, not {given!r}; for single functions, use Dag.of(load, fit)")
     return given
 
 
@@ -152,12 +152,12 @@ def _is_step(name: str, value: Any, module: ModuleType) -> bool:
 # -- hexdag
 
 _REFUSED: Mapping[str, str] = {
-    "when": "runs only where an expression of hexdag holds; write it as a function: NodeSpec(…, when=lambda x: …)",
+    "when": "runs only if a hexdag expression is true; write it as a function: NodeSpec(…, when=lambda x: …)",
     "on_error": "names a node that runs if it fails; here that is a function: NodeSpec(…, on_error=lambda error: …)",
     "critical": "fails the graph if it is skipped, which has no meaning here",
     "required_inputs": "names inputs that may not be None; check them in the function",
-    "accepted_params": "has its arguments inferred by hexdag; write a function that takes its input as it comes",
-    "factory_class": "was made by a factory of hexdag, and needs its ports; give the node a function of its own",
+    "accepted_params": "has its arguments inferred by hexdag; write a function that takes its input unchanged",
+    "factory_class": "was made by a hexdag factory, and needs its ports; give the node a function of its own",
     "retry_max_delay": "bounds the delay between retries, which is not bounded here; set retries and backoff",
 }
 """Field of hexdag's `NodeSpec` -> why a node that uses it cannot be carried over."""
@@ -203,7 +203,7 @@ def _objections(node: Any) -> Iterator[str]:
         if getattr(node, field, None):
             yield f"has {field}={getattr(node, field)!r}: it {why}"
     if "input_mapping" in node.params:
-        yield "has an input_mapping, which only hexdag can read; write a function that takes its input as it comes"
+        yield "has an input_mapping, which only hexdag can read; write a function that takes its input unchanged"
     if node.retry_backoff not in _DOUBLES:
         yield f"has retry_backoff={node.retry_backoff!r}: here the delay between retries always doubles"
 

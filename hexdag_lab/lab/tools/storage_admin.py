@@ -136,7 +136,7 @@ def check_not_own(path: Path, store: str) -> None:
     home, database, target = home_of(store)[0].resolve(), sqlite_path(key_of(store)), path.resolve()
     own = {home / "key", *(Path(f"{database}{suffix}") for suffix in ("", "-wal", "-shm") if database)}
     if target in own or (target.exists() and target.parent == home / "keys"):
-        raise ValueError(f"{path} is a file of the lab itself, and would be overwritten; choose another name")
+        raise ValueError(f"{path} is one of the lab's own files, and would be overwritten; choose another name")
 
 
 async def _users(depot: Depot) -> list[BlobUser]:
@@ -180,9 +180,9 @@ def _unreadable(user: BlobUser, error: Exception | None) -> StoreUnavailable:
     else:
         why = error or "another lab or a copy is there now"
         what = f"the store {name}{f' on {host}' if host else ''}, which cannot be read: {why}"
-        fix = "If it was moved, open it once in its new place. If it needs a password, pass --also URL"
+        fix = "If it was moved, open it once in its new location. If it needs a password, pass --also URL"
     return StoreUnavailable(
-        f"nothing is deleted, because these blobs are also those of {what}. {fix}. If that lab is gone for good, pass"
+        f"nothing is deleted, because these blobs are shared with {what}. {fix}. If that lab is gone for good, pass"
         f" --forget {shlex.quote(name)}, which deletes the blobs that only it used"
     )
 

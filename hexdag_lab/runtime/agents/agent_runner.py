@@ -307,7 +307,7 @@ class Desk:
             if answer is None:
                 return _Seen()
             if not isinstance(answer, Changeset):
-                return _Seen(f"on_event returned {type(answer).__name__}; it returns a Changeset or None", True)
+                return _Seen(f"on_event returned {type(answer).__name__}; it must return a Changeset or None", True)
             return _Seen() if answer.empty else _Seen(await self._propose(run, agent, event, answer))
         except StoreUnavailable as error:  # no fault of the agent: its proposal is saved, or nobody can save it
             return _Seen(_text(error))

@@ -59,7 +59,7 @@ class Notifier:
             try:
                 self._look()
             except Exception:  # an error here must not affect the run
-                _log.exception("notices of %s could not be made", self._name)
+                _log.exception("notices for %s could not be created", self._name)
             self._ended.wait(self._pace)
 
     def _look(self) -> None:
@@ -91,13 +91,13 @@ class Notifier:
 
     def _missed(self, notice: Notice, tries: int, error: NotDelivered) -> bool:
         if not self.trouble:  # once, and not for every try
-            _log.warning("%s does not take notices, retrying: %s", self._name, error)
+            _log.warning("%s is not accepting notices, retrying: %s", self._name, error)
         self.trouble = str(error)
         self.failed += 1
         if error.again and tries < TRIES:
             self._tried[notice.id] = (tries, time.monotonic() + self._pace * 2 ** (tries - 1))
             return False
-        _log.error("notice %s is given up after %d tries: %s", notice.id, tries, error)
+        _log.error("notice %s was dropped after %d attempts: %s", notice.id, tries, error)
         self.lost += 1
         self._told.add(notice.id)
         return True

@@ -57,7 +57,9 @@ class Webhook:
         if find_spec("httpx") is None:
             raise HexdagError("a webhook needs the package httpx; in a clone, run pip install '.[webhook]'")
         if not _VARIABLE.fullmatch(self.secret):
-            raise SchemaError("secret is the name of an environment variable, not the secret: secret='HOOK_SECRET'")
+            raise SchemaError(
+                "secret must be the name of an environment variable, not the secret: secret='HOOK_SECRET'"
+            )
         object.__setattr__(self, "url", str(self.url))  # it may be a URL object, or a path by mistake
         try:
             parts = urlsplit(self.url)
@@ -65,9 +67,9 @@ class Webhook:
         except ValueError:  # of a port or an address that is none
             fits = False
         if not fits:
-            raise SchemaError("url is the address that takes a webhook: 'https://host/path'")
+            raise SchemaError("url must be the webhook's address: 'https://host/path'")
         if isinstance(self.seconds, bool) or not 0 < self.seconds < inf:
-            raise SchemaError(f"seconds is a number above 0, not {self.seconds!r}")
+            raise SchemaError(f"seconds must be a number above 0, not {self.seconds!r}")
         self._key()
 
     @property
@@ -91,7 +93,7 @@ class Webhook:
         except SchemaError as error:  # the variable existed when the webhook was created
             raise NotDelivered(str(error), again=True) from None
         except TimeoutError:
-            raise NotDelivered(f"{self.host} gave no answer within {self.seconds:g} s", again=True) from None
+            raise NotDelivered(f"{self.host} did not respond within {self.seconds:g} s", again=True) from None
         except (httpx.HTTPError, httpx.InvalidURL, OSError) as error:
             again = not isinstance(error, httpx.InvalidURL)
             raise NotDelivered(f"{self.host} cannot be reached: {type(error).__name__}", again) from None

@@ -210,7 +210,7 @@ class Shipping:
         """The code of a node that an agent executes: the agent's `run` replaces the node's own function."""
         loaded = load(self.code(code), code.partition(".")[0])
         own = Given(loaded.fn, self.load_function(runs))
-        return self._put(pack_value((own, *loaded[1:]), "a node that is given to an agent"))
+        return self._put(pack_value((own, *loaded[1:]), "a node that is assigned to an agent"))
 
     def load_function(self, reference: str) -> Callable[..., Any]:
         """Load the function of a reference."""
@@ -246,7 +246,7 @@ class Shipping:
     def read(self, kept: Kept, what: str = "this value") -> Any:
         """Read a stored value. Raises `NotAllowed` if it is a pickle that is not signed with the lab's key."""
         if kept.where == PRUNED:
-            raise NotFinished(f"{what} was pruned; run.revert(to=…) or run.fork(version=…) makes it again")
+            raise NotFinished(f"{what} was pruned; run.revert(to=…) or run.fork(version=…) recomputes it")
         self._seal.check_value(kept, what)
         try:
             return stored.read(kept, self.blobs.get)

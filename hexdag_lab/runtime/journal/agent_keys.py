@@ -106,7 +106,7 @@ class Keys:
                 make_secret(path, f"the key of {agent}")
         found = self._public(agent)
         if found is None:
-            raise SchemaError(f"the key of {agent} in {path} cannot be read; move it away to get a new one")
+            raise SchemaError(f"the key of {agent} in {path} cannot be read; move it elsewhere to get a new one")
         return found
 
     def hold(self, agent: str, path: Path | str) -> str:

@@ -95,9 +95,9 @@ def secret_of(path: Path, what: str) -> bytes:
             path.chmod(0o600)
         secret = bytes.fromhex(path.read_text().strip())
     except (ValueError, OSError) as error:
-        raise SchemaError(f"{what} in {path} cannot be read: {error}; move it away to get a new one") from error
+        raise SchemaError(f"{what} in {path} cannot be read: {error}; move it elsewhere to get a new one") from error
     if len(secret) != 32:
-        raise SchemaError(f"{what} in {path} is not 32 bytes; move it away to get a new one")
+        raise SchemaError(f"{what} in {path} is not 32 bytes; move it elsewhere to get a new one")
     return secret
 
 

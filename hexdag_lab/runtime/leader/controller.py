@@ -180,7 +180,7 @@ class Controller:
         self._inbox.wake()
         await asyncio.wait([self._stepping], timeout=LAST_STEP)
         await self._effects.queues.done(LAST_STEP)
-        self.fail(HexdagError("the lab is closed; lab.attach(run_id) goes on with the run"))
+        self.fail(HexdagError("the lab is closed; lab.attach(run_id) resumes the run"))
         assert self._down is not None
         await self._down
 

@@ -118,7 +118,7 @@ class Housekeeping:
         for id_, found in zip(ids, summaries, strict=True):
             if found is not None and (status := json.loads(found.data)["status"]) not in RESTING:
                 if id_ != (run := parent_of(id_)):
-                    text = f"study {id_} is still at work, so run {run} is not deleted"
+                    text = f"study {id_} is still running, so run {run} is not deleted"
                     return Refused(text, rule="running", fix=f"study.stop() first, or: hexdag-lab stop-study {run}")
                 text = f"run {run} is {status}: only a run that rests can be deleted"
                 return Refused(text, rule="running", fix=f"lab.attach({run!r}), then run.wait() or run.cancel()")

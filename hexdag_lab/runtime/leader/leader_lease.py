@@ -123,11 +123,11 @@ class Lead:
                         break
                 except StoreAway as error:
                     if not away:
-                        _log.warning("runs wait, and go on when their store is back: %s", error)
+                        _log.warning("runs are waiting, and will resume when their store is back: %s", error)
                     away = True
                     await asyncio.sleep(AGAIN)
         if away:
-            _log.warning("the store is back, and runs go on")
+            _log.warning("the store is back, and runs have resumed")
 
     async def _committed(
         self,

@@ -108,7 +108,7 @@ class Sections:
                     self._put(run, ms.LeaseLost(time.time(), node, seq))
                     break
             except StoreUnavailable as error:
-                _log.warning("run %s: the lease %r cannot be looked after just now: %s", run, claim.name, error)
+                _log.warning("run %s: the lease %r cannot be maintained right now: %s", run, claim.name, error)
                 await asyncio.sleep(POLL_INTERVAL)
 
     async def _take(self, key: ClaimKey, claim: Claim) -> None:

@@ -135,5 +135,5 @@ class Outlook:
             return None
         home = next((row.name for row in self._rows if row.home), self.region)
         if home == self.region:
-            return f"region {self.region} is cut off from the others since {clock(self.since)}"
+            return f"region {self.region} has been cut off from the others since {clock(self.since)}"
         return f"cut off from home region {home} since {clock(self.since)}"

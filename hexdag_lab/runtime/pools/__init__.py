@@ -50,7 +50,9 @@ def pool_of(
             raise ValueError(f"{without_password(pool)} is not a pool; for a store, write hx.Lab(store=…) or --store")
         if isinstance(pool, str) and "://" in pool:
             return DaskPool(pool, blobs, grouping)
-        raise ValueError(f'pool is "dask", "inline", a scheduler address ("tcp://…") or a Dask Client, not {pool!r}')
+        raise ValueError(
+            f'pool must be "dask", "inline", a scheduler address ("tcp://…") or a Dask Client, not {pool!r}'
+        )
     if hasattr(pool, "submit") and hasattr(pool, "withdraw"):
         return pool  # type: ignore[no-any-return]  # checked by its methods
     from .dask.pool import DaskPool

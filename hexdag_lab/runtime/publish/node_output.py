@@ -178,7 +178,7 @@ async def keep_logs(store: Store, logs: Callable[[], Mapping[str, Log]], lease: 
         try:
             done = not puts or not isinstance(await store.commit(puts=puts, fence=lease()), CommitRefused)
         except HexdagError as error:
-            _log.warning("what nodes say cannot be shown to other processes just now: %s", error)
+            _log.warning("node output cannot be shown to other processes right now: %s", error)
             done = False
         if not done:
             for log in found.values():

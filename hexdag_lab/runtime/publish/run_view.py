@@ -458,7 +458,7 @@ class RunView:
             UnknownNode: If the run has no such version.
         """
         if type(number) is not int or not 1 <= number <= len(self.state.versions):
-            raise UnknownNode(f"run {self.id} has versions 1 to {len(self.state.versions)}, and no {number}")
+            raise UnknownNode(f"run {self.id} has versions 1 to {len(self.state.versions)}, but not {number}")
         return self.state.versions[number - 1]
 
     def why(self, name: str) -> str | None:

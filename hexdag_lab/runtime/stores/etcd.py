@@ -37,7 +37,7 @@ RENEW = ("invalid auth token", "revision of auth store is old", "user name is em
 _log = logging.getLogger(__name__)
 
 ADVICE = (
-    ("database space exceeded", "compact and defragment it, then disarm the alarm: nothing acknowledged is lost"),
+    ("database space exceeded", "compact and defragment it, then disarm the alarm: no committed data is lost"),
     ("permission denied", "let this user read and write the keys of the lab"),
     ("authentication is not enabled", "leave out user and password: etcd://host:2379"),
     ("authentication", "give the right user and password: etcd://user:password@host:2379"),

@@ -92,8 +92,8 @@ return redis.call('HGET', KEYS[1], 'token') == ARGV[1] and redis.call('DEL', KEY
 ADVICE = (
     ("permissions", "let this user run scripts and all commands on keys of the lab"),
     ("read only replica", "it is a replica; name the primary"),
-    ("maxmemory", "give it more memory (maxmemory); nothing acknowledged is lost"),
-    ("MISCONF", "its disk is full or failing; free some space: nothing acknowledged is lost"),
+    ("maxmemory", "give it more memory (maxmemory); no committed data is lost"),
+    ("MISCONF", "its disk is full or failing; free some space: no committed data is lost"),
 )
 
 
@@ -137,7 +137,7 @@ class RedisStore(ServerStore):
             raise self._unavailable(f"is Redis {info['redis_version']}", "use Redis 7 or later, or Valkey")
         if info.get("role") != "master" or info.get("cluster_enabled"):
             what = "a replica" if info.get("role") != "master" else "part of a cluster"
-            raise self._unavailable(f"is {what}", "use a single primary, because only there commits are atomic")
+            raise self._unavailable(f"is {what}", "use a single primary, because commits are only atomic there")
         settings = await self._settings()
         if info.get("maxmemory") and info.get("maxmemory_policy", "noeviction") != "noeviction":
             raise self._unavailable("deletes keys when memory is short", "CONFIG SET maxmemory-policy noeviction")

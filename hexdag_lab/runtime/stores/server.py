@@ -140,7 +140,7 @@ class ServerStore(ABC):
                 return await call(*args)
             except Unclear as error:
                 if clock() + pause > give_up and tries > 1:
-                    advice = "is it running, and the address right?"
+                    advice = "is it running, and is the address correct?"
                     raise StoreAway(f"the store {self.where} does not answer: {error}; {advice}") from None
             await asyncio.sleep(pause)
             pause = min(2 * pause, 0.25)

@@ -29,14 +29,14 @@ BUSY_POLL, IDLE_POLL = 0.01, 0.04  # seconds between two checks for commits of o
 ADVICE = (
     ("SQLITE_NOTADB", "the file is not a database; give another path, or move the file away"),
     ("SQLITE_CORRUPT", "the file is damaged; keep a copy, then try `sqlite3 FILE .recover` or a backup"),
-    ("SQLITE_FULL", "the disk is full; free some space, then go on: nothing acknowledged is lost"),
-    ("SQLITE_IOERR", "the disk refuses (full, over quota, or failing); nothing acknowledged is lost"),
+    ("SQLITE_FULL", "the disk is full; free some space, then continue: no committed data is lost"),
+    ("SQLITE_IOERR", "the disk rejects writes (full, over quota, or failing); no committed data is lost"),
     ("SQLITE_READONLY", "it cannot be written; give this user write access to the file and its directory"),
     ("SQLITE_CANTOPEN", "it cannot be opened; give this user write access to the file and its directory"),
     ("SQLITE_PERM", "it cannot be opened; give this user write access to the file and its directory"),
     (
         "SQLITE_BUSY",
-        f"another process has been writing for {BUSY_TIMEOUT} s; find it by `lsof FILE`, or try again",
+        f"another process has been writing for {BUSY_TIMEOUT} s; find it with `lsof FILE`, or try again",
     ),
 )
 

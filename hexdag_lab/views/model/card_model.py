@@ -219,7 +219,7 @@ def _tried(state: RunState, proposal: Proposal) -> list[str]:
     ]
 
 
-_FROM = {"wave": "after the wave that is current at its approval"}
+_FROM = {"wave": "after the wave that is running when it is approved"}
 
 
 def _revalidated(state: RunState, proposal: Proposal) -> str:

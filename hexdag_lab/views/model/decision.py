@@ -151,7 +151,7 @@ def _cost(state: RunState, effect: Effect) -> tuple[str, str, str]:
 def _undone(state: RunState, proposal: Proposal) -> str:
     """Effects that going back to the present version would not undo."""
     if proposal.raises is not None:
-        return "no: what is spent is spent"
+        return "no: spent budget cannot be recovered"
     if proposal.effect is None or not proposal.changes_graph:
         return ""
     specs = {name: change.new for name, change in proposal.changeset.nodes.items() if change.new is not None}

@@ -19,7 +19,7 @@ from .shown_diff import shown
 from .tables import table, toned
 
 MOST_CHANGES = 12  #: changes that are listed, the latest ones
-SETTLED = "this conflict is settled already, or has changed since"
+SETTLED = "this conflict has already been resolved, or has changed since"
 #: kinds of conflicts as labels
 KINDS = {
     "both-changed": "changed by several", "remove-vs-change": "removed and changed", "dangling": "node is missing",

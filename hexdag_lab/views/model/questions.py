@@ -54,7 +54,11 @@ def question_card(state: RunState, question: Question, viewer: str = "") -> Ques
 def asked(state: RunState, viewer: str = "") -> list[dict[str, Any]]:
     """The open questions of a run as plain data. `barred` says why the viewer cannot answer one."""
     cards = [question_card(state, question, viewer) for question in state.open_questions()]
-    why = "You cannot answer, because it does not ask you." if viewer else wording.NOT_SIGNED_IN.format("answer")
+    why = (
+        "You cannot answer, because the question is not addressed to you."
+        if viewer
+        else wording.NOT_SIGNED_IN.format("answer")
+    )
     return [card._asdict() | {"barred": "" if card.may_answer else why} for card in cards]
 
 

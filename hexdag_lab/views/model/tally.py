@@ -63,7 +63,7 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
         "changes how the run is scored": reviewed.objective and reviewed.objective.warns,
         "sets a result by hand": set_by_hand(change),
         "runs code that an agent wrote": electorate and set(electorate.risky).intersection(reviewed.new_code),
-        "runs an operation of high risk": electorate and electorate.risky and not reviewed.new_code and change.added,
+        "runs a high-risk operation": electorate and electorate.risky and not reviewed.new_code and change.added,
         "scores worse than the run": proposal.evidence is not None and not proposal.evidence.good,
         "discards work": _discards(state, proposal),
     }

@@ -33,9 +33,9 @@ class LiveCells:
         fresh = [line for line, nodes in marks.items() if line not in self._told and held.keys().isdisjoint(nodes)]
         if held:
             what = ", ".join(f"{name} ({why})" for name, why in held.items())
-            fresh.append(f"changed, and not run again by itself: {what}; run.run_stale() runs it")
+            fresh.append(f"changed, but not rerun automatically: {what}; run.run_stale() reruns it")
             if seconds := self._graph.sync.seconds:
-                fresh[-1] += f", and after run.follow(repeat={60 * (int(seconds) // 30 + 1)}) a cell does so itself"
+                fresh[-1] += f", and run.follow(repeat={60 * (int(seconds) // 30 + 1)}) makes that automatic"
         if new or fresh:
             print(safe("\n".join([*new, *fresh])))
         if fresh and in_kernel():
@@ -58,13 +58,13 @@ class LiveCells:
             if name in sync.proposed:
                 yield f"{name} is in the run, and no cell defines it. To keep it here, copy this:\n{_as_cell(spec)}"
         for text in sync.dropped:
-            yield f"{text} changes nothing, because it returns a new node; keep that, as in wired = {text}"
+            yield f"{text} changes nothing, because it returns a new node; assign the result, as in wired = {text}"
         for name in sync.rewritten:
             node = defined[name].spec.code.name if name in defined else name
             if name in view.dag:
                 yield (
-                    f"{name} runs on what was decided, not on its cell: print(run.source({name!r})) shows that, "
-                    f"run.reload({node}) takes the cell"
+                    f"{name} uses the approved version, not the one in its cell: print(run.source({name!r})) shows it, "
+                    f"run.reload({node}) switches to the cell"
                 )
                 if not self._displays.shows_offer(name):
                     yield from (str(one.data["text/plain"]) for one in self._displays.offers.of(view.state, name))

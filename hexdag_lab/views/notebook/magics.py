@@ -129,14 +129,14 @@ class Magics:
         """The change that an agent makes of words; None if it would make none, which is printed with its reason."""
         if asked.yes:
             raise UsageError(
-                "%%propose: --yes does not work with a request in words, because you have to see the change first"
+                "%%propose: --yes does not work with a plain-language request, because you have to see the change first"
             )
         agent = _who_suggests(self._lab(), asked.ask)
-        print(f"{agent.id} ({agent.model}) makes a change of it; that takes at most {agent.mind.seconds:g} s …")
+        print(f"{agent.id} ({agent.model}) is drafting the change; this takes at most {agent.mind.seconds:g} s …")
         try:
             change = _done_beside(agent.suggest(words, run))
         except (HexdagError, ValueError) as error:
-            raise UsageError(f"%%propose: {agent.id} could not make a change: {error}") from None
+            raise UsageError(f"%%propose: {agent.id} could not draft a change: {error}") from None
         if change.empty:
             print(f"{agent.id} would change nothing: {change.reason or 'it does not say why'}")
             return None
@@ -221,7 +221,7 @@ def _show_inbox(lab: Lab) -> None:
         terminal.print_card(console, state, state.proposals[proposal.id], lab.owner.id)
         print(f'lab.vote("{proposal.id}", lab.owner, "approve" | "reject" | "abstain" | "request_changes", "why")')
     if not waiting:
-        print("nothing waits for a decision")
+        print("nothing is waiting for a decision")
 
 
 def _why(lab: Lab, name: str) -> Iterator[str]:
@@ -294,7 +294,7 @@ def _who_suggests(lab: Lab, wanted: str | None) -> LLMAgent:
         add = f'lab.add_agent(hx.LLMAgent("scout", model="{EXAMPLE}", votes=False))'
         instead = "or write the change in Python: change.add_node(extra)"
         raise UsageError(
-            f"%%propose: words need an agent with a language model, and the lab has none. {add}, {instead}"
+            f"%%propose: a plain-language request needs an LLM agent, and the lab has none. {add}, {instead}"
         )
     if wanted is not None and wanted not in able:
         raise UsageError(
@@ -318,13 +318,13 @@ def _asked(run: Run, change: Changeset, by: str | None, at_once: bool) -> Any:
     head = run.dag
     fits = change.rebase(head)
     if isinstance(fits, Conflict):
-        raise UsageError(f"%%propose: the graph has moved on meanwhile, and the change no longer fits: {fits}")
+        raise UsageError(f"%%propose: the graph has changed since, and the change no longer applies: {fits}")
     if fits.target is not None:
         display(diff(head, fits.target))
     if at_once:
         return run.propose(change, by=by)
     _show_diff(run, fits)
-    how = f"run {run.id}: nothing is proposed yet"
+    how = f"run {run.id}: nothing has been proposed yet"
     if not in_kernel():
         print(f"{how}; {CHANGE} has it: lab.open_run({run.id!r}).propose({CHANGE})")
         return None

@@ -162,7 +162,7 @@ def perform(user: UserSession, run: Run | None, message: messages.DoMessage) -> 
     if act not in _ON_RUN:
         raise ValueError(f"there is no action {message.get('act')!r}")
     if run is None:
-        raise ValueError("no run is open; choose one on the page Runs first")
+        raise ValueError("no run is open; choose one on the Runs page first")
     return _ON_RUN[act](user, run, message)
 
 
@@ -289,7 +289,7 @@ def study_named(lab: Lab, id_: str) -> Study:
     for study in lab.open_run(parent_of(id_)).studies:
         if study.id == id_:
             return study
-    raise Refused(f"there is no study {id_!r}", rule="unknown-study", fix="choose one on the page Studies")
+    raise Refused(f"there is no study {id_!r}", rule="unknown-study", fix="choose one on the Studies page")
 
 
 def _stop_study(user: UserSession, m: messages.DoStopStudy) -> str:

@@ -38,7 +38,7 @@ ORPHANED = (
     f"{LIFETIME // 60} minutes. To continue it: hexdag-lab attach {{0}}"
 )
 
-AWAY = "The store does not answer: {}. This page continues when it does."
+AWAY = "The store does not answer: {}. This page resumes when it is back."
 OUT_OF_SCOPE = "This widget cannot do that. Use the dashboard."
 
 SendToPage = Callable[[ToPage], None]

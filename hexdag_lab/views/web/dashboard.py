@@ -30,7 +30,7 @@ __all__ = ["TITLE", "in_cell", "run", "serve", "session", "tokens_for"]
 
 TITLE = "hexdag_lab"
 SIGN_IN = "This lab is not public. Open the address with the token that its server printed, or log in."
-NO_LOGINS = "Nobody can log in, because the server cannot use its file of logins. The server's log says why."
+NO_LOGINS = "Nobody can log in, because the server cannot use its login file. The server's log says why."
 REFUSAL = BASE_TEMPLATE.environment.from_string('<!DOCTYPE html><title>{{ title }}</title><p lang="en">{{ why }}</p>')
 COLLECT_DELAY = 0.5  #: seconds; pages that close together are collected together
 #: Panel's page without margins, and with the width of the screen; else a phone shows a desktop page with tiny buttons.

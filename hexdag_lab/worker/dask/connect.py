@@ -121,7 +121,7 @@ async def check(options: WorkerOptions) -> None:
             )
     rows = (await _ask(options, "identity", n_workers=-1))["workers"].values()
     if options.name in {str(row["name"]) for row in rows}:
-        raise PoolUnavailable(f"there already is a worker named {options.name!r}; choose another --name")
+        raise PoolUnavailable(f"there is already a worker named {options.name!r}; choose another --name")
 
 
 async def _ask(options: WorkerOptions, handler: str, **arguments: Any) -> Any:

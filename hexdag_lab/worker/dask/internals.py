@@ -29,7 +29,7 @@ TRIED = ("2026.8.0",)  #: releases of dask and distributed that have all parts
 
 ORDER = "start tasks in the lab's order"
 STREAMS = "send messages without a delay"
-CLOCK = "go on at once after a clock is set back"
+CLOCK = "continue at once after a clock is set back"
 PAUSE = "keep workers paused whatever their memory use"
 ERRORS = "say why Dask could not run a task"
 SHORTCUTS = "save time on each task in its own processes"

@@ -161,7 +161,9 @@ class _ConfinedAttempt:
         if codec == "pickle" and self._confined.plain:
             raise SchemaError("its result is not plain data; return JSON values, arrays or frames without objects")
         if codec == "json" and not _is_small_json(data):
-            raise SchemaError("its process sent a result that is not valid; do not write to descriptors of others")
+            raise SchemaError(
+                "its process sent a result that is not valid; write only to file descriptors that the node opened"
+            )
         return self._stored(codec, data)
 
     def _files(self, reply: ChildReply) -> Files | None:

@@ -118,7 +118,7 @@ def _write_modules(job: Job, confined: Confined, folder: Path) -> None:
     for name, text in job.modules.items():
         file = Path(os.path.normpath(folder / name))
         if not file.is_relative_to(folder):
-            raise OSError(f"the module {name} lies outside of the project")
+            raise OSError(f"the module {name} is outside the project")
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text, "utf-8")
         _remember_lines(str(Path(confined.directory, name)), text)

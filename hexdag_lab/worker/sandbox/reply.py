@@ -121,7 +121,10 @@ def failure_without_reply(got: Exchanged, seconds: float | None, memory: int) ->
 def _reason(got: Exchanged, seconds: float | None, memory: int) -> tuple[type[Exception], str]:
     match got.limit:
         case "time":
-            return TimeoutError, f"it was stopped after {seconds:g} s; make it faster, or give the study more timeout="
+            return (
+                TimeoutError,
+                f"it was stopped after {seconds:g} s; make it faster, or give the study a longer timeout=",
+            )
         case "memory":
             text = f"it was stopped at {size_in_words(memory)} of memory"
             return MemoryError, f"{text}; use less, or allow more with hx.Sandbox(memory=...)"
@@ -142,8 +145,11 @@ def _reason(got: Exchanged, seconds: float | None, memory: int) -> tuple[type[Ex
         return RuntimeError, "its process was killed, perhaps because the machine ran out of memory; use less memory"
     if got.code < 0:
         text = f"its process crashed ({signal.strsignal(-got.code)})"
-        return RuntimeError, f"{text}; check the calls of compiled libraries, and look for an endless recursion"
+        return RuntimeError, f"{text}; check the calls of compiled libraries, and look for infinite recursion"
     if got.reply and not got.code:
-        return RuntimeError, "its process sent an answer that is not valid; do not write to descriptors of others"
+        return (
+            RuntimeError,
+            "its process sent an answer that is not valid; write only to file descriptors that the node opened",
+        )
     text = f"its process exited with code {got.code} before the node returned"
     return RuntimeError, f"{text}; return a value or raise an error instead"

@@ -41,7 +41,7 @@ def test_a_wrong_graph_is_a_wrong_value() -> None:
 def test_a_cycle_shows_its_path() -> None:
     error = CycleError(["a", "b", "a"])
     assert error.path == ("a", "b", "a")
-    assert str(error) == "these edges close a cycle: a -> b -> a; remove one of them"
+    assert str(error) == "these edges form a cycle: a -> b -> a; remove one of them"
 
 
 def test_a_refusal_names_rule_and_fix_and_is_a_value() -> None:

@@ -47,7 +47,7 @@ class TestMaking:
             Dag.of(load, fit, fit.as_node("fit"))
 
     def test_after_an_unknown_node(self) -> None:
-        with pytest.raises(UnknownNode, match="no node 'raed', but x is to run after it; the nodes are load, x"):
+        with pytest.raises(UnknownNode, match="no node 'raed', but x is set to run after it; the nodes are load, x"):
             Dag.of(load, NodeSpec("x", render).after("raed"))
 
     @pytest.mark.parametrize("name", ["", "1st", "a b", "a.b", "class", "a\n", "x" * 129, "ﬁt", "a/b", "*"])
@@ -176,7 +176,7 @@ class TestEdits:
         assert same.version == 3
 
     def test_a_taken_name(self, dag: Dag) -> None:
-        with pytest.raises(DuplicateNode, match="there already is a node 'fit'"):
+        with pytest.raises(DuplicateNode, match="there is already a node 'fit'"):
             dag.add_node(fit.as_node("fit", depth=4))
 
     def test_a_node_after_an_unknown_one(self, dag: Dag) -> None:

@@ -177,7 +177,7 @@ class TestWhatIsNeverReused:
         names: dict[str, Any] = {}
         exec("def f(x): return x", names)
         spec = NodeSpec("f", names["f"], cache=True)
-        assert never_reused(spec) == "its code cannot be seen as a whole"
+        assert never_reused(spec) == "its code cannot be fully inspected"
         assert never_reused(spec.but(version="1")) == ""
 
 

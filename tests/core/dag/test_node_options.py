@@ -113,7 +113,7 @@ class TestIdentity:
     def test_a_result_is_not_used_again_where_the_condition_cannot_be_seen(self) -> None:
         blind: dict[str, Any] = {}
         exec("def sees(rows): return True", blind)
-        assert "cannot be seen" in never_reused(fit.spec.but(when=blind["sees"]))
+        assert "cannot be fully inspected" in never_reused(fit.spec.but(when=blind["sees"]))
 
     def test_other_callbacks_ship_as_another_blob(self) -> None:
         spec = fit.spec.but(blob="aa.bb")

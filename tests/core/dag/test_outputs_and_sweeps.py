@@ -71,8 +71,8 @@ def test_a_sweep_gives_the_product_of_its_values_and_names_each_node():
     ("values", "error", "said"),
     [
         ({"depth": [1.5, "1_5"]}, hx.DuplicateNode, "would both be named 'forest_1_5'.*as_node"),
-        ({"depth": ["*"]}, hx.InvalidName, "give no valid node name.*as_node"),
-        ({"depth": ["x" * 200]}, hx.InvalidName, "give no valid node name"),
+        ({"depth": ["*"]}, hx.InvalidName, "do not make a valid node name.*as_node"),
+        ({"depth": ["x" * 200]}, hx.InvalidName, "do not make a valid node name"),
         ({"depth": 3}, hx.SchemaError, "depth must be a list"),
         ({"depth": "abc"}, hx.SchemaError, "depth must be a list"),
         ({"depth": []}, hx.SchemaError, "at least one value"),

@@ -247,7 +247,7 @@ class TestOtherForms:
             ("schema: 1\nnodes: &all []\nedges: *all", r"line 3: references \(\*all\) are not supported"),
             ("schema: 1\nnodes: []\nversion: .inf", "line 3: .inf is not a finite number"),
             ("schema: 1\nnodes: []\nversion: 1.0e+999", "line 3: 1.0e[+]999 is not a finite number"),
-            ("schema: 1\nnodes: []\nversion: 0x1F", "line 3: 0x1F is not a finite number as JSON has them"),
+            ("schema: 1\nnodes: []\nversion: 0x1F", "line 3: 0x1F is not a finite number in JSON syntax"),
             ("schema: 1\nnodes: []\n1: 2", "line 3: a key must be text, not '1'; put it in quotes"),
             ("schema: 1\nnodes: []\n[a]: 2", "line 3: a key must be text"),
             (

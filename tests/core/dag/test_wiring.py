@@ -183,7 +183,7 @@ class TestOnceAndForAll:
         assert wires(dag, "compare") == {"load": "load", "clean": "other"}
 
     def test_an_edge_that_is_there_cannot_be_added_again(self) -> None:
-        with pytest.raises(DagError, match="there already is an edge load -> fit"):
+        with pytest.raises(DagError, match="there is already an edge load -> fit"):
             Dag.of(load, fit).add_edge(load, fit)
 
 

@@ -179,7 +179,7 @@ def test_a_lost_attempt_is_no_failure_and_is_given_up_after_some() -> None:
            0  fit: worker w1 died
            0  submitted fit#4
            0  fit started on w1
-           0  fit failed: AttemptLost: worker w1 died; given up after 4 lost attempts
+           0  fit failed: AttemptLost: worker w1 died; gave up after 4 lost attempts
            0  report blocked: upstream fit failed
            0  the run ended: FAILED
     """)
@@ -424,7 +424,7 @@ def test_a_suspended_node_goes_on_with_the_decision() -> None:
            0  p1 approved: 0.66 of more than 0.50
            0  p1 applied: 0.66 of more than 0.50
            0  v2 by eve: +1 node
-           0  fit goes on: the proposal is APPLIED
+           0  fit continues: the proposal is APPLIED
            0  submitted more#1, fit#2
     """)
     task = next(t for e in reversed(lab.effects) if isinstance(e, ef.Submit) for t in e.tasks if t.node == "fit")
@@ -445,11 +445,11 @@ def test_a_node_that_waits_for_what_is_decided_already_or_is_not_there_goes_on_a
     assert lab.told() == text("""
            0  fit started on w1
            0  fit waits for p1
-           0  fit goes on: the proposal is REJECTED
+           0  fit continues: the proposal is REJECTED
            0  submitted fit#2
            0  fit started on w1
            0  fit waits for p2
-           0  fit goes on: the proposal is REJECTED
+           0  fit continues: the proposal is REJECTED
            0  submitted fit#3
     """)
 
@@ -505,7 +505,7 @@ def test_pause_and_resume() -> None:
            0  paused by ada
               hold load#1
            0  load succeeded in 1.50 s
-           0  bob lets the run go on
+           0  bob resumed the run
            0  submitted fit#1
            0  fit started on w1
            0  fit succeeded in 1.50 s
@@ -628,7 +628,7 @@ def test_attach_submits_only_what_is_unfinished() -> None:
     lab.told()
     lab.crash()
     assert lab.told() == text("""
-           0  another controller goes on with the run
+           0  another controller resumes the run
            0  submitted big#2, fit#2
     """)
     lab.succeeds("fit", fence=1)  # the old controller's attempt
@@ -654,7 +654,7 @@ def test_a_result_that_was_lost_is_made_again_when_somebody_wants_it_and_those_b
            0  plot succeeded in 1.50 s
            0  the run ended: SUCCEEDED
            0  big: its result was lost with its workers
-           0  the run goes on
+           0  the run continues
            0  submitted big#2
            0  big started on w1
            0  big failed: ValueError: not twice

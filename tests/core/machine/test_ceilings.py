@@ -73,7 +73,7 @@ def test_a_person_gives_it_with_her_vote_and_it_is_signed():
         for wrong in (-1, "much", True):
             with pytest.raises(ValueError, match="most_lost must be a number, 0 or more"):
                 p.vote("dana", "approve", most_lost=wrong)
-        with pytest.raises(ValueError, match="a limit of a yes"):
+        with pytest.raises(ValueError, match="only applies to an approval"):
             p.vote("dana", "reject", most_lost=3)
         p.vote("dana", "approve", most_lost=3600, most_cost=1)
         assert p.state == "APPLIED"

@@ -352,4 +352,4 @@ def test_why_a_node_waits_for_an_approved_proposal() -> None:
     lab.propose("p1", lab.change().add_node(spec("d")), apply_from="after:a")
     lab.suspends("c", "p1")
     approved(lab, "p1")
-    assert "approved, and applied as soon as it may be" in (why(lab.state, "c") or "")
+    assert "approved, and waiting to be applied" in (why(lab.state, "c") or "")

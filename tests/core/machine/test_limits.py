@@ -145,7 +145,7 @@ def test_at_its_limit_a_run_pauses_asks_and_goes_on_once_that_is_approved() -> N
            0  r/budget-1 approved: 0.66 of more than 0.50
            0  r/budget-1 applied: 0.66 of more than 0.50
            0  the budget is 8.00 from now on
-           0  ada, bob lets the run go on
+           0  ada, bob resumed the run
            0  submitted c#1
     """)
     lab.runs("c", "d")

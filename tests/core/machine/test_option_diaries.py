@@ -210,7 +210,7 @@ class TestStandIns:
         for _ in range(4):
             lab.begins("load")
             lab.loses("load")
-        assert "given up after 4 lost attempts" in str(lab.task("load").failure)
+        assert "gave up after 4 lost attempts" in str(lab.task("load").failure)
         lab.runs("load")
         assert lab.state.status is RunStatus.SUCCEEDED
 
@@ -242,7 +242,7 @@ class TestLanes:
         lab = Lab(self.dag(2))
         lab.start(slots=8, lookahead=8)
         assert lab.in_pool() == ["fit0#1", "fit1#1", "load#1"]
-        assert why(lab.state, "fit3") == "waits for its turn: 2 of at most 2 of fit() are at work (fit0, fit1)"
+        assert why(lab.state, "fit3") == "waits for its turn: 2 of at most 2 of fit() are running (fit0, fit1)"
         lab.runs("fit0")
         assert lab.in_pool() == ["fit1#1", "fit2#1", "load#1"]
         lab.runs("load", "fit1", "fit2", "fit3", "fit4")

@@ -162,7 +162,7 @@ def test_an_innocent_pair_that_closes_a_cycle_is_caught_when_the_second_is_appli
            0  ada on p2: approve
            0  cy on p2: approve
            0  p2 approved: 1.00 of more than 0.50
-           0  p2 conflicted: cycle on b, a, b: this change adds b -> a, but meanwhile other edges close a cycle with it
+           0  p2 conflicted: cycle on b, a, b: this change adds b -> a, but meanwhile other edges form a cycle with it
     """)
     assert lab.state.version == 2
 
@@ -402,13 +402,13 @@ def test_a_proposal_on_a_finished_node_is_rejected_with_a_check_that_names_node_
     assert lab.propose("p1", lab.change().replace_node("load", spec("load", "2"))) == "p1"
     assert lab.told() == text("""
            0  ada proposes p1: ~1 node
-           0  p1 rejected: load has finished; say finished="keep" or finished="rerun"
+           0  p1 rejected: load has finished; pass finished="keep" or finished="rerun"
     """)
     proposal = lab.state.proposals["p1"]
     assert proposal.state is ProposalState.REJECTED
     (broken,) = [check for check in proposal.checks if not check.ok]
     assert (broken.node, broken.rule) == ("load", "finished")
-    assert broken.fix == 'say finished="keep" or finished="rerun"'
+    assert broken.fix == 'pass finished="keep" or finished="rerun"'
 
 
 def test_checks_come_before_votes() -> None:
@@ -494,7 +494,7 @@ def test_after_the_end_of_the_run_the_hint_is_to_fork() -> None:
     lab.send(ms.Finish(0.0, "ada"))
     refused = lab.propose("p1", lab.change().add_node(spec("more")))
     assert isinstance(refused, AlreadyDecided)
-    assert refused.fix == "go on from it: run.fork()"
+    assert refused.fix == "to continue from it, use run.fork()"
 
 
 # -- votes

@@ -52,7 +52,7 @@ def test_what_a_run_tells_of_it():
     lab = asked(Ask("Ready?", (True, False), to=("bob",)))
     lab.told()
     answer(lab, "bob", True)
-    assert lab.told().splitlines()[:2] == ["   0  bob on r/load.1: true", "   0  load goes on with the answer"]
+    assert lab.told().splitlines()[:2] == ["   0  bob on r/load.1: true", "   0  load continues with the answer"]
 
 
 @pytest.mark.parametrize(

@@ -67,7 +67,7 @@ def test_a_node_that_is_added_wakes_a_run_that_rests_and_it_rests_again():
            0  p1 approved: ada is the owner
            0  p1 applied: ada is the owner
            0  v2 by ada: +1 node
-           0  the run goes on
+           0  the run continues
            0  submitted plot#1
            0  plot started on w1
            0  plot succeeded in 1.50 s
@@ -268,7 +268,7 @@ def test_a_node_that_is_gone_cannot_run_again():
 def test_only_finish_is_for_good():
     lab = led_by_ada("load")
     refused = lab.send(ms.Finish(0.0, "ada"))
-    assert (refused.rule, refused.message) == ("running", "run r is RUNNING: only a run that rests can be finished")
+    assert (refused.rule, refused.message) == ("running", "run r is RUNNING: only a resting run can be finished")
     lab.runs("load")
     assert lab.send(ms.Finish(0.0, "zoe")).rule == "steer"
     assert lab.send(ms.Finish(0.0, "ada")) is True

@@ -53,7 +53,7 @@ def test_a_safe_point_is_journaled_before_it_is_answered() -> None:
     assert lab.reaches("fit", 1, step=1) is True, "said again"
     assert lab.reaches("fit", 2) is True, "one without a state asks, and nothing is journaled"
     assert lab.told() == text("""
-           0  fit saved what it has, at its safe point 1
+           0  fit saved its state at safe point 1
     """)
 
 
@@ -73,8 +73,8 @@ def test_a_move_waits_for_a_safe_point_with_a_state_and_goes_on_from_it() -> Non
            0  p1 approved: ada is the owner
            0  p1 applied: ada is the owner
            0  fit will move to w2 at its next safe point
-           0  fit saved what it has, at its safe point 2
-           0  fit goes on on w2: at its safe point 2
+           0  fit saved its state at safe point 2
+           0  fit resumes on w2: at its safe point 2
               recall fit#1
            0  submitted fit#2
            0  fit started on w2

@@ -38,13 +38,13 @@ TERMS = StudyTerms("r~s1", "fit", "", "min", ("load",), Measure(1.0), 1, FrozenD
 
 SENTENCES = [
     (ev.RunStarted(1, 0.0, "r", DAG, FrozenDict(), Majority(), (), "ada", "ada"), "run r started by ada"),
-    (ev.RunAttached(1, 0.0, "lab", ("fit",)), "another controller goes on with the run"),
+    (ev.RunAttached(1, 0.0, "lab", ("fit",)), "another controller resumes the run"),
     (ev.RunPaused(1, 0.0, "ada"), "paused by ada"),
-    (ev.RunResumed(1, 0.0, "bob"), "bob lets the run go on"),
+    (ev.RunResumed(1, 0.0, "bob"), "bob resumed the run"),
     (ev.RunFinished(1, 0.0, RunStatus.SUCCEEDED), "the run ended: SUCCEEDED"),
     (ev.RunFinished(1, 0.0, RunStatus.CANCELLED, "ada"), "the run ended: CANCELLED, by ada"),
     (ev.RunEnding(1, 0.0, RunStatus.CANCELLED, "ada"), "ada ends the run: it is CANCELLED once it has cleaned up"),
-    (ev.RunWoken(1, 0.0), "the run goes on"),
+    (ev.RunWoken(1, 0.0), "the run continues"),
     (ev.ResultsLost(1, 0.0, (("fit", 1),)), "fit lost with the workers that had the result"),
     (ev.FilesMarked(1, 0.0, FrozenDict({"load": "a.csv changed"})), "load: a.csv changed"),
     (ev.FilesMarked(1, 0.0, FrozenDict({"load": ""})), "load: its files are as they were"),
@@ -85,14 +85,14 @@ SENTENCES = [
     (ev.NodeCheckpointed(1, 0.0, "fit", 1, 2, 0), "fit has safe points: it can be moved"),
     (
         ev.NodeCheckpointed(1, 0.0, "fit", 1, 2, 7, result("fit")),
-        "fit saved what it has, at its safe point 7",
+        "fit saved its state at safe point 7",
     ),
     (ev.NodeMoving(1, 0.0, "fit", 1, "w1", 10.0, "p1"), "fit will move to w1 at its next safe point"),
-    (ev.NodeMoved(1, 0.0, "fit", 1, "w1", "at its safe point 7"), "fit goes on on w1: at its safe point 7"),
+    (ev.NodeMoved(1, 0.0, "fit", 1, "w1", "at its safe point 7"), "fit resumes on w1: at its safe point 7"),
     (ev.NodeMoved(1, 0.0, "fit", 1, "", "p1 says so", True), "fit restarts on another worker: p1 says so"),
     (ev.NodeSuspended(1, 0.0, "fit", 1, "p1"), "fit waits for p1"),
-    (ev.NodeResumed(1, 0.0, "fit", 1, "APPLIED"), "fit goes on: the proposal is APPLIED"),
-    (ev.NodeResumed(1, 0.0, "fit", 1, "ANSWERED"), "fit goes on with the answer"),
+    (ev.NodeResumed(1, 0.0, "fit", 1, "APPLIED"), "fit continues: the proposal is APPLIED"),
+    (ev.NodeResumed(1, 0.0, "fit", 1, "ANSWERED"), "fit continues with the answer"),
     (ev.QuestionAsked(1, 0.0, "fit", 1, "r/fit.1", Ask("Which?", to=("ida", "bob"))), "fit asks ida, bob: Which?"),
     (ev.QuestionAnswered(1, 0.0, "fit", 1, "r/fit.1", '"price"', "ida"), 'ida on r/fit.1: "price"'),
     (
@@ -154,18 +154,17 @@ SENTENCES = [
     (ev.WaveCompleted(1, 0.0, 2, 3, 1), "wave 2 of 3 is done (1 node)"),
     (
         ev.AgentSuspended(1, 0.0, "hal", "it failed 3 times in a row, the last time: KeyError"),
-        "hal is not called any more: it failed 3 times in a row, the last time: KeyError; "
-        "add it again when that is fixed",
+        "hal is no longer called: it failed 3 times in a row, the last time: KeyError; add it again when that is fixed",
     ),
     (ev.StudyOpened(1, 0.0, TERMS, "p1", "ada"), "p1 of ada opens the study"),
-    (ev.StudyAttached(1, 0.0, "lab"), "another controller goes on with the study"),
+    (ev.StudyAttached(1, 0.0, "lab"), "another controller resumes the study"),
     (ev.ExperimentSubmitted(1, 0.0, ExperimentRecord("e2", "hal", CHANGE, "e1")), "hal submits e2, based on e1"),
     (ev.EvaluationChanged(1, 0.0, Evaluation("ab12", "fit", NodeState.RUNNING)), "an evaluation of fit is RUNNING"),
     (ev.ExperimentEnded(1, 0.0, "e2", 0.25), "e2 scores 0.25"),
     (ev.ExperimentEnded(1, 0.0, "e2", None, "fit", Failure("KeyError", "'x'")), "e2 failed: KeyError: 'x'"),
     (ev.ExperimentEnded(1, 0.0, "look1"), "look1 has ended"),
     (ev.ExperimenterFailed(1, 0.0, "hal", "KeyError: 'x'"), "hal made no experiment: KeyError: 'x'"),
-    (ev.ExperimenterFinished(1, 0.0, "hal"), "hal makes no more experiments"),
+    (ev.ExperimenterFinished(1, 0.0, "hal"), "hal runs no more experiments"),
     (ev.StudyEnded(1, 0.0, "ada stopped it", "ada"), "the study ends: ada stopped it"),
     (ev.ExperimentChosen(1, 0.0, "e2"), "e2 is chosen"),
     (ev.ExperimentProposed(1, 0.0, "e2", "r/s1"), "e2 is proposed as r/s1"),
@@ -189,7 +188,7 @@ def test_with_a_node_only_what_concerns_it() -> None:
     told = {type(event).__name__: sentence(event, "fit") for event, _ in SENTENCES if sentence(event, "fit")}
     assert "ProposalMade" not in told
     assert "NodesBlocked" not in told  # fit is the one that failed: that has a sentence already
-    assert told["RunAttached"] == "another controller goes on with the run; its result was not kept"
+    assert told["RunAttached"] == "another controller resumes the run; its result was not kept"
     assert sentence(ev.AttemptsSubmitted(1, 0.0, (("a", 1), ("fit", 2)), 2), "fit") == "fit submitted"
     assert sentence(ev.AttemptsWithdrawn(1, 0.0, ("a", "fit"), "so"), "fit") == "fit taken back: so"
     assert sentence(ev.NodesBlocked(1, 0.0, "load", 1, ("fit", "x")), "fit") == "fit, x blocked: upstream load failed"

@@ -131,7 +131,7 @@ def test_of_edges_that_close_a_cycle_together_the_oldest_stay(names: tuple[str, 
     assert view(old) == view(new)
     assert view(old).dag.edges == {("a", "b"), ("b", "c")}
     (conflict,) = view(old).conflicts.values()
-    assert str(conflict) == "arun wants c -> a, but it would close the cycle c -> a -> b -> c"
+    assert str(conflict) == "arun wants c -> a, but it would create the cycle c -> a -> b -> c"
     old = edit(old, on(old).remove_edge("a", "b"), "dana")
     assert view(old).dag.edges == {("b", "c"), ("c", "a")}
 

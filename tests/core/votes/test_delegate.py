@@ -102,7 +102,7 @@ def test_a_delegation_that_cannot_be() -> None:
     with pytest.raises(ValueError, match="most must be a share"):
         to(Majority(), most=0)
     for bad in ({"a": ""}, {"a": None}, {3: "a"}):
-        with pytest.raises(ValueError, match="a voter and her delegate must be agents"):
+        with pytest.raises(ValueError, match="a voter and their delegate must be agents"):
             Delegate(Majority(), bad)
     for policy, who in (("majority", {}), (Majority(), ["a"])):
         with pytest.raises(TypeError, match="Delegate takes a policy"):

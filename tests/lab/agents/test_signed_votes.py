@@ -93,7 +93,7 @@ def test_a_ballot_that_was_seen_in_the_journal_cannot_be_cast_again(lab: hx.Lab,
     seen = p.tally.ballots[0]
     p.vote("marie", "abstain")
     again = ms.CastBallot(time.time(), p.id, "marie", seen.choice, seen.reason, seen.via, proof=seen.proof)
-    with pytest.raises(hx.NotAllowed, match="has counted already") as refused:
+    with pytest.raises(hx.NotAllowed, match="has already been used") as refused:
         lab.command(run.id, again)
     assert refused.value.rule == "replayed"
     with pytest.raises(hx.NotAllowed) as refused:

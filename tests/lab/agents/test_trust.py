@@ -78,7 +78,7 @@ def test_who_may_not_judge_is_told_why(lab: hx.Lab) -> None:
     p = decided(lab, more, "reject")
     with pytest.raises(hx.NotAllowed, match="only a person who is a member of this run may judge"):
         p.judge(True, by="yes")
-    with pytest.raises(TypeError, match="good is True or False"):
+    with pytest.raises(TypeError, match="good must be True or False"):
         p.judge("good")
     with pytest.raises(hx.Refused, match="no proposal"):
         lab.judge(f"{p.id}0", True)

@@ -76,7 +76,7 @@ def test_closing_says_how_much_is_left(url, tmp_path, monkeypatch):
 
         def write(self, text):
             self.said += text
-            if "4 large results are still being written (8.0 MB); Ctrl-C leaves without waiting" in self.said:
+            if "4 large results are still being written (8.0 MB); Ctrl-C exits without waiting" in self.said:
                 gated.open.set()
 
         def flush(self):

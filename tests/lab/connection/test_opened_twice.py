@@ -25,7 +25,7 @@ def test_what_it_has_or_can_take_needs_no_word(lab, url, again):
 
 
 @pytest.mark.parametrize(("again", "said"), [
-    ({"workers": 3}, "workers=3 is ignored; lab.close() first"),
+    ({"workers": 3}, "workers=3 is ignored; to change them, call lab.close() first"),
     ({"workers": 3, "threads": 2}, "workers=3, threads=2 is ignored"),
     ({"pool": "tcp://127.0.0.1:8786"}, "pool='tcp://127.0.0.1:8786' is ignored"),
     ({"standby": 1}, "standby=1 is ignored"),
@@ -35,6 +35,6 @@ def test_what_it_has_or_can_take_needs_no_word(lab, url, again):
     ({"regions": {"eu": "inline"}, "region": "eu"}, "regions={'eu': 'inline'}, region='eu' is ignored"),
 ], ids=str)  # fmt: skip
 def test_what_it_does_not_take_is_named_where_it_is_written(lab, url, again, said):
-    with pytest.warns(UserWarning, match="this lab is open in this process") as warned:
+    with pytest.warns(UserWarning, match="this lab is already open in this process") as warned:
         assert hx.Lab(store=url, **again) is lab
     assert [(said in str(each.message), each.filename) for each in warned] == [(True, __file__)]

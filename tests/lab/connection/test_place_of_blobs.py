@@ -41,7 +41,7 @@ def test_who_names_none_uses_those_of_the_leader(led, url):
 
 
 def test_who_names_others_is_warned(led, url, tmp_path):
-    warned = pytest.warns(UserWarning, match="keeps large values at .*/elsewhere, and this one at .*/mine")
+    warned = pytest.warns(UserWarning, match="keeps large values at .*/elsewhere, but this process uses .*/mine")
     with warned, client(url, blobs=tmp_path / "mine") as lab:
         assert lab.shipping.blobs.url.endswith("/mine")
 

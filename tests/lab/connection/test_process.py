@@ -210,13 +210,13 @@ def test_a_result_that_only_the_workers_have_is_fetched_for_a_client(store: str)
 
 
 def test_what_no_other_process_could_reach_is_refused_at_once(store: str) -> None:
-    with pytest.raises(ValueError, match="needs a store that other processes reach"):
+    with pytest.raises(ValueError, match="needs a store that other processes can reach"):
         hx.Lab(store="memory://", controller="process")
     with pytest.raises(TypeError, match='can use "dask", "inline", a scheduler address or a Client'):
         hx.Lab(pool=object(), store=store, controller="process")
-    with pytest.raises(ValueError, match='controller is "here", or "process" and no leader='):
+    with pytest.raises(ValueError, match='controller must be "here", or "process" without leader='):
         hx.Lab(store=store, controller="elsewhere")
-    with pytest.raises(ValueError, match="no leader="):
+    with pytest.raises(ValueError, match="without leader="):
         hx.Lab(store=store, controller="process", leader=True)
 
 

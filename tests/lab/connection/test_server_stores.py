@@ -76,7 +76,7 @@ def test_a_run_whose_store_goes_away_waits_says_so_and_goes_on_when_it_is_back(
         until(lambda: (run.nodes["fit"].state, run.nodes["held"].state) == ("SUCCEEDED", "RUNNING"))
         redis.kill()
         gates.open_gate("held")  # its result comes while nothing can be journaled
-        until(lambda: "runs wait, and go on when their store is back" in caplog.text)
+        until(lambda: "runs are waiting, and will resume when their store is back" in caplog.text)
         assert f"the store {redis.url}/0 does not answer" in caplog.text
         assert run.nodes["held"].state == "RUNNING", "nothing is shown that is not in the journal"
         redis.start()
@@ -183,7 +183,7 @@ def test_two_labs_of_one_name_and_different_keys_are_told_apart_before_the_secon
     (tmp_path / "second").mkdir()
     monkeypatch.chdir(tmp_path / "second")
     with pytest.raises(
-        hx.LabInUse, match=rf"{redis.url}/0 holds a lab with another key than the one in .*second.*lab="
+        hx.LabInUse, match=rf"{redis.url}/0 holds a lab whose key differs from the one in .*second.*lab="
     ):
         hx.Lab(pool="inline", store=redis.url)
     with hx.Lab(pool="inline", store=f"{redis.url}?lab=second") as other:

@@ -66,12 +66,12 @@ def test_a_draft_is_found_again_by_its_name(labs: tuple[hx.Lab, hx.Lab]) -> None
 
 def test_a_draft_cannot_begin_with_two_graphs(labs: tuple[hx.Lab, hx.Lab]) -> None:
     labs[0].draft("next", of=hx.Dag.of(load))
-    with pytest.raises(hx.Refused, match=r"already exists with another graph; lab.draft\('next'\) opens it"):
+    with pytest.raises(hx.Refused, match=r"already exists with a different graph; lab.draft\('next'\) opens it"):
         labs[1].draft("next", of=hx.Dag.of(load, fit))
 
 
 def test_a_draft_needs_a_name(labs: tuple[hx.Lab, hx.Lab]) -> None:
-    with pytest.raises(ValueError, match="the name of a draft has letters"):
+    with pytest.raises(ValueError, match="the name of a draft must be at most 100 letters"):
         labs[0].draft("no/name")
 
 
@@ -164,19 +164,19 @@ def test_a_lab_that_is_closed_without_its_store_says_which_draft_loses_how_much(
         monkeypatch.setattr(lab._connection, "in_store", away)
         draft.add_node(hx.NodeSpec("report", extra))
         assert draft.unsent == 1
-    assert "draft next: the store has not taken its last changes (1)" in caplog.text
+    assert "draft next: the lab closed before its last changes (1) were stored" in caplog.text
 
 
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [
         (lambda draft: draft.edit("add a node"), r"expected a change, as hx.Changeset.on\(draft.dag\)"),
-        (lambda draft: draft.join("load"), "expected a graph or a run that a draft begins with, not 'load'"),
+        (lambda draft: draft.join("load"), "expected a graph or a run to start the draft from, not 'load'"),
         (lambda draft: draft.choose("Keep dana's"), r"expected one of draft.choices\(conflict\)"),
         (lambda draft: draft.settle("load"), "expected one of draft.conflicts, not 'load'"),
         (lambda draft: draft.choices("load"), "expected one of draft.conflicts, not 'load'"),
         (lambda draft: draft.intents(None), "expected one of draft.conflicts, not None"),
-        (lambda draft: draft.submit("run-1"), r"expected a run, as lab.attach\(run_id\) gives it, not 'run-1'"),
+        (lambda draft: draft.submit("run-1"), r"expected a run, as returned by lab.attach\(run_id\), not 'run-1'"),
     ],
 )
 def test_what_a_draft_does_not_take_is_named_with_what_it_takes(wrong: Any, said: str, lab: hx.Lab) -> None:

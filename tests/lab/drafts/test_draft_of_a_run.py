@@ -116,7 +116,7 @@ def test_a_draft_of_a_run_can_be_joined_when_the_run_has_moved_on(labs: Labs, ru
     p = run.propose(hx.Changeset.on(run.dag).add_node(hx.NodeSpec("check", extra).after("fit")))
     p.vote("dana", "approve") if p.state == "OPEN" else None
     assert labs[0].draft("next", of=run) is first
-    with pytest.raises(hx.Refused, match="another graph"):
+    with pytest.raises(hx.Refused, match="a different graph"):
         labs[0].draft("next", of=hx.Dag.of(load))
 
 

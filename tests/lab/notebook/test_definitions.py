@@ -38,7 +38,7 @@ def test_wiring_that_is_not_kept_is_told_once_with_a_fix_that_works(notebook, wi
     notebook.open().cells("@hx.node\ndef a():\n    return 7", "bits = 8\n256 >> bits")
     said = notebook.cell(total + wiring, "total") + notebook.cells("run.wait(20)", "run.wait(20)")
     assert said.count("changes nothing") == 1
-    assert f"keep that, as in wired = {wiring}" in said
+    assert f"assign the result, as in wired = {wiring}" in said
     assert "changes nothing" not in notebook.cell(f"{total}wired = {wiring}", "total") + notebook.cell("run.status")
     assert notebook.get("wired.result(20)") == 7
 

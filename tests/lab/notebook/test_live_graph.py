@@ -18,8 +18,8 @@ def test_one_that_takes_long_keeps_its_result_though_its_cell_gives_it_another_i
     assert notebook.get("run.wait(20)")["fit"] == 6
     notebook.cell(MORE)
     said = notebook.cell("results = run.wait(20)")
-    assert "changed, and not run again by itself: fit" in said
-    assert "after run.follow(repeat=60) a cell does so itself" in said
+    assert "changed, but not rerun automatically: fit" in said
+    assert "run.follow(repeat=60) makes that automatic" in said
     assert (notebook.get("results")["fit"], notebook.get("run.stale")) == (6, {"fit": "it was changed in v3"})
     notebook.cell("run.run_stale()")
     assert notebook.get("run.wait(20)")["fit"] == 16
@@ -34,8 +34,8 @@ def test_going_back_holds_until_a_cell_changes_and_says_how_to_take_the_cell(not
     assert notebook.get("run.wait(20)")["plot"] == 3
     said = notebook.cells("run.revert(to=2)", "results = run.wait(20)")
     assert notebook.get("results") == {"load": [3, 1, 2], "fit": 6}
-    assert "fit runs on what was decided, not on its cell" in said
-    assert "run.reload(fit) takes the cell" in said
+    assert "fit uses the approved version, not the one in its cell" in said
+    assert "run.reload(fit) switches to the cell" in said
     assert "plot was removed from the graph; run.propose(run.dag.add_node(plot)) brings it back" in said
     notebook.cell("run.reload(fit, rerun=True)"), notebook.cell("run.propose(run.dag.add_node(plot))")
     assert notebook.get("run.wait(20)")["plot"] == 3
@@ -51,7 +51,7 @@ def test_a_change_that_waits_for_votes_is_one_proposal_and_one_that_was_rejected
         assert notebook.get("[str(p.state) for p in run.proposals.values()]") == ["OPEN"]
     notebook.cell("p, = run.proposals.values(); p.vote('marie', 'reject')")
     said = notebook.cell("run.wait(20)")
-    assert "r/p1 is REJECTED, so the graph stays as it is" in said
+    assert "r/p1 is REJECTED, so the graph is unchanged" in said
     assert notebook.get("len(run.proposals)") == 1
     notebook.cell("p.propose_again().vote('marie', 'approve')")
     assert notebook.get("run.wait(20)") == {"load": [3, 1, 2]}
@@ -138,8 +138,8 @@ def test_what_cannot_be_is_said_and_the_graph_stays(notebook):
     said = notebook.cell("@hx.node\ndef plot(cleaned):\n    return 1\nrun.status")
     assert "plot waits: nothing fills its parameter 'cleaned'" in said
     said = notebook.cell("@hx.node\ndef load(fit):\n    return fit\nrun.status")
-    assert "the graph stays as it is: these edges close a cycle" in said
-    assert "load: its cell is not in the graph: these edges close a cycle" in notebook.read("run.result('fit')")[1]
+    assert "the graph is unchanged: these edges form a cycle" in said
+    assert "load: its cell is not in the graph: these edges form a cycle" in notebook.read("run.result('fit')")[1]
     notebook.cell(LOAD)
     with pytest.raises(ZeroDivisionError):
         notebook.cell("@hx.node\ndef late(load):\n    return 1\n1 / 0")

@@ -43,7 +43,7 @@ def test_a_changed_constant_marks_all_below_and_says_so_once(rated):
 def test_each_way_to_read_an_outdated_value_warns_with_cause_and_fix(rated, read):
     assert rated.read(read)[1] == ""
     rated.cell("RATE = 5")
-    assert "outdated (scaled: RATE changed). run.run_stale() runs" in rated.read(read)[1]
+    assert "outdated (scaled: RATE changed). run.run_stale() reruns" in rated.read(read)[1]
 
 
 def test_a_warning_points_to_the_users_line_also_without_a_notebook():
@@ -130,7 +130,7 @@ def test_effects_and_values_set_by_hand_wait_for_a_person(rated, how):
     rated.cell("run.wait(20)")
     before = rated.attempts()["report"]
     said = rated.cells("RATE = 5", SCALED, "run.status")
-    assert f"not run again by itself: report ({how}); run.run_stale() runs it\n" in said
+    assert f"not rerun automatically: report ({how}); run.run_stale() reruns it\n" in said
     assert rated.get("chart.result(20)") == -50
     value, warned = rated.read("report.result(20)")
     assert (value, "its input scaled ran again" in warned, rated.attempts()["report"]) == (21, True, before)

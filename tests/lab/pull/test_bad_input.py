@@ -90,7 +90,7 @@ def test_every_other_byte_stays(behind, saved):
 def test_a_character_that_the_encoding_lacks_is_named(folder):
     folder.start(f"# coding: latin-1\n{PIPELINE}".encode("latin-1"))
     folder.rewrite("load", "def load():\n    return [len('€')]")
-    assert "saved as iso-8859-1, which has no '€'" in folder.refusal()
+    assert "saved as iso-8859-1, which cannot encode '€'" in folder.refusal()
 
 
 def test_files_that_cannot_be_read_are_named(behind):

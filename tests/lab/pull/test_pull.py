@@ -293,7 +293,7 @@ def test_a_closure_over_data_is_named_and_not_written(folder):
         return extra
 
     folder.approve(run.propose(run.dag.add_node(make(list(range(5000))))))
-    with pytest.warns(UserWarning, match="extra is not pulled: the run has no text for table"):
+    with pytest.warns(UserWarning, match="extra is not pulled: the run has no source for table"):
         assert run.pull(folder.file) == ""
 
 

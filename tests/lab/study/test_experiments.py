@@ -73,7 +73,7 @@ def test_new_nodes_go_between_the_changeable_ones_and_leave_when_nothing_takes_t
         ({"code": {"extra": "def extra(rows):\n    return rows\n"}}, "takes the new node extra"),
         ({"code": {"predict": "def errors(a, b):\n    return [0]\ndef predict(features):\n    return 1\n"}}, "errors"),
         ({"params": {"predict": {"depth": 1}}}, "depth"),
-        ({"code": "def predict(features): ..."}, "dict by node"),
+        ({"code": "def predict(features): ..."}, "dict keyed by node name"),
         ({}, "changes nothing"),
         ({**slope(2.0), "base": "e9"}, "no experiment"),
         ({**slope(2.0), "by": "mallory"}, "not one of this study's agents"),

@@ -55,7 +55,7 @@ def test_only_a_person_opens_a_study(run):
         ("loss", {"may_change": ["report"]}, "does not depend on report"),
         ("loss", {"may_change": []}, "names no node"),
         ("loss", {"holdout": "predict"}, "may not change its holdout"),
-        ("loss", {"holdout": "valid"}, "is no holdout"),
+        ("loss", {"holdout": "valid"}, "cannot be the holdout"),
         ("loss", {"holdout": "held_out"}, "depends on no node"),
     ],
 )

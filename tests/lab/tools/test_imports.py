@@ -205,12 +205,12 @@ def test_a_graph_of_hexdag_computes_what_its_orchestrator_does(lab: hx.Lab) -> N
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ({"when": "one.n > 3"}, "node 'two' has when='one.n > 3': it runs only where an expression"),
+        ({"when": "one.n > 3"}, "node 'two' has when='one.n > 3': it runs only if a hexdag expression"),
         ({"on_error": "one"}, "node 'two' has on_error='one'"),
         ({"required_inputs": ("n",)}, "node 'two' has required_inputs"),
         ({"params": {"input_mapping": {"n": "one.n"}}}, "node 'two' has an input_mapping"),
         ({"retry_backoff": 3.0}, "node 'two' has retry_backoff=3.0"),
-        ({"factory_class": "hexdag.stdlib.nodes.LLMNode"}, "was made by a factory"),
+        ({"factory_class": "hexdag.stdlib.nodes.LLMNode"}, "was made by a hexdag factory"),
     ],
 )
 def test_what_only_hexdag_can_run_is_refused_by_node_and_field(options: dict[str, Any], message: str) -> None:

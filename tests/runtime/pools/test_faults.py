@@ -393,5 +393,5 @@ def test_a_notebook_whose_kernel_is_killed_loses_the_attempt_that_ran_and_nothin
         run = lab.attach("cell")
         run.wait(PATIENCE)
         assert witness.executions == {"first": 1, "train": 2, "last": 1}
-        assert any("another controller goes on with the run" in line for line in run.story("train"))
+        assert any("another controller resumes the run" in line for line in run.story("train"))
         committed_once(run, witness)

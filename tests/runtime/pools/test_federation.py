@@ -340,13 +340,15 @@ def test_a_region_that_is_cut_off_offers_nothing_and_gets_what_waits_for_it_when
             assert reach.since is not None
             assert abs(reach.since - began) < 5
             assert world.offer.capabilities == (EU,)
-            assert str(reach).startswith("region us is cut off since ")
+            assert str(reach).startswith("region us has been cut off since ")
             (row,) = [row for row in world.federation.workers() if row.id == "us/tower"]
             assert (row.state, row.why) == ("failed", str(reach))
             await world.submit(task("later", requires=US), task("anywhere"))
             assert (world.sent("us"), world.sent("eu")) == (["running"], ["anywhere"])
-            assert not any(isinstance(message, Lost) for message in world.heard), "what runs there goes on"
-            with pytest.raises(NotFinished, match="region us is cut off since"):
+            assert not any(isinstance(message, Lost) for message in world.heard), (
+                "nodes that are running there continue"
+            )
+            with pytest.raises(NotFinished, match="region us has been cut off since"):
                 await world.federation.value("r", "running", 1)
             world.pools["us"].there = True
             await world.until(lambda: world.sent("us") == ["running", "later"])

@@ -114,7 +114,7 @@ def test_a_region_whose_scheduler_is_silent_for_a_while_goes_on_and_nothing_runs
     scheduler = pids(lab, "us")["scheduler"]
     os.kill(scheduler, signal.SIGSTOP)
     try:
-        until(lambda: "region us is cut off since" in (run.why("far") or ""))
+        until(lambda: "region us has been cut off since" in (run.why("far") or ""))
         open_gate(gate)
         second = lab.start(hx.Dag.of(beside))
         assert second.wait(30) == {"beside": 1}, "the other region goes on"

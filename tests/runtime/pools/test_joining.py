@@ -104,7 +104,7 @@ def test_a_worker_that_is_told_to_end_hands_over_what_only_it_has(theirs: Cluste
 
 
 def test_a_name_that_is_taken_is_said(theirs: Cluster) -> None:
-    with pytest.raises(PoolUnavailable, match="there already is a worker named 'tower'; choose another --name"):
+    with pytest.raises(PoolUnavailable, match="there is already a worker named 'tower'; choose another --name"):
         asyncio.run(connect.check(WorkerOptions(theirs.address, "tower")))
 
 

@@ -124,7 +124,7 @@ def test_other_libraries_are_named_when_connecting_and_by_the_doctor(near) -> No
 
     worker.handlers["versions"] = older
     named = r"numpy 1\.26, here .*; pandas 1\.5\.3, here .*; scikit-learn 1\.0, here "
-    with pytest.warns(UserWarning, match=f"the worker at {worker.address} has other packages .*{named}"):
+    with pytest.warns(UserWarning, match=f"the worker at {worker.address} has different packages .*{named}"):
         hx.Lab(pool=near.scheduler_address, store="memory://").close()
     [problem] = [found for found in asyncio.run(doctor._workers(near.scheduler_address)) if found.fix]
     assert problem.found.startswith(f"{worker.address}: numpy 1.26, here ")

@@ -164,7 +164,7 @@ def test_a_server_that_is_down_is_said_within_5_seconds() -> None:
 
     for message in asyncio.run(all_down()):
         assert "does not answer" in message
-        assert "is it running, and the address right?" in message
+        assert "is it running, and is the address correct?" in message
         assert "geheim" not in message
 
 

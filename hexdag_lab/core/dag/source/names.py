@@ -60,7 +60,7 @@ def resolved(
     for part in prelude:
         if part.lacks:
             raise SchemaError(
-                f"{node}: the text needs {part.name}, which cannot be given to it ({part.lacks}); proposed code "
+                f"{node}: the text needs {part.name}, which is not available to it ({part.lacks}); proposed code "
                 "can use the owner's functions, imports and plain constants, and gets data through its parameters"
             )
     lacks = "its text, which an earlier release did not store"
@@ -147,7 +147,7 @@ def check_bindings(node: str, source: str, hers: Mapping[str, Definition], funct
     for name in (*rebound, *sorted(names_in(source).assigned & hers.keys()), *_modified(source, hers)):
         if name not in functions:
             raise SchemaError(
-                f"{node}: the text gives {name} another meaning, but it is a name of the owner's; use {name} as it is, "
+                f"{node}: the text gives {name} a new meaning, but the owner already defines it; use {name} as it is, "
                 "or choose another name"
             )
 

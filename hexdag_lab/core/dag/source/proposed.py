@@ -54,11 +54,11 @@ def checked_tree(source: str) -> ast.Module:
 
 
 def check_characters(source: str) -> None:
-    """Raise `SchemaError` for a character with which code reads differently than it runs."""
+    """Raise `SchemaError` for a character which makes code look different from how it runs."""
     if found := _MISLEADING.search(source):
         line, code = len(python_lines(source[: found.start()])), ord(found[0])
         raise SchemaError(
-            f"line {line} has the invisible character U+{code:04X}, with which code reads differently than it runs; "
+            f"line {line} has the invisible character U+{code:04X}, which makes code look different from how it runs; "
             f"remove it, or write \\u{code:04x} inside a string"
         )
 

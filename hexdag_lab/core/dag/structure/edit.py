@@ -62,7 +62,7 @@ class GraphEdit:
         """Add a node whose wires have been checked."""
         name = spec.name
         if self.has(name):
-            raise DuplicateNode(f"there already is a node {name!r}; choose another name, or use replace_node()")
+            raise DuplicateNode(f"there is already a node {name!r}; choose another name, or use replace_node()")
         level = 0
         for up, _ in wires:
             above = self._join(up, name)
@@ -209,7 +209,7 @@ class GraphEdit:
         return (old.spec.out_model, gives(old.spec)) != (new.spec.out_model, gives(new.spec))
 
     def _unknown(self, name: str, down: str = "") -> DagError:
-        return unknown_node(name, self.maps()[0], f"{down} is to run after it" if down else "")
+        return unknown_node(name, self.maps()[0], f"{down} is set to run after it" if down else "")
 
     def level(self, name: str) -> int:
         level = self._level(name)
@@ -226,4 +226,4 @@ class GraphEdit:
 
 def _check_free(entry: Entry, up: str) -> None:
     if any(w.up == up for w in entry.wires):
-        raise DagError(f"there already is an edge {up} -> {entry.spec.name}")
+        raise DagError(f"there is already an edge {up} -> {entry.spec.name}")

@@ -68,7 +68,7 @@ def scalar(text: str, line: int = 0) -> Written:
     if _INT.fullmatch(text):
         return Written(text, int(text), line=line)
     if _AMBIGUOUS.fullmatch(text):
-        return Written(text, text, f"{text} is not a finite number as JSON has them; text goes in quotes", line)
+        return Written(text, text, f"{text} is not a finite number in JSON syntax; put text in quotes", line)
     if FLOAT.fullmatch(text) and not re.fullmatch(r"[-+]?0[0-9]+", text):
         return number(text, line)
     return Written(text, text, line=line)
@@ -78,10 +78,10 @@ def number(text: str, line: int = 0) -> Written:
     """A number with a fraction or an exponent."""
     value = float(text)
     if not isfinite(value):
-        doubt = f"{text} is not a finite number as JSON has them; text goes in quotes"
+        doubt = f"{text} is not a finite number in JSON syntax; put text in quotes"
         return Written(text, text, doubt if "." in text else "", line)  # without a point, as 12e4567, it is text
     lost = re.fullmatch(r"[-+]?[0-9]+\.[0-9]+0", text)
-    doubt = f"{text} may be the number {value!r} or a text; write {value!r}, or put it in quotes" if lost else ""
+    doubt = f"{text} may be the number {value!r} or a string; write {value!r}, or put it in quotes" if lost else ""
     return Written(text, value, doubt, line)
 
 

@@ -52,7 +52,7 @@ def lost(step: Step, m: ms.Lost) -> None:
         return ended_again(step, m)
     step.take_back_below(m.node, f"upstream {m.node} runs again")
     if rec.lost >= MOST_LOST:
-        failure = Failure("AttemptLost", f"{m.why}; given up after {rec.lost + 1} lost attempts")
+        failure = Failure("AttemptLost", f"{m.why}; gave up after {rec.lost + 1} lost attempts")
         return _give_up(step, m.node, failure, 0.0)
     step.emit(ev.NodeRetrying, node=m.node, version=step.state.version, why=m.why)
     return None
@@ -71,7 +71,7 @@ def ended_again(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Suspen
     if step.state.resting or (made is not None and (only_there or made.sha256 == rec.result.sha256)):
         return
     if only_there:
-        why = m.why if isinstance(m, ms.Lost) else "the pool ran it again, and it gave none"
+        why = m.why if isinstance(m, ms.Lost) else "the pool ran it again, and it gave no result"
         step.take_back_below(m.node, f"upstream {m.node} runs again")
         step.emit(ev.NodeRetrying, node=m.node, version=step.state.version, why=f"its result was lost: {why}")
     elif rec.repeats:

@@ -39,7 +39,7 @@ def may_drop(state: RunState, by: str, verb: str) -> NotAllowed | None:
     seat = state.seats.get(by)
     if seat is not None and seat.human and seat.role is Role.ORCHESTRATOR:
         return None
-    text = f"{by!r} may not {verb} run {state.run}: only a person who steers it may"
+    text = f"{by!r} may not {verb} run {state.run}: only a person who can steer it may"
     return NotAllowed(text, rule=verb, fix=f"ask its owner, {state.owner}; if that is you, pass by= or --by")
 
 

@@ -35,9 +35,9 @@ def steer_checks(state: RunState, steers: Move | End) -> tuple[Check, ...]:
         return (Check("finished", False, text, steers.node, "only a running or waiting node can be moved"),)
     if rec.state is NodeState.RUNNING and not rec.movable and not steers.restart:
         text = f"{steers.node} has no safe points, so it cannot be moved; it can restart elsewhere"
-        fix = "pass restart=True, which loses its work so far; or save its state by yield or ctx.checkpoint(state)"
+        fix = "pass restart=True, which loses its work so far; or save its state with yield or ctx.checkpoint(state)"
         return (Check("movable", False, text, steers.node, fix),)
-    return (Check("movable", True, "it goes on from its last safe point" if rec.movable else "it can restart"),)
+    return (Check("movable", True, "it resumes from its last safe point" if rec.movable else "it can restart"),)
 
 
 def steer(step: Step, proposal: Proposal, steers: Move | End) -> None:
@@ -126,7 +126,7 @@ def moves_due(step: Step) -> None:
     for node, moving in step.state.moves.items():
         if moving.due <= step.at:
             rec = step.state.nodes[node]
-            why = f"{_where(rec)} did not come to its next safe point in time; it goes on from {rec.checkpoints}"
+            why = f"{_where(rec)} did not reach its next safe point in time; it resumes from {rec.checkpoints}"
             _moved(step, node, moving.to, why)
 
 

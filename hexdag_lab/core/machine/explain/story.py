@@ -87,11 +87,11 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:
             return f"run {event.run} started by {event.by}"
         case ev.RunAttached():
             lost = "; its result was not kept" if node in event.again else ""
-            return f"another controller goes on with the run{lost}"
+            return f"another controller resumes the run{lost}"
         case ev.RunPaused():
             return f"paused by {event.by}" + (f": its budget lacks {event.short}" if event.short is not None else "")
         case ev.RunResumed():
-            return f"{event.by} lets the run go on"
+            return f"{event.by} resumed the run"
         case ev.RunFinished():
             return f"the run ended: {event.status}" + (f", by {event.by}" if event.by else "")
         case ev.RunEnding():
@@ -99,7 +99,7 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:
         case ev.StudyOpened():
             return f"{event.opening} of {event.by} opens the study"
         case ev.StudyAttached():
-            return "another controller goes on with the study"
+            return "another controller resumes the study"
         case ev.ExperimentSubmitted():
             return f"{event.experiment.by} submits {event.experiment.id}, based on {event.experiment.parent}"
         case ev.EvaluationChanged():
@@ -110,7 +110,7 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:
         case ev.ExperimenterFailed():
             return f"{event.agent} made no experiment: {event.why}"
         case ev.ExperimenterFinished():
-            return f"{event.agent} makes no more experiments" + (f": {event.why}" if event.why else "")
+            return f"{event.agent} runs no more experiments" + (f": {event.why}" if event.why else "")
         case ev.StudyEnded():
             return f"the study ends: {event.why}"
         case ev.ExperimentChosen():
@@ -123,7 +123,7 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:
             count = len(event.results)
             return f"{event.by} pruned {count} large result{'s' * (count != 1)} of old versions"
         case ev.RunWoken():
-            return "the run goes on"
+            return "the run continues"
         case ev.RunClosed():
             return f"{event.by} finished the run: nothing changes any more"
         case ev.WaveCompleted():
@@ -161,7 +161,7 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:
                 f"{event.agent} asked {call.model} ({call.purpose} {call.about}): {call.outcome}, {call.seconds:.1f} s"
             )
         case ev.AgentSuspended():
-            return f"{event.agent} is not called any more: {event.why}; add it again when that is fixed"
+            return f"{event.agent} is no longer called: {event.why}; add it again when that is fixed"
     return str(event.kind)
 
 
@@ -199,13 +199,13 @@ def _about_node(event: ev.AnyEvent) -> str:
         case ev.NodesBlocked():
             return f"{_names(event.nodes)} blocked: upstream {name} failed"
         case ev.NodeCheckpointed() if event.saved is not None:
-            return f"{name} saved what it has, at its safe point {event.number}"
+            return f"{name} saved its state at safe point {event.number}"
         case ev.NodeCheckpointed():
             return f"{name} has safe points: it can be moved"
         case ev.NodeMoving():
             return f"{name} will move to {event.to or 'another worker'} at its next safe point"
         case ev.NodeMoved():
-            verb = "restarts" if event.afresh else "goes on"
+            verb = "restarts" if event.afresh else "resumes"
             return f"{name} {verb} on {event.to or 'another worker'}: {event.why}"
         case ev.NodeSkipped():
             return f"{name} skipped: {event.why}"
@@ -227,9 +227,9 @@ def _about_node(event: ev.AnyEvent) -> str:
         case ev.AnswerMissing():
             return f"{event.agent} has no answer to {event.question}: {event.why}"
         case ev.NodeResumed() if event.decision == "ANSWERED":
-            return f"{name} goes on with the answer"
+            return f"{name} continues with the answer"
         case ev.NodeResumed():
-            return f"{name} goes on: the proposal is {event.decision}"
+            return f"{name} continues: the proposal is {event.decision}"
     return f"{name}: {event.kind}"
 
 

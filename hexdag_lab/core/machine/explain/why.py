@@ -39,7 +39,7 @@ def _why(state: RunState, node: str) -> str | None:
     if rec.state is NodeState.SUCCEEDED and rec.rescue is not None:
         return f"on_error stands in for its result: {rec.rescue}"
     if rec.state is NodeState.RUNNING and (away := cut_off(state, [LABEL + rec.worker.partition("/")[0]])):
-        return f"{away}; what runs there goes on"
+        return f"{away}; nodes that are running there continue"
     if rec.state is NodeState.SUCCEEDED and rec.why_stale:
         return f"stale: {rec.why_stale}"
     if rec.state in (NodeState.RUNNING, NodeState.SUCCEEDED):
@@ -135,9 +135,9 @@ def _in_its_lane(state: RunState, spec: NodeSpec) -> str | None:
     if len(busy) < limit_of(state, spec):
         return None
     if is_serial(state, spec):
-        return f"waits for its turn: {spec.agent} runs one node at a time, to keep to its limits ({_names(busy)})"
+        return f"waits for its turn: {spec.agent} runs one node at a time, to stay within its limits ({_names(busy)})"
     most = f"{len(busy)} of at most {limit_of(state, spec)}"
-    return f"waits for its turn: {most} of {spec.code.name.rpartition('.')[2]}() are at work ({_names(busy)})"
+    return f"waits for its turn: {most} of {spec.code.name.rpartition('.')[2]}() are running ({_names(busy)})"
 
 
 def _names(names: Sequence[str]) -> str:

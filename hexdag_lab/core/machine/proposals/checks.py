@@ -83,7 +83,7 @@ def _agents(state: RunState, rebased: Changeset) -> list[Check]:
                 Check(
                     "agent",
                     False,
-                    f"{name} is given to {agent!r}, which is not a member of this run",
+                    f"{name} is assigned to {agent!r}, which is not a member of this run",
                     name,
                     "add the agent",
                 )
@@ -108,7 +108,7 @@ def cap_checks(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
     found += _too_dear(state, seat, proposal)
     found += _listed(state, seat, proposal)
     if not seat.human and (twin := _same_plan(state, proposal)) is not None:
-        text = f"{seat.id} has proposed the same before: {twin.id} is {twin.state}"
+        text = f"{seat.id} has proposed the same change before: {twin.id} is {twin.state}"
         found.append(Check("same-plan", False, text, "", "propose something else, or let a person propose it"))
     return found
 
@@ -146,7 +146,7 @@ def _listed(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
             found.append(Check("operation", False, text, name, "hx.Lab(catalog=hx.Catalog(…)) before the run starts"))
         elif spec.cost < cost:
             text = f"{name} says that it costs {float(spec.cost):g}, and in the catalog it costs {float(cost):g}"
-            found.append(Check("operation", False, text, name, "leave the cost as it is there"))
+            found.append(Check("operation", False, text, name, "keep the catalog's cost"))
     return found or [Check("operation", True, "built from the catalog")]
 
 
@@ -215,5 +215,5 @@ def landing_check(state: RunState, apply_from: str) -> Check | None:
         if kind == "after"
         else f"{apply_from!r} is not a time at which a change can be applied"
     )
-    fix = f'say "now", "wave", or "after:NODE" with one of {known}, …' if known else 'say "now" or "wave"'
+    fix = f'use "now", "wave", or "after:NODE" with one of {known}, …' if known else 'use "now" or "wave"'
     return Check("apply-from", False, text, node, fix)

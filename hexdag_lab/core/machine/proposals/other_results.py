@@ -28,10 +28,10 @@ def retried(state: RunState, node: str | None) -> Changeset:
     names = [name for name, rec in state.nodes.items() if rec.state in _TO_RETRY]
     if node is None and not names:
         text = f"no node of run {state.run} has failed"
-        raise Refused(text, rule="nothing-failed", fix="run.rerun(node) runs one again that has a result")
+        raise Refused(text, rule="nothing-failed", fix="run.rerun(node) reruns a node that has a result")
     if node is not None and node not in names and state.nodes[node].state is NodeState.SUCCEEDED:
         text = f"{node} has not failed: it has a result"
-        raise Refused(text, rule="not-failed", fix=f"run.rerun({node!r}) runs it again all the same")
+        raise Refused(text, rule="not-failed", fix=f"run.rerun({node!r}) reruns it anyway")
     return rerun(state, names if node is None else [node])
 
 
@@ -163,7 +163,7 @@ def forged(state: RunState, change: Changeset, by: str) -> str:
             continue
         if not outcome.version:
             if outcome.by != by or outcome.state is not NodeState.SUCCEEDED or seat is None or not seat.human:
-                return f"only a person can set the result of {name}, in her own name"
+                return f"only a person can set the result of {name}, in their own name"
         elif not 1 <= outcome.version <= len(state.versions):
             return f"there is no v{outcome.version} that could have had this result of {name}"
         else:

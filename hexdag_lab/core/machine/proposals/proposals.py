@@ -157,10 +157,13 @@ def may_steer(state: RunState, by: str) -> NotAllowed | None:
 def at_rest(state: RunState) -> AlreadyDecided | None:
     """Why a run cannot be paused, moved or cancelled; None while it is active."""
     if state.finished:
-        text, fix = f"run {state.run} is finished, so nothing in it changes any more", "go on from it: run.fork()"
+        text, fix = (
+            f"run {state.run} is finished, so it can no longer be changed",
+            "to continue from it, use run.fork()",
+        )
     else:
         text = f"run {state.run} is {state.status}"
-        fix = "change something, and it goes on: run.reload(fn), run.retry(), run.propose(…)"
+        fix = "change something to continue it: run.reload(fn), run.retry(), run.propose(…)"
     return AlreadyDecided(text, rule="run-over", fix=fix) if state.resting else None
 
 
@@ -172,7 +175,7 @@ def _no_raise(limits: Budget, raises: Budget, alone: bool) -> Refused | None:
     text = f"this run has no limit of {' or '.join(free)}" if free else "the increase is zero"
     if not alone:
         text = "one proposal cannot both change the graph and raise the budget"
-    return Refused(text, rule="budget", fix="run.raise_budget(cost=…), for what start(…, budget=…) has limited")
+    return Refused(text, rule="budget", fix="run.raise_budget(cost=…), for a limit set by start(…, budget=…)")
 
 
 def _depth(state: RunState, m: ms.Propose) -> int:
@@ -327,7 +330,9 @@ _AS_VOTED = {
     (Choice.REJECT, ProposalState.REJECTED),
 }  # fmt: skip
 _ONLY_THE_DEADLINE = NotAllowed(
-    f"a ballot via {BY_DEFAULT!r} is cast by the deadline only", rule="by-default", fix="say how the vote came: via=…"
+    f"a ballot via {BY_DEFAULT!r} is cast by the deadline only",
+    rule="by-default",
+    fix="say how the vote was cast: via=…",
 )
 
 

@@ -78,7 +78,7 @@ def _obstacle(state: RunState, old: Proposal) -> str:
     seat = state.seats.get(old.by)
     if old.by == MOVED:
         if state.short is None:
-            return "the run needs no larger budget any more"
+            return "the run no longer needs a larger budget"
     elif seat is None or seat.role is Role.OBSERVER:
         return f"{old.by} may no longer propose changes to this run"
     later = (p for p in state.proposals.values() if (p.at, p.id) > (old.at, old.id) and _replaces(p, old))
@@ -120,7 +120,7 @@ def _checked(state: RunState, new: Proposal) -> Proposal | str:
         if isinstance(rebased, Conflict):
             return f"it conflicts with v{state.version}: {rebased}"
         if rebased.empty:
-            return f"v{state.version} has this change already"
+            return f"v{state.version} already has this change"
         effect, checks = examine(state, rebased, new.id, new.at)
         new = replace(new, changeset=rebased, effect=effect, checks=checks)
     elif new.steers is not None:

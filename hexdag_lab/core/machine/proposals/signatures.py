@@ -92,10 +92,10 @@ def refused(state: RunState, m: Signable, at: float) -> Refused | None:
         return NotAllowed(
             f"{m.by} has a key in this run, and this is not signed with it",
             rule="unsigned",
-            fix="do it from a process that can read the key file of that agent, or give it by --key",
+            fix="do it from a process that can read the key file of that agent, or pass it with --key",
         )
     if proof.key != key:
-        text = f"this is signed with the key {proof.key[:16]}…, which is not the one of {m.by}"
+        text = f"this is signed with the key {proof.key[:16]}…, which does not belong to {m.by}"
         return NotAllowed(
             text, rule="unknown-key", fix=f"sign with the key {key[:16]}…" if key else "add it with a key"
         )
@@ -120,7 +120,7 @@ def _replayed(state: RunState, who: str, proof: Proof) -> Refused | None:
     last = state.counters.get(who, 0)
     if proof.counter > last:
         return None
-    text = f"this signature of {who} has the counter {proof.counter}, and {last} has counted already"
+    text = f"this signature of {who} has the counter {proof.counter}, but {last} has already been used"
     return NotAllowed(text, rule="replayed", fix="sign again with a higher counter")
 
 
@@ -128,7 +128,7 @@ def expired(proof: Proof, now: float) -> Refused | None:
     """Whether a signature has stopped to count."""
     if proof.expires > now:
         return None
-    text = f"this signature counted until {proof.expires}, and now it is {now:.0f} (unix seconds)"
+    text = f"this signature expired at {proof.expires}, and the time is now {now:.0f} (unix seconds)"
     return NotAllowed(text, rule="signature-expired", fix="sign again; compare the clocks of the two hosts")
 
 

@@ -117,7 +117,7 @@ def _closed(state: RunState, question: Question, seen: int) -> Refused | None:
         text = f"{question.id} is answered: {question.by} said {question.value or question.ask.default}"
         return AlreadyDecided(text, rule="answered", fix=f"run.rerun({question.node!r}) asks again")
     if question.id not in {found.id for found in state.open_questions()}:
-        text = f"{question.node} does not wait for an answer to {question.id} any more"
+        text = f"{question.node} is no longer waiting for an answer to {question.id}"
         return AlreadyDecided(text, rule="answered", fix=f"see run.why({question.node!r})")
     if seen and seen != question.number:
         return Refused(

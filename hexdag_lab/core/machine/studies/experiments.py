@@ -48,7 +48,7 @@ def closed(state: RunState, look: bool) -> AlreadyDecided | None:
     if study.ended:
         why = f"has ended: {study.ended}"
     elif study.looks >= most if look else study.full:
-        why = f"has had its {most:,} looks" if look else f"has all its {study.terms.experiments:,} experiments"
+        why = f"has used all {most:,} inspections" if look else f"has used all {study.terms.experiments:,} experiments"
     else:
         return None
     return AlreadyDecided(f"study {state.run} {why}", rule="study-over", fix=f"{state.owner} can open another one")
@@ -149,7 +149,7 @@ def mismatch(node: str, baseline: Measure, measure: Measure | None) -> str:
         new, old = ("one number" if one.count is None else f"{one.count:,} values" for one in (measure, baseline))
         return f"{node} gave {new}, and the baseline {old}; keep all rows"
     if measure.index != baseline.index:
-        return f"the values of {node} have another index than the baseline's; keep the rows, in their order"
+        return f"the values of {node} have a different index from the baseline's; keep the same rows in the same order"
     return ""
 
 

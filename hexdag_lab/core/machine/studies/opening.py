@@ -74,11 +74,11 @@ def opening_checks(state: RunState, terms: StudyTerms) -> tuple[Check, ...]:
     if not is_study(terms.id) or parent_of(terms.id) != state.run:
         return (Check("study", False, f"{terms.id} cannot be the id of a study of {state.run}", fix=again),)
     if terms.id in opened(state):
-        return (Check("study", False, f"there is a study {terms.id} already", fix=again),)
+        return (Check("study", False, f"study {terms.id} already exists", fix=again),)
     now = basis_of(state, terms.objective, terms.may_change, terms.holdout_node)
     why = next(_changes(state, terms, everything=True), "")
     if why or now.keys() != terms.basis.keys():
-        return (Check("baseline", False, f"the baseline is another one now: {why or 'its edges changed'}", fix=again),)
+        return (Check("baseline", False, f"the baseline has changed: {why or 'its edges changed'}", fix=again),)
     return (unready(state, now) or Check("baseline", True, f"v{state.version} is a current, successful baseline"),)
 
 
@@ -180,7 +180,7 @@ def handover(state: RunState, proposal: Proposal) -> str:
         return ""
     taken, running = found
     takes = f"the study's results of {listed(taken)}" if taken else "no result of the study"
-    runs = f"{listed(running)} will run, outside of the sandbox" if running else "No node has to run"
+    runs = f"{listed(running)} will run, outside the sandbox" if running else "No node has to run"
     return f"An approval takes over {takes}. {runs}."
 
 

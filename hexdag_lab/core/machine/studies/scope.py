@@ -48,7 +48,7 @@ def _flaws(dag: Dag, objective: str, may_change: Collection[str], holdout: str) 
         if name not in dag:
             yield f"there is no node {name!r}", f"choose from {', '.join(sorted(dag)[:12])}"
     above = dag.above(objective)
-    choose = f"choose from the nodes above {objective}: {', '.join(sorted(above)[:12]) or 'there are none'}"
+    choose = f"choose from the nodes upstream of {objective}: {', '.join(sorted(above)[:12]) or 'there are none'}"
     if not may_change:
         yield "may_change names no node", choose
     for name in may_change:
@@ -57,13 +57,13 @@ def _flaws(dag: Dag, objective: str, may_change: Collection[str], holdout: str) 
         if name not in above:
             yield f"{objective} does not depend on {name}, so changing it cannot improve the score", choose
     if holdout == objective or holdout in above:
-        yield f"every experiment computes {holdout}, so it is no holdout", "name a node that scores other data"
+        yield f"every experiment computes {holdout}, so it cannot be the holdout", "name a node that scores other data"
     if holdout and holdout not in dag.below(*may_change):
         yield f"the holdout {holdout} depends on no node of may_change", "name a node that scores their results"
     for name in sorted(chain(dag, may_change, *judges)):
         if dag.nodes[name].effects:
             verb = "change" if name in may_change else "run"
-            yield f"a study may not {verb} {name}, which has effects=True", "move its side effects to a node below"
+            yield f"a study may not {verb} {name}, which has effects=True", "move its side effects to a downstream node"
 
 
 def overstep(terms: StudyTerms, base: Dag, inputs: Mapping[str, Kept], change: Changeset, look: str) -> Refused | None:
@@ -76,7 +76,7 @@ def _oversteps(
     terms: StudyTerms, base: Dag, inputs: Mapping[str, Kept], change: Changeset, look: str
 ) -> Iterator[tuple[str, str, str]]:
     dag, own = base.apply(change), {*terms.may_change, *change.added}
-    only = f"change only {listed(terms.may_change)}, or add nodes that they take"
+    only = f"change only {listed(terms.may_change)}, or add nodes that feed into them"
     if change.results or change.inputs:
         yield "may-change", "an experiment may not set results or inputs", only
     for name in change.touches:

@@ -50,7 +50,7 @@ def try_out(step: Step, m: ms.TryOut) -> None:
     then = _applied(state, proposal, None)
     names = () if then is None else tuple(name for name in _new(proposal) if _can_run(then, name))
     if then is None or not any(_is_ready(then, name) for name in names):
-        text = f"no node of {proposal.id} can run now: an input is not there yet, or it is clean-up or holds a lease"
+        text = f"no node of {proposal.id} can run now: an input is not ready, or it is a clean-up node or holds a lease"
         return step.reply(Refused(text, rule="nothing-to-try", fix="try it when its upstreams have finished"))
     if (lacks := _lacks(state, then, names)) is not None:
         text = f"the trial needs {lacks} more than the budget of {state.budget}"
@@ -176,7 +176,7 @@ def _go_on(step: Step, id_: str) -> None:
             tasks.append(task._replace(fence=tried.fence, durable=True, sample=trial.sample))
             _note(step, id_, name, replace(tried, state=NodeState.RUNNING, inputs=inputs, sampled=sampled))
         elif all(other.state is not NodeState.RUNNING for other in trial.nodes.values()) and not tasks:
-            _note(step, id_, name, replace(tried, state=NodeState.SKIPPED, why="an input of it is not there"))
+            _note(step, id_, name, replace(tried, state=NodeState.SKIPPED, why="one of its inputs is missing"))
     if tasks:
         step.act(ef.Submit(tuple(tasks)))
 

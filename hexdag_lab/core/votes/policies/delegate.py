@@ -130,7 +130,7 @@ class Delegate(Policy):
 def _name(agent: Any) -> str:
     name = getattr(agent, "id", agent)
     if not isinstance(name, str) or not name:
-        raise ValueError(f"a voter and her delegate must be agents or their names, not {agent!r}")
+        raise ValueError(f"a voter and their delegate must be agents or their names, not {agent!r}")
     return name
 
 

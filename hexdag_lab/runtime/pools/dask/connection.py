@@ -296,7 +296,7 @@ class DaskConnection:
             other = await packages.worker_differences(self._client, address) if self.shared else ""
             if other and other not in self._warned:
                 self._warned.add(other)
-                text = f"the worker at {address} has other packages than the lab ({other}); {packages.FIX}"
+                text = f"the worker at {address} has different packages from the lab ({other}); {packages.FIX}"
                 warnings.warn_explicit(
                     text, UserWarning, f"pool {self.address}", 0
                 )  # no line of the user's is its place

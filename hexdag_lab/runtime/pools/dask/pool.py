@@ -429,7 +429,7 @@ class DaskPool:
                 self._put(run, Lost(time.time(), node, fence, why))
         for run, node, fence in self._attempts.slow_repeats(now):
             if (run, node, fence) not in self._attempts.needed:  # its result is also stored elsewhere
-                self._put(run, Lost(time.time(), node, fence, "computing its result again takes long"))
+                self._put(run, Lost(time.time(), node, fence, "recomputing its result is taking a long time"))
 
     def _failure(self, record: AttemptRecord, now: float) -> str:
         """The reason why an attempt will never report its end; empty if it still can."""
@@ -451,7 +451,7 @@ class DaskPool:
         waiting = await self._commands.take_back([a for a in attempts if not self._attempts.has_begun(a)], [where])
         tasks = [task._replace(shares=False) for task in self._attempts.taken_out(waiting)]
         if tasks:
-            _log.info("submitting %s attempts again, because another one in their bundle takes long", len(tasks))
+            _log.info("submitting %s attempts again, because another one in their bundle is slow", len(tasks))
             await self.submit(tasks, self._read_code)
 
     async def _look_at_workers(self) -> None:
