@@ -91,14 +91,14 @@ class LLMAgent(Agent):
         runs: Whether it runs the nodes that are assigned to it.
         may: "add" only adds nodes of the catalog. "edit" also removes nodes, and adds or removes edges.
         seconds: The timeout for one question with all retries, after which the agent counts as absent.
-        retries: How often it may correct an invalid answer.
-        looks: How often it may ask for more of the graph. Defaults to 2, or to 0 with `url`.
-        tokens: The most tokens of all its calls in one run and that run's studies.
-        cost: The most that these calls may cost. They also count towards the run's budget.
+        retries: How many times it may correct an invalid answer.
+        looks: How many times it may ask for more of the graph. Defaults to 2, or to 0 with `url`.
+        tokens: The token limit for all its calls in one run and that run's studies.
+        cost: The cost limit for these calls. They also count towards the run's budget.
         price: The price of a million tokens as (in, out), if it is not publicly known.
         output: How the schema of the answer is sent; see `Endpoint`.
         answer_tokens: The longest answer, including the model's reasoning.
-        context_tokens: The most tokens for each description of the graph in a prompt. Code gets twice as many.
+        context_tokens: The token limit for each description of the graph in a prompt. Code gets twice as many.
         temperature: The sampling temperature. None leaves it to the model.
         record: A file to record answers in.
         rehearse: A file to replay answers from, instead of asking a model.

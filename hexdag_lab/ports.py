@@ -165,7 +165,7 @@ class Store(Protocol):
         Args:
             stream: The stream's name.
             after: Only rows with a greater `seq` are returned.
-            limit: The most rows to return.
+            limit: The maximum number of rows to return.
         """
 
     async def trim(self, stream: str, upto: int) -> None:
@@ -180,7 +180,7 @@ class Store(Protocol):
         """
 
     def watch(self, stream: str, after: int = 0) -> AsyncGenerator[Row, None]:
-        """Follow a stream without end. If the server is unreachable, wait for it.
+        """Follow a stream indefinitely. If the server is unreachable, wait for it.
 
         Args:
             stream: The stream's name.

@@ -1,4 +1,4 @@
-"""Shows a study while it goes on: a progress bar in a terminal, plain lines in a pipe."""
+"""Shows a study while it runs: a progress bar in a terminal, plain lines in a pipe."""
 
 from __future__ import annotations
 
@@ -132,7 +132,7 @@ def conclude(lab: Lab, study: Study) -> None:
 
 
 def status(lab: Lab, study: Study) -> str:
-    """Where a study stands, and how to go on if nobody leads it."""
+    """Where a study stands, and how to continue if nobody leads it."""
     if _is_active(study) and not any(row.id == study.id and row.led for row in lab.open_studies()):
         return f"{study.status}, but paused; {_how_to_go_on(study)}"
     return study.status

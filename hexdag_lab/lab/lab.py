@@ -109,8 +109,8 @@ class Lab:
             `distributed.Client`.
         store: "sqlite:///path", "memory://", "redis://host", "etcd://host,host,host", "consul://host", the `Path`
             of a SQLite file, or a store.
-        blobs: An fsspec URL for large results. Defaults to the place that the store names, or a folder beside it.
-            Naming another place moves the lab's blobs there.
+        blobs: An fsspec URL for large results. Defaults to the location in the store, or a folder beside it.
+            Passing a different location moves the lab's blobs there.
         policy: Whose votes decide in the runs that this lab starts. Defaults to "solo".
         catalog: The operations that agents can build nodes from.
         workers: The number of the lab's own workers.
@@ -123,7 +123,7 @@ class Lab:
         regions: Instead of `pool`, a pool for each region. A node chooses its region with `requires={"region:eu"}`.
         region: The region of this process.
         grouping: Whether several short nodes may share one Dask task.
-        previews: If False, screens and language models see no results, except of nodes with a `preview` function.
+        previews: If False, screens and language models see no results, except for nodes with a `preview` function.
         capabilities: What nodes may require of the lab's own workers: `{"gpu"}`, or `{"gpu=1"}` for one node at a time.
 
     Raises:
@@ -238,7 +238,7 @@ class Lab:
             dag: The graph.
             inputs: Values for parameters that no node fills, by "parameter" or "node.parameter".
             run_id: The run's name. Defaults to the next free "run-N".
-            schedule: "ready" starts a node when its inputs are there. "waves" waits for the whole wave before it.
+            schedule: "ready" starts a node when its inputs are ready. "waves" waits for the whole wave before it.
             policy: Whose votes decide. Defaults to the lab's policy.
             budget: Limits of time, money and nodes; a number limits money. At a limit, the run pauses and asks.
 
@@ -347,7 +347,7 @@ class Lab:
         return Run(self._connection, run_id)
 
     def runs(self) -> list[RunRow]:
-        """Return the runs of this store, the latest last."""
+        """Return the runs of this store, oldest first."""
         connection = self._connection
         connection.check_open()
         here = {*connection.held.ids(), *connection.client.runs()} if connection.leads else None
@@ -360,13 +360,13 @@ class Lab:
 
         Args:
             run_id: The run's name, as `runs` lists it.
-            by: A person who steers the run. Defaults to the lab's owner.
+            by: A person who may steer the run. Defaults to the lab's owner.
 
         Returns:
-            The freed bytes of its blobs.
+            The number of bytes freed in the blob store.
 
         Raises:
-            Refused: If there is no such run, if it or one of its studies is at work, or if a notebook follows it.
+            Refused: If there is no such run, if it or one of its studies is active, or if a notebook follows it.
             NotAllowed: If `by` is an agent, or may not steer the run.
 
         Example:
@@ -508,7 +508,7 @@ class Lab:
         return self.standings([name_of(agent)])[name_of(agent)]
 
     def standings(self, agents: Iterable[str]) -> dict[str, Standing]:
-        """Return the `trust` of several agents, which takes no longer than that of one.
+        """Return the `trust` of several agents, as quickly as for one.
 
         Args:
             agents: Their names.
@@ -520,7 +520,7 @@ class Lab:
     def inbox(self) -> list[ProposalHandle | QuestionHandle]:
         """Return the open proposals and questions of all runs, the most urgent first.
 
-        Runs without a leader are included. What a deadline has decided is left out.
+        Runs without a leader are included. Those that a deadline has decided are left out.
         """
         found, now = list[ProposalHandle | QuestionHandle](), time.time()
         for row in self.runs():
@@ -598,7 +598,7 @@ class Lab:
         for a notice.
 
         Args:
-            where: An address of apprise, such as "slack://…" or "mailto://…", or a `Webhook`.
+            where: An Apprise URL, such as "slack://…" or "mailto://…", or a `Webhook`.
             to: Send only the notices for this person.
             about: The kinds of notices. Defaults to all, and for a `Webhook` to "needed" and "reminder".
             link: The address of a dashboard. A message links to the card there; opening it decides nothing.
@@ -634,10 +634,10 @@ class Lab:
 
         Args:
             name: The draft's name in this store.
-            of: The graph or the run that a new draft begins with.
+            of: The graph or the run that a new draft starts from.
 
         Raises:
-            Refused: If others began the draft with another graph.
+            Refused: If the draft already exists with a different graph.
         """
         self._connection.check_open()
         return self._draft(checked_id(name, "the name of a draft")).join(of)
@@ -659,7 +659,7 @@ class Lab:
 
     @property
     def led(self) -> bool:
-        """Whether any process leads the lab now, or stands by to do so."""
+        """Whether any process leads the lab now, or is on standby."""
         self._connection.check_open()
         return self._connection.led
 
@@ -693,7 +693,7 @@ class Lab:
 
         Args:
             worker: Its id, as `workers` lists it.
-            timeout: The most seconds to wait.
+            timeout: The maximum number of seconds to wait.
 
         Raises:
             TimeoutError: After `timeout` seconds. The worker continues to drain.

@@ -192,8 +192,8 @@ class ProposalHandle(ProposalView):
             via: Where the ballot was cast, for the audit.
             nodes: The nodes that a request for changes is about.
             seen: The `effect_digest` that the voter saw. If the effect has changed since, the ballot is refused.
-            most_lost: For a yes, the most seconds of work that the change may discard when it is applied.
-            most_cost: For a yes, the most that the change may cost. Above either limit, the voter is asked again.
+            most_lost: For an approval, the maximum seconds of work that applying the change may discard.
+            most_cost: For an approval, the maximum cost of the change. Above either limit, the voter is asked again.
 
         Returns:
             None, or a remark: that this ballot replaces an earlier one, or that it is saved until the lab has a leader.
@@ -335,7 +335,7 @@ class ProposalHandle(ProposalView):
         """Wait until the proposal is decided. `await p` does the same.
 
         Args:
-            timeout: The most seconds to wait.
+            timeout: The maximum number of seconds to wait.
 
         Returns:
             The final state.
@@ -351,7 +351,7 @@ class ProposalHandle(ProposalView):
         """Wait until a voter asks for changes, or the proposal is decided.
 
         Args:
-            timeout: The most seconds to wait.
+            timeout: The maximum number of seconds to wait.
 
         Returns:
             The requests for changes so far; none if it was decided without any.

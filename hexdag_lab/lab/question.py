@@ -19,7 +19,7 @@ from .waiting import awaited, to_answer, wait
 
 
 class QuestionHandle(QuestionView):
-    """A question of a node to people or agents. Each attribute shows the question as it is now.
+    """A question that a node asks people or agents. Each attribute shows the question as it is now.
 
     Example:
         >>> question = lab.question("run-1/load.1")
@@ -70,7 +70,7 @@ class QuestionHandle(QuestionView):
 
         Args:
             by: The person or agent who answers.
-            value: An option, a text, or the data of its form as a dict, JSON text or an instance.
+            value: An option, free text, or the data of its form as a dict, JSON text or an instance.
             via: Where the answer was given, for the audit.
             seen: The `number` of the question that was shown, if it may have been asked again since.
 
@@ -90,10 +90,10 @@ class QuestionHandle(QuestionView):
         """Wait for the answer. `await question` does the same.
 
         Args:
-            timeout: The most seconds to wait.
+            timeout: The maximum number of seconds to wait.
 
         Returns:
-            The answer; None if the default counts, or if the node no longer waits.
+            The answer; None if the default is used, or if the node no longer waits.
 
         Raises:
             TimeoutError: After `timeout` seconds.

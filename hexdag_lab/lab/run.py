@@ -189,7 +189,7 @@ class Run:
         return self.view.spent
 
     def node(self, name: NodeRef) -> NodeView:
-        """Return the state of one node, also of one that was removed.
+        """Return the state of one node, even if it was removed.
 
         Args:
             name: The node's name or function.
@@ -200,7 +200,7 @@ class Run:
         return self.view.node(node_name(name))
 
     def why(self, node: NodeRef) -> str | None:
-        """Explain in one sentence why a node does not move.
+        """Explain in one sentence why a node is not progressing.
 
         Args:
             node: The node's name or function.
@@ -268,7 +268,7 @@ class Run:
     def result_preview(self, name: NodeRef) -> Preview:
         """Return the preview of a node's result, without loading the result or waiting for the node.
 
-        If the result is there and its preview is still being made, this waits for the preview.
+        If the result is ready and its preview is still being made, this waits for the preview.
 
         Args:
             name: The node's name or function.
@@ -294,7 +294,7 @@ class Run:
         """Wait until nothing is left to do. `await run` does the same.
 
         Args:
-            timeout: The most seconds to wait.
+            timeout: The maximum number of seconds to wait.
 
         Returns:
             The results by node; a large one is loaded when it is used. If some are outdated, a `StaleWarning` says why.
@@ -331,11 +331,11 @@ class Run:
         """Make the graph follow this notebook: its `@hx.node` functions are the nodes, in any order of the cells.
 
         A second after the last cell, or when a cell reads from the run, the difference is proposed as one change.
-        Running a node's cell refreshes what is outdated of that node, above it and below it. A changed helper, constant
+        Running a node's cell refreshes any outdated results at, above and below that node. A changed helper, constant
         or file only marks results as outdated.
 
         Args:
-            repeat: A cell refreshes nodes by itself if that repeats less than this many seconds of work.
+            repeat: A cell refreshes nodes automatically if that repeats less than this many seconds of work.
             take_over: Follow this notebook even if the run follows another one.
 
         Returns:
@@ -537,7 +537,7 @@ class Run:
         in_reply_to: ProposalHandle | str = "",
         base: int | None = None,
     ) -> ProposalHandle:
-        """Propose other parameter values. A finished node runs again, with all nodes that depend on it.
+        """Propose new parameter values. A finished node runs again, with all nodes that depend on it.
 
         Args:
             node: The node's name or function.
@@ -568,12 +568,12 @@ class Run:
         in_reply_to: ProposalHandle | str = "",
         base: int | None = None,
     ) -> ProposalHandle:
-        """Propose to remove a node, also one that runs or has finished. Earlier versions keep it, with its result.
+        """Propose to remove a node, even a running or finished one. Earlier versions keep it, with its result.
 
         Args:
             node: The node's name or function.
             by: The proposer. Defaults to the lab's owner.
-            reason: Why it should go.
+            reason: Why it should be removed.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
             base: The version that the proposer has read. If a later one has changed the same node, the proposal is
                 CONFLICTED. Defaults to the latest version.
@@ -612,10 +612,10 @@ class Run:
         """Propose a study: agents try code and parameters beside the run, in a sandbox and without a vote.
 
         The run's policy decides on the opening, once. At its end the study makes one proposal, with its evidence. This
-        prints what is not isolated or does not count, and the cut of the graph that would fix it.
+        prints what is not isolated or does not count, and how to restructure the graph to fix it.
 
         Args:
-            objective: The node that returns the score, or "node.key". A sequence counts by its mean.
+            objective: The node that returns the score, or "node.key". A sequence is scored by its mean.
             may_change: The nodes that experiments may change. They may also add nodes between them.
             best: Whether "min" or "max" is better. Defaults to the node's `best=`; else "min" for the name of a loss.
             holdout: A node like the objective, on other data, or "node.key" for another key than the objective's. The
@@ -623,14 +623,14 @@ class Run:
             agents: Who may experiment besides you. Defaults to the agents that have an `experiment` function, and the
                 invited assistants.
             goal: What the agents should know and try.
-            experiments: The most experiments.
+            experiments: The maximum number of experiments.
             seconds: How long the study stays open.
-            timeout: The most seconds of work for one experiment.
-            sandbox: What the code may reach. With False it runs unconfined, and every card says so.
+            timeout: The time limit for one experiment, in seconds of work.
+            sandbox: What the code may access. With False it runs unconfined, and every card says so.
             by: The person who proposes it. Defaults to the lab's owner.
 
         Returns:
-            The study. While the vote on its opening waits, `study.open` is False.
+            The study. While the vote on its opening is pending, `study.open` is False.
 
         Raises:
             Refused: If the run has no current, successful baseline, the nodes do not fit, the objective gives no
@@ -659,7 +659,7 @@ class Run:
 
     @property
     def studies(self) -> list[Study]:
-        """The run's studies, the latest last."""
+        """The run's studies, oldest first."""
         return studies_of(self._connection, self.id)
 
     # -- changing results
@@ -863,7 +863,7 @@ class Run:
         return self.proposed(by, Changeset.on(self.dag), reason, steers=End(), in_reply_to=in_reply_to)
 
     def finish(self, by: Agent | str | None = None) -> None:
-        """Finish the run for good, so that it takes no further changes.
+        """Finish the run permanently, so that it accepts no more changes.
 
         Args:
             by: Defaults to the lab's owner.
@@ -876,15 +876,15 @@ class Run:
     def prune(self, keep: int = pruning.KEEP, *, by: Agent | str | None = None) -> int:
         """Drop the large results that only old versions use, and free their disk space.
 
-        The journal, code, metrics and previews stay, and going back makes the results again. Values set by hand,
-        results of nodes with `effects=True`, and all that other runs use stay too.
+        The journal, code, metrics and previews stay, and reverting recomputes the results. Values set by hand,
+        results of nodes with `effects=True`, and results that other runs use stay too.
 
         Args:
-            keep: The number of latest versions whose results stay.
-            by: A person who steers the run. Defaults to the lab's owner.
+            keep: The number of recent versions whose results are kept.
+            by: A person who may steer the run. Defaults to the lab's owner.
 
         Returns:
-            The freed bytes.
+            The number of bytes freed.
 
         Raises:
             NotAllowed: If `by` is an agent, or may not steer the run.
@@ -968,15 +968,15 @@ class Run:
         return self.feed.log.lines(None if node is None else self.node(node).name)
 
     def observe(self, fn: Callable[[Any], None], *, notes: bool = False) -> Callable[[], None]:
-        """Call a function for each event from now on, on another thread. A slow or failing function stalls nobody.
+        """Call a function for each event from now on, on another thread. A slow or failing function blocks nothing.
 
         Args:
             fn: Gets each event, in order.
             notes: Whether it also gets each `Note`: what running nodes report and print. If another process leads,
-                notes come twice a second, and of progress only the last.
+                notes come twice a second, with only the latest progress.
 
         Returns:
-            A function that ends the calls.
+            A function that stops the calls.
 
         Example:
             >>> stop = run.observe(print)
@@ -1032,7 +1032,7 @@ class Run:
     def code(self, version: int | None = None) -> str:
         """Return a version as a Python module that runs without the store.
 
-        The module defines `dag`, with all helpers, classes, constants and imports. Its head lists what it lacks, such
+        The module defines `dag`, with all helpers, classes, constants and imports. Its header lists what it lacks, such
         as secrets, data in constants, and results that were set by hand.
 
         Args:
@@ -1102,7 +1102,7 @@ class Run:
             The diff of the files; empty if they have all changes.
 
         Raises:
-            Refused: If the file and the run have both changed one thing, if a file cannot be read or written, or if
+            Refused: If the file and the run both changed the same thing, if a file cannot be read or written, or if
                 a running kernel follows the run from that notebook. Nothing is written then.
 
         Example:

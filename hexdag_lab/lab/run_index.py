@@ -25,7 +25,7 @@ class RunRow(NamedTuple):
     Attributes:
         version: The number of its latest version.
         done: The number of nodes that are done.
-        nodes: The number of all nodes.
+        nodes: The total number of nodes.
         open: The number of open proposals.
         by: Who started it.
         started: When it started, in unix seconds.

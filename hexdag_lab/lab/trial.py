@@ -56,7 +56,7 @@ class TrialHandle(Mapping[str, Any]):
         """Wait until all nodes have ended.
 
         Args:
-            timeout: The most seconds to wait.
+            timeout: The maximum number of seconds to wait.
 
         Returns:
             The results by node.

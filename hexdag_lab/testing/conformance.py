@@ -221,7 +221,7 @@ async def two_stores_see_each_other(make: MakeStore) -> None:
 
 
 async def a_store_that_is_opened_again_goes_on(make: MakeStore) -> None:
-    """Closing and opening forgets nothing: values, revisions and sequence numbers go on."""
+    """Closing and opening forgets nothing: values, revisions and sequence numbers continue."""
     key, stream = name_of("value"), name_of("rows")
     async with opened(make) as store:
         rev = await done(store, puts={key: b"x"}, append={stream: [b"one"]})

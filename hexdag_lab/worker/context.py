@@ -58,7 +58,7 @@ class Note:
         left_out: The number of lines that were dropped before these.
         passing: Whether the line will be overwritten, as in a progress bar.
         metric: The name, value and step (or None) of a number that `RunContext.metric` reported.
-        output: All that the attempt has displayed so far, as JSON. Only its cell in a notebook gets such a note.
+        output: Everything the attempt has displayed so far, as JSON. Only its cell in a notebook gets such a note.
     """
 
     at: float
@@ -304,7 +304,7 @@ class RunContext:
             form: Instead of `options`, a pydantic model or a type such as `int` that the answer has to fit. Without
                 either, the answer is text.
             default: The answer if nobody has answered after `seconds`. Without it, the node waits indefinitely.
-            seconds: The time after which `default` counts.
+            seconds: The time after which `default` is used.
             key: A name for the question. It then keeps its answer even if its text differs on the next call.
 
         Returns:
@@ -344,7 +344,7 @@ class RunContext:
         moved, the node continues from here. If it already runs on another worker, this attempt ends here.
 
         Args:
-            state: The state to save. Without it, only the check for another worker is made: call it like this right
+            state: The state to save. Without it, this only checks for another worker: call it like this right
                 before a side effect that must not happen twice.
         """
         has_history = self._proposed or self.task.questions or self.task.proposals

@@ -25,7 +25,7 @@ def question(
         to: Who may answer. Defaults to everybody who may vote.
         form: Instead of `options`, a pydantic model that the answer has to fit.
         default: The answer if nobody has answered after `seconds`.
-        seconds: The time after which `default` counts.
+        seconds: The time after which `default` is used.
         **node: Further fields of `NodeSpec`.
 
     Returns:

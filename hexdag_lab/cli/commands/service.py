@@ -74,8 +74,8 @@ def add(commands: Commands) -> None:
         )  # fmt: skip
         command.add_argument(
             "--notify", action="append", default=[], metavar="[PERSON=]ADDRESS",
-            help="whom to notify when a run needs people, fails or ends: mailto://…, slack://…; repeatable. The variable "
-            "HEXDAG_NOTIFY has more, separated by spaces",
+            help="whom to notify when a run needs people, fails or ends: mailto://…, slack://…; repeatable. "
+            "Set more in the variable HEXDAG_NOTIFY, separated by spaces",
         )  # fmt: skip
         command.add_argument(
             "--link", default="", metavar="URL", help="the address of the dashboard, for the links in these messages"

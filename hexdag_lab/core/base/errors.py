@@ -51,7 +51,7 @@ class DagError(HexdagError, ValueError):
 
 
 class CycleError(DagError):
-    """The edges close a cycle.
+    """The edges form a cycle.
 
     Remove one of the edges.
 
@@ -192,7 +192,7 @@ class StaleWarning(UserWarning):
 
 
 class NoRetry(HexdagError):
-    """A node raises `hx.NoRetry(error)`, with an exception or a text, to fail without retries.
+    """A node raises `hx.NoRetry(error)`, with an exception or a message, to fail without retries.
 
     Fix the error that it names."""
 

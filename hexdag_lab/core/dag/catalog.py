@@ -202,7 +202,7 @@ class Catalog(Mapping[str, NodeSpec]):
 
         Args:
             text: The words to look for. Those that appear in few operations count more (inverse document frequency).
-            most: The number of operations to return at most.
+            most: The maximum number of operations to return.
         """
         if len(self) <= most:
             return self.operations

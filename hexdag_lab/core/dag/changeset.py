@@ -95,7 +95,7 @@ class Changeset:
         nodes: The net change of each node, by name.
         edges: The net change of each edge, by (upstream, downstream).
         handling: What happens to each replaced or removed node that is running or finished.
-        reason: The reason of a proposal that is made from it.
+        reason: The reason given for a proposal that is made from it.
         in_reply_to: The earlier proposal that such a proposal replaces.
         target: The graph after the change; None if the changeset was read from text.
         results: The `Outcome` that a node gets without running, by name. With None, the node runs again.
@@ -139,7 +139,7 @@ class Changeset:
     # -- edits, each a new changeset
 
     def add_node(self, node: Any) -> Changeset:
-        """Add a node. Takes and raises the same as `Dag.add_node`."""
+        """Add a node. The arguments and errors are those of `Dag.add_node`."""
         return self._then(self._target.add_node(node))
 
     def add_subgraph(self, parent: Any, sub: Dag) -> Changeset:
@@ -166,7 +166,7 @@ class Changeset:
 
         Raises:
             UnknownNode: If the graph has no such node.
-            DagError: If `running` or `finished` is another word.
+            DagError: If `running` or `finished` has any other value.
 
         Example:
             >>> hx.Changeset.on(run.dag).replace_node("fit", fit_faster, running="restart", finished="rerun")
@@ -238,7 +238,7 @@ class Changeset:
         return FrozenDict(nodes), dict(sorted(edges.items()))
 
     def with_results(self, results: Mapping[str, Any]) -> Changeset:
-        """Give nodes other results.
+        """Replace the results of nodes.
 
         Args:
             results: An `Outcome` for each node's name, or None to run the node again.
@@ -276,12 +276,12 @@ class Changeset:
 
     @property
     def changed(self) -> tuple[str, ...]:
-        """The nodes that it gives another spec, sorted."""
+        """The nodes whose spec it changes, sorted."""
         return tuple(sorted(n for n, c in self.nodes.items() if c.old is not None and c.new is not None))
 
     @property
     def touches(self) -> tuple[str, ...]:
-        """The nodes that it adds, removes, changes, rewires or gives another result, sorted."""
+        """The nodes that it adds, removes, changes, rewires or gives a new result, sorted."""
         return tuple(sorted({*self.nodes, *(down for _, down in self.edges), *self.results}))
 
     @property

@@ -59,7 +59,7 @@ class Dag:
     Methods take an existing node by its name or as the node itself.
 
     Attributes:
-        version: 1 for a new graph, and one more with each edit. It is not part of the graph's identity.
+        version: 1 for a new graph, increased by one with each edit. It is not part of the graph's identity.
 
     Example:
         >>> dag = hx.Dag.of(load, fit)
@@ -280,7 +280,7 @@ class Dag:
         return self._edited(edit)
 
     def replace_node(self, name: Any, node: Any) -> Dag:
-        """Return the graph with other code or another spec for a node.
+        """Return the graph with new code or a new spec for a node.
 
         Its upstreams stay, wired to the parameters of the new code. If that lacks the parameter of an edge, the edge
         only sets the order.
@@ -334,7 +334,7 @@ class Dag:
             down: The downstream node.
 
         Raises:
-            CycleError: If the edge closes a cycle.
+            CycleError: If the edge creates a cycle.
             UnknownNode: If a node is missing.
             TypeMismatch: If the types do not fit.
             DagError: If the edge already exists.

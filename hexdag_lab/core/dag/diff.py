@@ -20,7 +20,7 @@ class Diff:
     Attributes:
         added: The new nodes.
         removed: The nodes that are gone.
-        changed: The nodes with another spec, and those whose upstreams fill other parameters than before.
+        changed: The nodes whose spec has changed, and those whose upstreams now fill different parameters.
         edges_added: The new edges, as (upstream, downstream).
         edges_removed: The edges that are gone.
         graphs: The old and the new graph, for drawing.

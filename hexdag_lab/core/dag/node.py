@@ -296,7 +296,7 @@ class NodeSpec:
 
 
 class Node(Generic[P, R]):
-    """A function with `@node`. It can still be called like the function.
+    """A function decorated with `@node`. It can still be called like the function.
 
     Attributes:
         name: The node's name.
@@ -341,7 +341,7 @@ class Node(Generic[P, R]):
             **values: For each parameter, its values.
 
         Raises:
-            InvalidName: If a value gives no valid name. Use `as_node` then.
+            InvalidName: If a value does not make a valid name. Use `as_node` instead.
             DuplicateNode: If two combinations give the same name.
 
         Example:
@@ -360,7 +360,7 @@ class Node(Generic[P, R]):
         Outdated nodes above and below it run again, as when its cell is run. If the result stays outdated, this warns.
 
         Args:
-            timeout: The most seconds to wait.
+            timeout: The maximum number of seconds to wait.
 
         Raises:
             RunFailed: If the node, or one that it needs, has failed. The error is also an instance of the class that

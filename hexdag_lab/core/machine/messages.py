@@ -413,10 +413,10 @@ class Suspended:
 
 @record
 class Checkpointed:
-    """A running attempt is at a safe point, and waits there to be told whether to go on.
+    """A running attempt is at a safe point, and waits there to be told whether to continue.
 
     number  counts its safe points: 0 before its function is called, to say that it will have some
-    saved   what it wants back if it goes on elsewhere; None: nothing new
+    saved   what it wants back if it resumes elsewhere; None: nothing new
     bookmark  the answers and proposals that `saved` accounts for; None if the node has none
     """
 

@@ -33,7 +33,7 @@ class NodeState(StrEnum):
 
 @enum
 class RunStatus(StrEnum):
-    """The status of a run. With any but RUNNING and PAUSED it rests, until something changes."""
+    """The status of a run. Unless it is RUNNING or PAUSED, the run rests until something changes."""
 
     RUNNING = "RUNNING"
     PAUSED = "PAUSED"

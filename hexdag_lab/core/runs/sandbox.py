@@ -29,7 +29,7 @@ class Sandbox:
         read: Files and folders that it may read, relative to the working directory. The lab's own files stay
             unreadable.
         env: The names of environment variables that it gets.
-        network: Whether it may use the network. It can then send all that it reads anywhere, and reach the servers on
+        network: Whether it may use the network. It can then send whatever it reads anywhere, and reach the servers on
             this machine.
         gpu: Whether it may use the machine's GPUs. This is not tested.
         memory: The memory of one attempt with all its processes, in bytes or as text such as "4GB". Defaults to half

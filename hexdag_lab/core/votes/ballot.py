@@ -43,8 +43,8 @@ class Ballot:
         via: How the voter was identified: "notebook", "token", "key", "rule" or "default".
         nodes: The nodes that a request for changes is about.
         proof: The signed text, if the voter's seat has a key.
-        most_lost: For a yes, the most seconds of work that the change may discard.
-        most_cost: For a yes, the most that the change may cost. Both limits default to what the voter was shown, with
+        most_lost: For an approval, the maximum seconds of work that the change may discard.
+        most_cost: For an approval, the change's maximum cost. Both limits default to what the voter was shown, with
             some margin.
 
     Example:

@@ -16,7 +16,7 @@ class Budget:
     """The limits of a run. None means no limit; in an amount, such as an increase, it means 0.
 
     Args:
-        seconds: The time in which the run has attempts in the pool. Pauses and waits for people do not count.
+        seconds: The time during which the run has attempts in the pool. Pauses and waits for people do not count.
         cost: The sum of `@hx.node(cost=…)` over all attempts, in money or other units.
         nodes: The number of different nodes that may start.
 

@@ -22,7 +22,7 @@ class Gain:
         by: Its author.
         reason: Its author's words, which nobody has checked.
         score: Its score.
-        gain: By how much that is better than the score before it; negative if it is worse. Both are None for an
+        gain: The improvement over the previous score; negative if it is worse. Both are None for an
             experiment without a score.
     """
 
@@ -51,7 +51,7 @@ class Evidence:
         holdout_before: The baseline's score on the holdout; None if there is none.
         holdout_after: The proposed experiment's score on the holdout.
         holdout_uses: How often the holdout has been computed, also by the run itself and by earlier studies.
-        interval: The paired 95 % interval of the holdout's after minus before; None without a verdict.
+        interval: The paired 95 % interval of the change in the holdout's score; None without a verdict.
         verdict: "better", "worse" or "unclear" by that interval, or else "unchecked".
         why: Why the verdict is "unchecked", or "unclear" although the interval excludes 0.
         isolated: Whether the objective got only plain data from changed code. This says nothing about leaks.
@@ -96,7 +96,7 @@ class Evidence:
         """Return the evidence as lines of text.
 
         Args:
-            steps: Whether to include the steps, which have the words of agents.
+            steps: Whether to include the steps, which contain text written by agents.
         """
         chosen = "best" if self.is_best else "one"
         said = [f"Outdated: {self.outdated}."] if self.outdated else []

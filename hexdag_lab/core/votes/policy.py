@@ -203,7 +203,7 @@ class Deadline(Policy):
         otherwise: The decision at the deadline. "accept" means the same as "approve".
 
     Raises:
-        ValueError: If `seconds` is not above 0, or `otherwise` is another word.
+        ValueError: If `seconds` is not above 0, or `otherwise` has any other value.
 
     Example:
         >>> hx.HumanApproval() & hx.Deadline(3600, otherwise="reject")

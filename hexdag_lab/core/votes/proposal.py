@@ -110,7 +110,7 @@ class Estimate:
     """The estimated impact of a proposal, from a Monte Carlo simulation. Pairs are P50 and P90.
 
     Attributes:
-        later: The seconds by which the run ends later; negative if sooner.
+        later: How many seconds later the run ends; negative if sooner.
         cost: The additional cost of the run; negative if it costs less.
         work: The seconds of work of the nodes that the proposal starts.
         spend: The cost of these nodes.
@@ -425,7 +425,7 @@ def asked_again(proposal: Proposal, change: Changeset, now: Effect) -> tuple[str
     Each yes covers what its voter was shown, with some room, or what she has set as its limits."""
     assert proposal.effect is not None
     if proposal.evidence is not None and now.verbs().items() <= proposal.effect.verbs().items():
-        now = replace(now, losses=proposal.effect.losses, lost=0.0, estimate=None)  # the run went on while it waited
+        now = replace(now, losses=proposal.effect.losses, lost=0.0, estimate=None)  # the run continued while it waited
     voted, before = (proposal.changeset, proposal.effect), proposal.effect
     approving = [ballot for ballot in proposal.ballots if ballot.choice is Choice.APPROVE and ballot.present]
     if all(ballot.most_lost is None and ballot.most_cost is None for ballot in approving):

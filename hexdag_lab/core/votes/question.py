@@ -41,7 +41,7 @@ class Question:
 
     number   the seq of the event by which it was asked; another one if it is asked once more
     due      when its default counts;  silent  agents that have no answer, and why
-    value    the answer as JSON text; None before, and if the default counts;  by  who has answered; empty before
+    value    the answer as JSON text; None before, and if the default is used;  by  who has answered; empty before
     """
 
     id: str

@@ -34,7 +34,7 @@ AGAIN = 2.0  #: seconds until a standby tries again to lead, or to continue a ru
 
 
 class Service:
-    """Leads one lab until `stop`. `say(text)` tells whoever reads its log; `owner` is the person it goes on for.
+    """Leads one lab until `stop`. `say(text)` tells whoever reads its log; `owner` is the person it resumes runs for.
 
     `announced` is made while it leads, and only then."""
 
@@ -163,7 +163,7 @@ class Service:
                 await asyncio.sleep(AGAIN)
 
     async def _continued(self, controller: Controller, runs: list[str]) -> tuple[list[str], list[str]]:
-        """The runs that go on, and those to try again. A run that cannot be read does not stop the others."""
+        """The runs that are resumed, and those to try again. A run that cannot be read does not stop the others."""
         going_on, away = list[str](), list[str]()
         for run in runs:
             try:

@@ -93,10 +93,10 @@ class SharedDraft:
         """Join the draft.
 
         Args:
-            of: The graph with which a new draft begins, or the run that has it.
+            of: The graph or the run that a new draft starts from.
 
         Raises:
-            Refused: If the draft exists, and began with another graph.
+            Refused: If the draft already exists with a different graph.
         """
         if of is not None:
             _given(of, Dag | Run, "a graph or a run to start the draft from")
@@ -151,7 +151,7 @@ class SharedDraft:
 
     @property
     def unsent(self) -> int:
-        """The number of edits that the store has not taken yet."""
+        """The number of edits that have not reached the store yet."""
         return len(self._link.unsent)
 
     @property

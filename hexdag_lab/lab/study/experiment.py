@@ -67,14 +67,14 @@ class Experiment:
 
     @property
     def gain(self) -> float | None:
-        """By how much its score is better than its parent's; negative if it is worse. None if one has no score."""
+        """The improvement over its parent's score; negative if it is worse. None if either has no score."""
         study, record = study_of(self._state), self.record
         before = study.experiments[record.parent].score if record.parent else None
         return None if before is None or record.score is None else study.terms.gain(before, record.score)
 
     @property
     def error(self) -> str | None:
-        """Why it has failed, and in which node; None if it has not."""
+        """Why it failed, and in which node; None if it did not."""
         record = self.record
         return None if record.failure is None else f"{record.node}: " * bool(record.node) + str(record.failure)
 
@@ -140,7 +140,7 @@ class Experiment:
 
     @property
     def output(self) -> str:
-        """What its nodes have printed. Of a long text, only the start and the end are kept."""
+        """What its nodes have printed. If it is long, only the start and the end are kept."""
         return safe("".join(str(item["text"]) for _, item in self.displays() if "text" in item))
 
     def displays(self) -> list[tuple[str, OutputItem]]:
@@ -189,7 +189,7 @@ class Experiment:
         """Wait until it has ended. `await e` does the same.
 
         Args:
-            timeout: The most seconds to wait.
+            timeout: The maximum number of seconds to wait.
 
         Returns:
             This experiment, whether it has succeeded or failed.

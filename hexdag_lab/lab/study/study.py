@@ -237,13 +237,13 @@ class Study:
         by: Agent | str | None = None,
         timeout: float | None = None,
     ) -> Preview:
-        """Look at the data that experiments get. The code runs in the sandbox, and makes no experiment.
+        """Look at the data that experiments get. The code runs in the sandbox, and does not count as an experiment.
 
         Args:
             source: The text of a function `look`. Its parameters name nodes that experiments may take.
             base: The experiment whose results it gets.
             by: Who looks. Defaults to the lab's owner.
-            timeout: The most seconds to wait.
+            timeout: The maximum number of seconds to wait.
 
         Returns:
             The preview of what it returns, after what it has printed.
@@ -313,7 +313,7 @@ class Study:
         If all its agents are functions of this process and none has another idea, it ends as it does at its limits.
 
         Args:
-            timeout: The most seconds to wait.
+            timeout: The maximum number of seconds to wait.
 
         Returns:
             Its proposal; None if it has made none.
@@ -383,15 +383,15 @@ class Study:
     ) -> ProposalHandle:
         """End the study, compute the holdout, and put an experiment to the vote with its evidence.
 
-        The proposal is that of the study's agents. It needs a person's ballot under every policy, and has no deadline.
+        The study's agents are the proposers. It needs a person's ballot under every policy, and has no deadline.
 
         Args:
             experiment: An experiment or its id. Defaults to the best.
             by: Who asks for it. Defaults to the lab's owner.
-            timeout: The most seconds to wait for the holdout.
+            timeout: The maximum number of seconds to wait for the holdout.
 
         Returns:
-            The proposal; the same one again if that experiment is proposed already.
+            The proposal; the same one again if that experiment was already proposed.
 
         Raises:
             Refused: If no experiment beats the baseline, the one given has no score, or another one is proposed.

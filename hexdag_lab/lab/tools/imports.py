@@ -111,7 +111,7 @@ def from_functions(module: ModuleType, *more: ModuleType) -> Dag:
     """Make a graph of the functions and `@node`s that modules define, wired by the names of their parameters.
 
     A parameter that is named like a function takes its result. Any other required one is an input of the graph. Names
-    that begin with "_", classes, and functions that were imported from elsewhere are no nodes.
+    that begin with "_", classes, and functions that were imported from elsewhere do not become nodes.
 
     Args:
         module: A module.

@@ -69,7 +69,7 @@ def _signed(message: Signable, state: RunState, item: Item, keys: Keys) -> ms.Me
 class ProposedCode:
     """Stores the code that running nodes propose, before their proposals are decided.
 
-    Until then the reports of that run's workers wait here, in order. Ballots, commands and all other runs go on.
+    Until then the reports of that run's workers wait here, in order. Ballots, commands and all other runs continue.
     `store` writes the bytes of code, `begin` starts a coroutine, and `put_back` returns items to the inbox."""
 
     def __init__(

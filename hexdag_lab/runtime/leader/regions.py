@@ -31,7 +31,7 @@ T = TypeVar("T")
 _log = logging.getLogger(__name__)
 
 EventCounts = Callable[[], Mapping[str, int]]
-"""Run -> how many events of it have been seen, for the runs that go on."""
+"""Run -> how many events of it have been seen, for the active runs."""
 
 
 @record

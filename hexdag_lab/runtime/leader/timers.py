@@ -3,7 +3,7 @@
 The state of a run has the due times, so nothing is lost when another process continues it. Here they are only compared
 with the clock, which the core does not have. Repeated ticks for the same run are spaced out.
 
-The time of a run never goes back. If somebody sets the clock back, it goes on from the run's last event. Otherwise a
+The time of a run never goes back. If somebody sets the clock back, it continues from the run's last event. Otherwise a
 retry or a deadline would wait until the clock is there again.
 """
 

@@ -195,7 +195,7 @@ class FollowedRuns:
 
     async def _read_and_watch(self, run: str, feed: Feed, active: asyncio.Event) -> None:
         state, past = feed.state, feed.events
-        if not await self._journal.has(run, past):  # else it goes on from where the store went away
+        if not await self._journal.has(run, past):  # else it resumes from where the store went away
             try:
                 state, past = await self._journal.state(run)
             except Damaged as damaged:

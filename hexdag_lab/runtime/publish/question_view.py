@@ -30,7 +30,7 @@ class QuestionView:
 
     @property
     def id(self) -> str:
-        """Its id, as "run-1/load.1"."""
+        """Its id, such as "run-1/load.1"."""
         return self._question.id
 
     @property
@@ -60,7 +60,7 @@ class QuestionView:
 
     @property
     def form(self) -> dict[str, Any] | None:
-        """The JSON schema of its answer; None for an option or a text."""
+        """The JSON schema of its answer; None for an option or free text."""
         return json.loads(self._question.ask.form) if self._question.ask.form else None
 
     @property
@@ -70,12 +70,12 @@ class QuestionView:
 
     @property
     def default(self) -> str | None:
-        """The answer that counts if there is none by the deadline."""
+        """The answer that is used if nobody has answered by the deadline."""
         return self._question.ask.default
 
     @property
     def deadline(self) -> float | None:
-        """When the default counts, in unix seconds."""
+        """When the default is used, in unix seconds."""
         return self._question.due
 
     @property
@@ -105,7 +105,7 @@ class QuestionView:
 
     @property
     def value(self) -> Any:
-        """The answer as JSON data; None while there is none, and if the default counts."""
+        """The answer as JSON data; None while there is none, and if the default is used."""
         return None if self._question.value is None else json.loads(self._question.value)
 
     @property

@@ -79,7 +79,7 @@ class NodeView(NamedTuple):
     """A node in a run.
 
     Attributes:
-        why: Why it does not move, if it does not.
+        why: Why it is not progressing, if it is waiting.
         attempt: The number of its latest attempt, from 1.
         seconds: How long the last attempt took.
         code_hash: The hash of its code in the latest version, with which its next attempt runs.
@@ -91,7 +91,7 @@ class NodeView(NamedTuple):
         ran_code_hash: The hash of the code of its latest attempt, which differs after a reload; empty before the first.
         stale: Why its result is older than its code, inputs or files.
         set_by: Who set its result by hand.
-        files: The files and folders that its result was made of, relative to its working directory if they are below
+        files: The files and folders that its result depends on, relative to its working directory if they are below
             it.
         files_watched: False for a result of an earlier release, or of a worker on another machine.
         outdated: The cause, if it or a node above it is stale; otherwise empty.
@@ -140,7 +140,7 @@ class ProposalView:
 
     @property
     def id(self) -> str:
-        """Its id, as "run-1/p2"."""
+        """Its id, such as "run-1/p2"."""
         return self._proposal.id
 
     @property
@@ -255,7 +255,7 @@ class ProposalView:
 
     @property
     def preview(self) -> dict[str, str]:
-        """The effect on each node that has work in it or is touched: keep, start, restart, cancel or re-run."""
+        """The effect on each affected, running or finished node: keep, start, restart, cancel or re-run."""
         busy = (NodeState.RUNNING, NodeState.SUSPENDED, NodeState.SUCCEEDED)
         kept = {name: "keep" for name, rec in self._state.nodes.items() if rec.state in busy}
         effect = self._proposal.effect
@@ -273,7 +273,7 @@ class ProposalView:
 
     @property
     def checks(self) -> tuple[Check, ...]:
-        """The facts that no vote can overrule, each with rule, node and fix."""
+        """The checks that no vote can overrule, each with rule, node and fix."""
         return self._proposal.checks
 
     @property
@@ -462,7 +462,7 @@ class RunView:
         return self.state.versions[number - 1]
 
     def why(self, name: str) -> str | None:
-        """Explain in one sentence why a node does not move; None while it moves or when it is done."""
+        """Explain in one sentence why a node is not progressing; None while it runs or when it is done."""
         return why(self.state, name)
 
     def result(self, name: str) -> Any:

@@ -102,7 +102,7 @@ class EtcdStore(ServerStore):
             await members.close()
 
     async def _log_in(self, old: Mapping[str, str]) -> None:
-        """Replace an old token, unless another request has done it. All others go on with the old one meanwhile."""
+        """Replace an old token, unless another request has done it. All others continue with the old one meanwhile."""
         said = {"name": self._address.user, "password": self._address.password}
         async with self._login_lock:
             if self._token is old:

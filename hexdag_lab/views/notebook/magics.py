@@ -5,7 +5,7 @@
 `%lab`, `%lab inbox`
     Shows the runs of the lab, and what waits for a decision.
 `%lab why fit`
-    Says why a node does not move, and what has happened to it.
+    Says why a node is not progressing, and what has happened to it.
 `%%propose because the tail is long`
     Shows the change that the cell ends with, and a button that proposes it. A cell of plain words goes to an agent
     with a language model instead.
@@ -60,7 +60,7 @@ class Magics:
 
     @no_var_expand  # otherwise IPython replaces {"gpu"} in the line by gpu
     def node(self, line: str, cell: str) -> None:
-        """Define a function as a node: `%%node retries=2`. Run again, it offers to reload it where it is at work."""
+        """Define a function as a node: `%%node retries=2`. If rerun, it offers to reload it in active runs."""
         names = self._names()
         try:
             options = self._options(line, names)
@@ -98,8 +98,8 @@ class Magics:
     def propose(self, line: str, cell: str) -> Any:
         """Show the change that a cell ends with, and propose it once you press the button, or at once with --yes.
 
-        In the cell, `change` is an empty change of the run: `change.add_node(extra)`. What is no Python, or any text
-        with --ask AGENT, is a request: an agent with a language model makes the change of it that is shown."""
+        In the cell, `change` is an empty change of the run: `change.add_node(extra)`. Anything but Python, or any text
+        with --ask AGENT, is a request: an agent with a language model drafts the change that is shown."""
         asked = _proposal_of(line)
         run = self._run(asked.run)
         if asked.ask is not None or _in_words(cell):

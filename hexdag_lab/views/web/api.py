@@ -159,7 +159,7 @@ class _Vote(_JsonHandler):
 
 class _Answer(_JsonHandler):
     async def post(self) -> None:
-        """Answer a question of a node: with an option, a text, or JSON for a form.
+        """Answer a node's question with an option, free text, or JSON for a form.
 
         takes   `question`, `value`, `seen`
         gives   `state`"""

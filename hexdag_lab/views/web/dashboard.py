@@ -52,7 +52,7 @@ def session(lab: Lab, tokens: Mapping[str, str], logins: Mapping[str, str] | Non
     """Create the workbench for the session that Panel is opening.
 
     Without a token or a login, a visitor on this machine can only look, and one on another host sees nothing.
-    Served by itself, it fills the page. It can also stand in a layout or a template.
+    Served by itself, it fills the page. It can also be placed in a layout or a template.
 
     Args:
         lab: The lab to show.
@@ -190,7 +190,7 @@ def serve(
         **options: Options of `panel.serve`.
 
     Raises:
-        ValueError: If `basic_auth` is not a valid file of logins, or OAuth lacks its key or secret.
+        ValueError: If `basic_auth` is not a valid login file, or OAuth lacks its key or secret.
     """
     options = checked_options(options)
     server = pn.serve(

@@ -9,7 +9,7 @@ from .diffs import is_json, set_by_hand, value_text
 
 
 def version_code(state: RunState, number: int, *, earlier: FunctionText | None = None) -> str:
-    """Return a module whose `dag` gives the results of a version. Its head lists what it lacks for that."""
+    """Return a module whose `dag` gives the results of a version. Its header lists what it lacks for that."""
     version = state.versions[number - 1]
     nodes = version.nodes if number < state.version else state.nodes
     inputs = {name: value_text(name, kept) if is_json(kept) else "..." for name, kept in version.inputs.items()}

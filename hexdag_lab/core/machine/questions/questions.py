@@ -21,7 +21,7 @@ from ..state import RunState
 from ..step import Step
 
 ANSWERED = "ANSWERED"  #: the answer to a node that asked a question, in place of a proposal's state
-DEADLINE = "the deadline"  #: who has answered, if the default counts
+DEADLINE = "the deadline"  #: who has answered, if the default is used
 
 
 def ask(step: Step, node: str, id_: str, asks: Ask) -> str:

@@ -103,7 +103,7 @@ def _dropped(study: StudyState, e: ev.EvaluationsDropped) -> StudyState:
 
 
 def without_agent(state: RunState, agent: str) -> RunState:
-    """An agent that has lost its seat may not go on in a study as a guest."""
+    """An agent that has lost its seat may not continue in a study as a guest."""
     study = state.study
     return state if study is None else state._replace(study=study._replace(gone=study.gone | {agent}))
 

@@ -45,7 +45,7 @@ class Veto(Policy):
 
 @record
 class OwnerDecides(Policy):
-    """The lab's owner decides: her own proposals pass at once, others need her approval."""
+    """The lab's owner decides: their own proposals pass at once, and others need their approval."""
 
     def evaluate(self, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
         owner = electorate.owner
@@ -175,7 +175,7 @@ class Owners(Policy):
     The proposer counts as approving. If no node of a proposal has an owner, the policy has no opinion.
 
     Args:
-        of: The owner of each node name or pattern; "owner" is the lab's owner. Of several owners, one has to approve.
+        of: The owner of each node name or pattern; "owner" is the lab's owner. With several owners, one must approve.
             If several patterns match a node, each needs an approval.
         more: The number of other voters who must approve as well.
 

@@ -185,8 +185,8 @@ class Quorum(Policy):
     """Rejects unless enough voters have cast a ballot.
 
     Args:
-        voters: The least number of voters.
-        share: The least share of the weight.
+        voters: The minimum number of voters.
+        share: The minimum share of the weight.
         roles: The roles whose ballots count.
 
     Raises:
