@@ -354,7 +354,7 @@ class Lab:
         return connection.run(run_rows(connection.store, here))
 
     def delete(self, run_id: str, *, by: Agent | str | None = None) -> int:
-        """Remove a run that is not at work, with its journal and its studies, and free its disk space.
+        """Remove an inactive run, with its journal and its studies, and free its disk space.
 
         Results that other runs use stay. The store records who deleted it, and when.
 

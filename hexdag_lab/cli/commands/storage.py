@@ -47,7 +47,7 @@ def add(commands: Commands) -> None:
             metavar="N",
             help=f"how many recent versions to keep; default: {KEEP}",
         )
-    delete = commands.add("delete", _delete, "remove a run that is not at work, with its journal and results", "run")
+    delete = commands.add("delete", _delete, "remove an inactive run, with its journal and results", "run")
     for command in (prune, delete):
         command.add_argument("--by", default=None, help="the person who does it; default: your login name")
     for command in (export, into, compact, gc):
