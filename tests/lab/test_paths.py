@@ -40,7 +40,7 @@ def test_a_path_as_the_store_is_a_sqlite_file(path, tmp_path):
         (lambda path: hx.Lab("inline", None), TypeError, "store= takes a URL, the path of a SQLite file or a store"),
         (lambda path: hx.Lab(path("scheduler.json"), "memory://"), ValueError, "a scheduler address"),
         (lambda path: hx.Lab(regions={"eu": path("eu.json")}, store="memory://"), ValueError, "a scheduler address"),
-        (lambda path: hx.Endpoint("qwen", url=path("model")), hx.SchemaError, "url must be"),
+        (lambda path: hx.Endpoint("qwen", url=path("model")), hx.SchemaError, "url must point to"),
         (lambda path: hx.Webhook(path("hook"), secret="HOOK"), hx.SchemaError, "'https://host/path'"),
         (lambda path: hx.Dag.from_json(path("dag.json")), hx.SchemaError, r"path.read_text\(\)"),
     ],
