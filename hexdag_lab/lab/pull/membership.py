@@ -15,6 +15,7 @@ from .definitions import decorated, renamed
 from .functions import check_writable
 from .history import NodeHistory
 from .imports import without_import
+from .placement import insert_node
 from .problems import MergeConflict, Unwritable
 from .project import node_decorator, only
 from .settings import editable
@@ -33,35 +34,20 @@ def define(space: Workspace, history: NodeHistory, file: str) -> None:
         options = "" if variable == name else f"(name={quoted(name)})"
         own = function._replace(text=renamed(function.text, variable))
         _check_free(space, file, variable)
-        _insert(space, file, decorated(own, [space.spelled("node", file) + options]).text)
+        insert_node(space, history, file, decorated(own, [space.spelled("node", file) + options]).text)
         return
     _check_free(space, file, variable)
     if is_there and node_decorator(found[-1].node):
-        _insert(space, file, f"{variable} = {function.name}.as_node({quoted(name)})")
+        insert_node(space, history, file, f"{variable} = {function.name}.as_node({quoted(name)})")
         return
     call = f"{space.spelled('NodeSpec', file)}({quoted(name)}, {function.name or function.text})"
     above = f"{function.text}\n\n\n" if function.name and not is_there else ""
-    _insert(space, file, f"{above}{variable} = {call}")
+    insert_node(space, history, file, f"{above}{variable} = {call}")
 
 
 def _check_free(space: Workspace, file: str, name: str) -> None:
     if found := space.project.bound(file, name):
         raise MergeConflict(f"{name} is a new node of the run, but means something else in {found[0].where}; rename it")
-
-
-def _insert(space: Workspace, file: str, text: str) -> None:
-    """Put statements above the graph, or else after the last node."""
-    project, graph = space.project, space.sites.graph
-    cells = project.files[file]
-    if graph is not None and graph.cell.file == file:
-        index = cells.index(graph.cell)
-        if index and graph.top is graph.cell.tree.body[0]:
-            space.project = project.appended(cells[index - 1], text)
-        else:
-            space.project = project.inserted(graph, text)
-        return
-    making = [cell for cell in cells if cell.decorated or cell.calls.keys() & {"as_node", "sweep", "NodeSpec"}]
-    space.project = project.appended((making or cells)[-1], text)
 
 
 def enlist(space: Workspace, name: str) -> bool:
