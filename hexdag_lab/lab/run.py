@@ -23,7 +23,7 @@ from ..core.base.safe_text import safe
 from ..core.dag.changeset import Changeset, Handling
 from ..core.dag.code.secrets import masked
 from ..core.dag.code_change import nodes_of, reloaded
-from ..core.dag.code_text import own_params
+from ..core.dag.code_text import DIGEST, SOURCE, own_data, own_params
 from ..core.dag.dag import Dag
 from ..core.dag.diff import Diff
 from ..core.dag.node import NodeLike, NodeRef, NodeSpec, names_of
@@ -56,7 +56,9 @@ from ..runtime.publish.results_shown import Comparison, comparison, nodes_compar
 from ..runtime.publish.run_view import NodeView, RunView, diff_in
 from ..runtime.publish.tracing import TracedSpans
 from ..worker.calls import as_model
+from ..worker.results.pickling import made_of
 from ..worker.results.preview import Preview
+from ..worker.source import SourceText
 from . import runs
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
@@ -1161,10 +1163,15 @@ class Run:
             The result of the call.
         """
         values, spec = self.inputs(node), self.dag.nodes[node_name(node)]
-        fn = spec.fn or self._connection.shipping.node_code(spec).fn
+        fn, text = spec.fn or self._connection.shipping.node_code(spec).fn, _text_of(spec)
+        if isinstance(fn, SourceText):  # its inputs need the classes that its text sees
+            loaded = self._connection.shipping.node_code(spec)
+            (fn, classes), text = fn.defined(text[SOURCE], text[DIGEST], loaded.brought), {}
+            with made_of(classes):
+                values = self.inputs(node) | loaded.values(own_data(spec), classes)
         positional = [values.pop(p.name) for p in spec.code.params if p.kind == "positional" and p.name in values]
         many = [values.pop(p.name) for p in spec.code.params if p.kind == "many" and p.name in values]
-        return call(fn, *positional, **values, **_text_of(spec), **(many[0] if many else {}))
+        return call(fn, *positional, **values, **text, **(many[0] if many else {}))
 
     # -- plumbing, hidden from completion and the manual
 

@@ -16,6 +16,7 @@ from ..core.base.errors import DagError, HexdagError, SchemaError, UnboundParame
 from ..core.base.frozen import FrozenDict
 from ..core.dag.changeset import Changeset, Handling
 from ..core.dag.code.annotations import hints
+from ..core.dag.code.params import objects_in, params_of
 from ..core.dag.code.secrets import masked_code
 from ..core.dag.code.source_text import is_node
 from ..core.dag.code_change import reloaded
@@ -32,9 +33,10 @@ from ..core.dag.structure.entry import Entry, unknown_node
 from ..core.dag.wiring import Wire, wire
 from ..core.machine.state import RunState
 from ..runtime.artifacts.shipping import Shipping
+from ..worker.results.pickling import Classes
 from ..worker.ship import source_in
 from ..worker.source import ENTRY, SourceText, TextParam
-from .parameter_values import checked_values
+from .parameter_values import checked_values, value_classes
 
 
 def source_of(spec: NodeSpec, shipping: Shipping) -> str:
@@ -108,15 +110,30 @@ class TextEditor:
             raise SchemaError(f"the params of {name} must be a dict of values by parameter, not {params!r}")
         old = self._dag.nodes.get(name)
         if source is not None:
-            return checked_values(name, params, _function_in(source, [name, ENTRY] if old is None else _names_of(old)))
+            written = _function_in(source, [name, ENTRY] if old is None else _names_of(old))
+            return checked_values(name, params, written, names=lambda: self._classes(old, source))
         if old is None:
             return dict(params)
-        function = None
+        function, text = None, ""
         with suppress(HexdagError, SyntaxError):  # a lambda, or a function without source
-            body = ast.parse(dedent(source_of(old, self._shipping))).body
+            body = ast.parse(text := dedent(source_of(old, self._shipping))).body
             found = {part.name: part for part in body if isinstance(part, Function)}
             function = next((found[entry] for entry in _names_of(old) if entry in found), None)
-        return checked_values(name, params, function, lambda: self._hints(old))
+        return checked_values(name, params, function, lambda: self._hints(old), lambda: self._classes(old, text))
+
+    def _classes(self, spec: NodeSpec | None, text: str) -> dict[str, type | None]:
+        """The classes of values that a node's text can name. None stands for one that only exists as text."""
+        stored: Classes = {}
+        with suppress(SchemaError):  # this process lacks a package that the code needs
+            if spec is not None and spec.blob:
+                code = self._shipping.node_code(spec)
+                stored = {**(code.fn.stored_classes() if isinstance(code.fn, SourceText) else {}), **code.brought}
+        module, found = spec.source.module if spec and spec.source else self._home, dict[str, type | None]()
+        for (where, name), part in self._known.items():
+            home = self._known.get(part.origin or part.place) if where == module else None
+            if home and home.kind == "class" and (home.place in stored or value_classes(home.text)):
+                found[name] = stored.get(home.place)
+        return found | dict.fromkeys(value_classes(text))
 
     def _hints(self, spec: NodeSpec) -> Mapping[str, Any]:
         with suppress(SchemaError):  # this process lacks a package that the code needs
@@ -140,7 +157,7 @@ class TextEditor:
             check_changeable(dag.nodes[name])
         for name in sorted(gone & {*texts, *params}):
             raise DagError(f"{name} is both changed and removed; leave out one of the two")
-        specs = {name: self._node(name, text, params.get(name, {})) for name, text in texts.items()}
+        specs = {name: self._node(name, text, params.get(name, {}), texts) for name, text in texts.items()}
         specs |= {name: with_params(dag.nodes[name], params[name]) for name in params.keys() - texts.keys()}
         for name in after.keys() & set(dag):
             if after[name]:
@@ -166,7 +183,7 @@ class TextEditor:
         params = params if self._by_owner else self.values(name, params, source)
         if name in self._dag and not after and len(texts) == 1:
             check_changeable(self._dag.nodes[name])
-            return reloaded(self._dag, self._node(name, source, params), rerun)
+            return reloaded(self._dag, self._node(name, source, params, texts), rerun)
         return self._edited(texts, {name: params}, set(), {name: after}, rerun)
 
     def _by_node(self, code: Mapping[str, str]) -> dict[str, str]:
@@ -182,7 +199,7 @@ class TextEditor:
                 found |= {other: without(source, spare - {other}) for other in (name, *nodes)}
         return found
 
-    def _node(self, name: str, source: str, params: Mapping[str, Any]) -> NodeSpec:
+    def _node(self, name: str, source: str, params: Mapping[str, Any], texts: Mapping[str, str]) -> NodeSpec:
         old = self._dag.nodes.get(name)
         function = _function_in(source, [name, ENTRY] if old is None else _names_of(old))
         values = {**(own_params(old) if old is not None else {}), **params}
@@ -195,7 +212,10 @@ class TextEditor:
             nodes = {function.name, *(other for other in self._dag if other in names_in(source).bound)}
             check_bindings(name, source, {key: part for (where, key), part in known.items() if where == module}, nodes)
         check_imports(name, source, known, by_owner=self._by_owner)
-        used, prelude = resolved(name, source, module, known, loaded, self._dag)
+        classes = [value.place for value in objects_in(params_of(name, values)[0])]
+        others = {key: str(spec.params[SOURCE]) for key, spec in self._dag.nodes.items() if is_text(spec)} | dict(texts)
+        del others[name]
+        used, prelude = resolved(name, source, module, known, loaded, self._dag, classes=classes, others=others)
         code.prelude, code.module = prelude, module
         if old is None:
             spec = NodeSpec(name, code, params={**values, **_text_params(source, "")})

@@ -16,7 +16,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from ..core.base.errors import HexdagError, SchemaError
-from ..core.dag.code_text import TEXT_PARAMS
+from ..core.dag.code_text import DIGEST, SOURCE, TEXT_PARAMS
 from ..core.dag.dag import Dag
 from ..core.dag.wiring import MANY
 from ..core.machine import messages as ms
@@ -42,7 +42,7 @@ from .importlib_bootstrap import ImportClock, clock
 from .metrics import Metrics
 from .results import stored, values
 from .results.original import Handle, Original, original
-from .results.pickling import made_of
+from .results.pickling import Classes, made_of
 from .results.recent import Recent
 from .safepoint import Answers, Displaced, SafePoints, driven
 from .ship import Loaded, load, parameters_of
@@ -119,17 +119,19 @@ def execute(
     try:
         loaded = load(code, task.code.partition(".")[0])
         began = time.perf_counter()  # the imports of a new worker are not the node's work
-        with imports, made_of(loaded.brought):
-            arguments, restored = _arguments(task, loaded, upstream, world), _restored(task, world)
         points = SafePoints(task, world.worker, say, world.answers)
-        metrics = _earlier_metrics(task, world)
         sampled = task.sample and loaded.sample is not None
-        if sampled:
-            arguments = sample_of(loaded, task, arguments)
-        if loaded.has_safe_points:
-            points.reach(None)
         try:
             with printing(tell, cell.copy) as printed, cell.recording(printed):
+                with imports, Watch(task, say, own_process=world.threads is not None) as watch:
+                    loaded, params, classes = _prepared(loaded, task, world)
+                with imports, made_of(classes):
+                    arguments, restored = _arguments(task, params, upstream, world), _restored(task, world)
+                metrics = _earlier_metrics(task, world)
+                if sampled:
+                    arguments = sample_of(loaded, task, arguments)
+                if loaded.has_safe_points:
+                    points.reach(None)
 
                 def save(state: Any, bookmark: Bookmark | None) -> None:
                     printed.flush()
@@ -143,7 +145,7 @@ def execute(
                     task, world.worker, arguments, restored, printed.before(say), partial(world.dag, task), save,
                     asked=asked, returns=loaded.out_model, metrics=metrics,
                 )  # fmt: skip
-                with imports, Watch(task, say, own_process=world.threads is not None) as watch:
+                with imports, watch:
                     value = _called(loaded, task, arguments, ctx, world, watch)
                 took = seconds()
                 files = watch.files()
@@ -160,7 +162,7 @@ def execute(
                 )
             )
             return NOTHING
-        del value, arguments, ctx  # a node may return one of its inputs, and `apart` counts references to it
+        del value, params, arguments, ctx  # a node may return one of its inputs, and `apart` counts references to it
         outcome = _finished(task, made.apart(), took, showing.preview, say, world, sampled, files, showing.output())
         showing.follow(task.node, say)
         return outcome
@@ -175,8 +177,27 @@ def execute(
 # -- inputs
 
 
-def _arguments(task: Task, loaded: Loaded, upstream: Mapping[str, AttemptOutcome], world: Services) -> dict[str, Any]:
-    arguments = loaded.values(task.params)  # copies, so that a node cannot change the parameters in the graph
+def _prepared(loaded: Loaded, task: Task, world: Services) -> tuple[Loaded, dict[str, Any], Classes]:
+    """The code to call, a copy of its parameters, and the classes that its inputs get.
+
+    A text is run first, because only then its classes exist."""
+    text = loaded.fn
+    if not isinstance(text, SourceText):
+        return loaded, loaded.values(task.params), loaded.brought
+    if task.failure is None:
+        source, digest = task.params[SOURCE], task.params[DIGEST]
+        fn, classes = _in_time(task, lambda _: text.defined(source, digest, loaded.brought), world)
+        loaded = loaded._replace(fn=fn, parameters=parameters_of(fn))
+    else:  # the text itself may be what has failed
+        classes = {**text.stored_classes(), **loaded.brought}
+    params = {name: value for name, value in task.params.items() if name not in TEXT_PARAMS}
+    return loaded, loaded.values(params, classes), classes
+
+
+def _arguments(
+    task: Task, params: Mapping[str, Any], upstream: Mapping[str, AttemptOutcome], world: Services
+) -> dict[str, Any]:
+    arguments = dict(params)
     many: dict[str, Any] = {}
     for wanted in task.inputs:
         if wanted.param is None:
@@ -239,13 +260,8 @@ def _earlier_metrics(task: Task, world: Services) -> Metrics:
 def _called(
     loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunContext, world: Services, watch: Watch
 ) -> Any:
-    written = loaded.fn if isinstance(loaded.fn, SourceText) else None
-    text = {name: arguments.pop(name) for name in TEXT_PARAMS} if written else {}
     if task.failure is not None:
         return _rescued(loaded, task, arguments, ctx, world)
-    if written is not None:
-        fn = _in_time(task, lambda _: written.function(**text), world)
-        loaded = loaded._replace(fn=fn, parameters=parameters_of(fn))
     watch.expect(loaded.fn, arguments)
     arguments = validated_input(loaded, task, arguments)
     positional, named = with_positional(loaded.fn, task.positional, arguments)

@@ -8,6 +8,7 @@ that do not have the user's folders load them from there: see `sent_modules`.
 
 from __future__ import annotations
 
+import dataclasses
 import inspect
 import io
 import sys
@@ -32,7 +33,7 @@ from ..core.dag.code.function_code import code_of
 from ..core.dag.code.params import as_given, objects_in
 from ..core.dag.node import Node, NodeSpec
 from . import module_files, sent_modules
-from .results.pickling import Classes, Pickler, Unpickler, dumps, register_all
+from .results.pickling import Classes, Pickler, Unpickler, class_id, dumps, register_all
 from .safepoint import has_safe_points
 
 _HEADER = b"hexdag-code-1\n"
@@ -60,16 +61,24 @@ class Loaded(NamedTuple):
     sample: Callable[..., Any] | None = None
 
     def with_classes(self, classes: Mapping[tuple[str, str], type]) -> Loaded:
-        """The same with more classes."""
-        return self._replace(classes={**self.classes, **classes})
+        """The same with more classes of parameters. Where the code has brought a copy of one, that is taken."""
 
-    def values(self, params: Mapping[str, Any]) -> dict[str, Any]:
-        """A fresh copy of a node's parameters. Raises `SchemaError` for an object whose class is missing."""
+        def own(cls: type) -> type:
+            known = self.brought.get((cls.__module__, cls.__qualname__))
+            return known if known is not None and class_id(known).endswith(_version_of(cls)) else cls
+
+        return self._replace(classes={**self.classes, **{key: own(cls) for key, cls in classes.items()}})
+
+    def values(self, params: Mapping[str, Any], of_text: Classes = MappingProxyType({})) -> dict[str, Any]:
+        """A fresh copy of a node's parameters. Raises `SchemaError` for an object whose class is missing.
+
+        `of_text`: the classes that the node's text sees, which come first."""
 
         def class_of(value: Typed) -> type:
-            if (value.of, value.code) not in self.classes:
+            cls = of_text.get(value.place) or self.classes.get((value.of, value.code))
+            if cls is None:
                 raise SchemaError(f"the code of this node lacks the class of {value!r}; replace the node in the graph")
-            return self.classes[value.of, value.code]
+            return cls
 
         found: dict[str, Any] = as_given(params, class_of)
         return found
@@ -281,6 +290,8 @@ class _Pickler(Pickler):
     def reducer_override(self, obj: Any) -> Any:
         if isinstance(obj, Node):  # by value, because the worker may not be able to import its module
             return _rebuild, (obj.__hexdag_fn__, obj._options, obj.name)
+        if obj is dataclasses.MISSING:  # a copy would count as the default of a field
+            return getattr, (dataclasses, "MISSING")
         if isinstance(obj, _CACHED) and _is_local(obj):  # `lru_cache` always pickles by name
             return _cached, (obj.__wrapped__, dict(obj.cache_parameters()))
         if is_dispatcher(obj) and _is_local(obj):  # its cache has weak references
@@ -306,8 +317,14 @@ class _Pickler(Pickler):
         return ""
 
     def id_of(self, cls: type, id_: str) -> str:
-        """Includes the digest of the class. Otherwise a changed class would also replace the old one in older code."""
-        return f"{id_}-{code_of(cls).digest.hex()[:16]}"
+        """Includes the digest of the class. Otherwise a changed class would also replace the old one in older code.
+
+        A class of stored code keeps its id, so that it stays one class when that code is packed again."""
+        return id_ if "-" in id_ else id_ + _version_of(cls)
+
+
+def _version_of(cls: type) -> str:
+    return f"-{code_of(cls).digest.hex()[:16]}"
 
 
 def _own_parts(module: ModuleType) -> dict[str, ModuleType]:

@@ -45,6 +45,12 @@ class Typed:
         return f"{self.name}({', '.join(held)})"
 
     @property
+    def place(self) -> tuple[str, str]:
+        """The module and the qualified name of its class."""
+        module, _, name = self.of.partition(":")
+        return module, name
+
+    @property
     def name(self) -> str:
         """The name of its class, without module and enclosing function."""
         return self.of.rpartition(":")[2].rpartition("<locals>.")[2] or self.kind

@@ -62,7 +62,7 @@ class Shipping:
         if not self.previews and spec.preview is None and spec.fn is not None:
             spec = spec.but(preview=False)
         if spec.fn is None:
-            return self._with_classes(spec) if spec.blob else spec.shipped(self._put(pack(spec)))
+            return self.with_classes(spec) if spec.blob else spec.shipped(self._put(pack(spec)))
         key = _content(spec)
         known = self._known.get(key) if key else None
         if known is not None and time.monotonic() - known[2] < FRESH:
@@ -104,7 +104,7 @@ class Shipping:
             return False
         return True
 
-    def _with_classes(self, spec: NodeSpec) -> NodeSpec:
+    def with_classes(self, spec: NodeSpec) -> NodeSpec:
         """A spec whose code was already stored, with the classes of parameters that were added since."""
         classes = classes_of(spec)
         if not classes or classes.keys() <= (loaded := self.node_code(spec)).classes.keys():

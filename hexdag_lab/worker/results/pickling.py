@@ -22,7 +22,8 @@ from contextvars import ContextVar
 from enum import Enum
 from functools import cached_property, singledispatchmethod
 from types import CodeType, FunctionType
-from typing import Any, ClassVar
+from typing import Any, ClassVar, NamedTuple
+from uuid import uuid4
 
 import cloudpickle
 from cloudpickle import cloudpickle as inner
@@ -34,8 +35,16 @@ Classes = Mapping[tuple[str, str], type]
 
 _BY_VALUE = b"_make_skeleton_"  #: appears in each pickle that includes a class
 _MEMBERS = "members"  #: the key of the attributes of an enum's members
+_COPY = "copy:"  #: begins the id of a class that was made from the text of one of the owner's
 _reading = threading.RLock()  #: so that no other thread uses a class before it is complete
-_classes: ContextVar[Classes | None] = ContextVar("hexdag_lab_classes", default=None)
+
+
+class _NodeClasses(NamedTuple):
+    of_code: Classes
+    of_inputs: dict[tuple[str, str], type]  # those that the values so far have included
+
+
+_classes: ContextVar[_NodeClasses | None] = ContextVar("hexdag_lab_classes", default=None)
 
 
 def dumps(value: Any) -> bytes:
@@ -47,31 +56,46 @@ def dumps(value: Any) -> bytes:
 
 def loads(data: bytes, buffers: Iterable[Any] = ()) -> Any:
     """The value of a pickle, with existing classes where possible. `buffers`: those that were left out."""
-    if _BY_VALUE not in data:
+    of_code, earlier = _classes.get() or _NodeClasses({}, {})
+    modules = {module for module, _ in of_code} - {"__main__"}  # a pickle may only name the classes of these
+    if _BY_VALUE not in data and not any(module.encode() in data for module in modules):
         return pickle.loads(data, buffers=buffers)
     separate = list(buffers)
     with _reading:
         try:
-            return Unpickler(io.BytesIO(data), separate, _named).load()
+            unpickler = Unpickler(io.BytesIO(data), separate, _named, earlier=earlier)
+            value = unpickler.load()
         except Exception:  # the existing class does not fit any more, such as an enum without that member
             return Unpickler(io.BytesIO(data), separate).load()
+    earlier |= unpickler.made
+    return value
 
 
 @contextmanager
 def made_of(classes: Classes) -> Iterator[None]:
     """While this is active, `loads` uses the classes of a node's code."""
-    token = _classes.set(classes)
+    token = _classes.set(_NodeClasses(classes, {}))
     try:
         yield
     finally:
         _classes.reset(token)
 
 
+def class_id(cls: type) -> str:
+    """The id by which cloudpickle knows a class in this process; empty if it has none."""
+    return str(inner._DYNAMIC_CLASS_TRACKER_BY_CLASS.get(cls, ""))
+
+
+def mark_as_copy(cls: type) -> None:
+    """Let a class count as the one of its name in a node's other inputs, even if the node's code has neither."""
+    inner._DYNAMIC_CLASS_TRACKER_BY_CLASS[cls] = _COPY + uuid4().hex
+
+
 def _named(module: str, name: str) -> Any:
     """The existing class with a name: from the node's code, else from the module; None if there is none."""
     classes = _classes.get()
     if classes is not None:
-        return classes.get((module, name))
+        return classes.of_code.get((module, name))
     found: Any = sys.modules.get(module)
     for part in name.split("."):
         found = getattr(found, part, None)
@@ -82,11 +106,19 @@ class Unpickler(pickle.Unpickler):
     """Reads pickles that include classes. `named` returns an existing class to use instead of an included one, or None.
 
     `made`: the included classes that were created, by module and qualified name. A class is created once for each
-    `scope`."""
+    `scope`. `earlier`: those that a node's other inputs have included; see `mark_as_copy`."""
 
-    def __init__(self, file: io.BytesIO, buffers: Iterable[Any] = (), named: Any = None, *, scope: str = "") -> None:
+    def __init__(
+        self,
+        file: io.BytesIO,
+        buffers: Iterable[Any] = (),
+        named: Any = None,
+        *,
+        scope: str = "",
+        earlier: Classes | None = None,
+    ) -> None:
         super().__init__(file, buffers=buffers)
-        self._scope = scope
+        self._scope, self._earlier = scope, earlier or {}
         self._named = named or (lambda *_: None)
         self._found: set[type] = set()
         self.made: dict[tuple[str, str], type] = {}
@@ -95,11 +127,19 @@ class Unpickler(pickle.Unpickler):
         own = {
             "_make_skeleton_class": self._class, "_make_skeleton_enum": self._enum, "_class_setstate": self._fill,
         }.get(name)  # fmt: skip
-        return own if own is not None and module == inner.__name__ else super().find_class(module, name)
+        if own is not None and module == inner.__name__:
+            return own
+        if (module, name) == (sent_modules.__name__, sent_modules.member_of.__name__):
+            return lambda data, *place: self._of_node(*place) or sent_modules.member_of(data, *place)
+        return self._of_node(module, name) or super().find_class(module, name)
+
+    def _of_node(self, module: str, name: str) -> Any:
+        """The class of a node's code in place of one that the pickle only names; else None."""
+        return None if _classes.get() is None else self._named(module, name)
 
     def _class(self, kind: Any, name: str, bases: Any, more: dict[str, Any], id_: str, *rest: Any) -> Any:
         place = str(more.get("__module__")), str(more.get("__qualname__", name))
-        if taken := self._taken(place, False):
+        if taken := self._taken(place, id_, enum=False):
             return taken
         made = inner._make_skeleton_class(kind, name, bases, more, id_ + self._scope, *rest)
         inner._DYNAMIC_CLASS_TRACKER_BY_CLASS[made] = id_  # equal results of two runs must have equal pickles
@@ -107,11 +147,13 @@ class Unpickler(pickle.Unpickler):
 
     def _enum(self, bases: Any, name: str, qualname: str, members: Any, module: str, *rest: Any) -> Any:
         place = module, qualname
-        made = self._taken(place, True)
+        made = self._taken(place, rest[0], enum=True)
         return made or self._made(place, inner._make_skeleton_enum(bases, name, qualname, members, module, *rest))
 
-    def _taken(self, place: tuple[str, str], enum: bool) -> type | None:
-        found = self._named(*place)
+    def _taken(self, place: tuple[str, str], id_: str, *, enum: bool) -> type | None:
+        found, earlier = self._named(*place), self._earlier.get(place)
+        if found is None and earlier is not None and _COPY in id_ + class_id(earlier):
+            found = earlier
         if not isinstance(found, type) or issubclass(found, Enum) is not enum:
             return None
         self._found.add(found)

@@ -9,14 +9,15 @@ from collections.abc import Container, Iterable, Iterator, Mapping
 from difflib import get_close_matches
 
 from ...base.errors import SchemaError
+from ...base.frozen import FrozenDict
 from ..changeset import Changeset
 from ..code.module_text import find_module
 from ..code.packages import spec_of_module
-from ..code_text import full_source, is_text
+from ..code_text import SOURCE, full_source, is_text
 from ..dag import Dag
 from .definitions import Definition, GlobalName, needed
 from .pieces import Function, identity_of
-from .proposed import bindings, names_in, packages_in, required_imports
+from .proposed import bindings, names_in, only_in_annotations, packages_in, required_imports
 
 
 def resolved(
@@ -26,6 +27,9 @@ def resolved(
     known: Mapping[GlobalName, Definition],
     loaded: Container[str],
     nodes: Container[str],
+    *,
+    classes: Iterable[GlobalName] = (),
+    others: Mapping[str, str] = FrozenDict(),
 ) -> tuple[tuple[Definition, ...], tuple[Definition, ...]]:
     """Return the definitions that a text needs, and those of them that have to be run before it.
 
@@ -36,18 +40,27 @@ def resolved(
         known: The owner's definitions.
         loaded: The names that come with the code that it replaces.
         nodes: The nodes of the graph.
+        classes: Those of the values of its parameters.
+        others: The proposed texts of the other nodes.
 
     Raises:
         SchemaError: If it uses a name that is not defined, or that cannot be given to it.
     """
     names, tree = names_in(source), ast.parse(source)
     called = {part.func.id for part in ast.walk(tree) if isinstance(part, ast.Call) and isinstance(part.func, ast.Name)}
-    for name in sorted(names.required):
+    required = names.required - _for_type_checkers(source, module, known, loaded)
+    for name in sorted(required):
         if name not in loaded and name in nodes and name not in called:
             raise SchemaError(f"{node}: {name} is a node; add a parameter named {name} to get its result")
         if name not in loaded and (module, name) not in known:
+            for other in (other for other, text in others.items() if name in bindings(text)):
+                raise SchemaError(
+                    f"{node}: the name {name} is not defined; the text of {other} has it, but each text has its own "
+                    "names, so repeat that definition in this text"
+                )
             raise _undefined(node, name, module, known)
     places = [(module, name) for name in sorted(names.used | names.mentioned)]
+    places += [place for place in classes if not any(part.lacks for part in needed([place], known))]
     places += [
         place for place in known if place[0] == module and "." in place[1] and place[1].split(".")[0] in names.used
     ]
@@ -64,9 +77,21 @@ def resolved(
                 "can use the owner's functions, imports and plain constants, and gets data through its parameters"
             )
     lacks = "its text, which an earlier release did not store"
-    untold = [name for name in sorted(names.required) if (module, name) not in known]
+    untold = [name for name in sorted(required) if (module, name) not in known]
     stubs = [Definition(module, name, "data", f"{name} = ...  # as before", lacks=lacks) for name in untold]
     return (*stubs, *needed(places, known)), tuple(prelude)
+
+
+def _for_type_checkers(
+    source: str, module: str, known: Mapping[GlobalName, Definition], loaded: Container[str]
+) -> set[str]:
+    """The undefined names that a text only has in annotations, as the owner's code does: `if TYPE_CHECKING:`.
+
+    Annotations of a text are never evaluated. Other such names would fail once the text is in her file."""
+    missing = {name for name in only_in_annotations(source) if name not in loaded and (module, name) not in known}
+    code = (part for part in known.values() if part.module == module and part.kind in ("function", "class"))
+    hers = (only_in_annotations(part.text) for part in code if any(name in part.text for name in missing))
+    return missing & set().union(*hers)
 
 
 def _undefined(
@@ -150,6 +175,26 @@ def check_bindings(node: str, source: str, hers: Mapping[str, Definition], funct
                 f"{node}: the text gives {name} a new meaning, but the owner already defines it; use {name} as it is, "
                 "or choose another name"
             )
+
+
+def check_classes(dag: Dag, changed: Iterable[str]) -> None:
+    """Raise `SchemaError` if the texts of two nodes, one above the other, define different classes of one name.
+
+    An input gets the class of its name in the code that reads it."""
+
+    def classes(node: str) -> dict[str, bytes]:
+        spec = dag.nodes[node]
+        body = ast.parse(str(spec.params[SOURCE])).body if is_text(spec) else []
+        return {part.name: identity_of(part, part.name) for part in body if isinstance(part, ast.ClassDef)}
+
+    for node in sorted(changed):
+        own = classes(node)
+        for other in sorted(dag.above(node) | dag.below(node)) if own else ():
+            for name in (name for name, theirs in classes(other).items() if own.get(name, theirs) != theirs):
+                raise SchemaError(
+                    f"{node}: the text of {other} has another class {name}; give both texts the same definition, or "
+                    "choose another name"
+                )
 
 
 def _modified(source: str, hers: Mapping[str, Definition]) -> Iterator[str]:

@@ -81,6 +81,16 @@ def names_in(source: str) -> TextNames:
     return TextNames(*map(frozenset, (used, required, mentioned, assigned, bound, loaded)))
 
 
+def only_in_annotations(source: str) -> set[str]:
+    """Return the names that a valid text has in annotations, and nowhere else."""
+    parts = list(ast.walk(ast.parse(source)))
+    annotations = filter(None, (getattr(part, key, None) for part in parts for key in ("annotation", "returns")))
+    inside = {part for annotation in annotations for part in ast.walk(annotation) if isinstance(part, ast.Name)}
+    return {part.id for part in inside} - {
+        part.id for part in parts if isinstance(part, ast.Name) and part not in inside
+    }
+
+
 def bindings(source: str) -> dict[str, str]:
     """Return the names that a text binds at its top level, each with its statement in a normal form."""
     try:
