@@ -25,7 +25,7 @@ from ..core.dag.dag import Dag
 from ..core.dag.node import CALLBACKS, MODELS, NodeSpec, part_of
 from ..core.dag.source.capture import definitions_of
 from ..core.dag.source.definitions import Definition, GlobalName, NodeSource, needed
-from ..core.dag.source.names import check_bindings, check_imports, resolved
+from ..core.dag.source.names import check_bindings, check_classes, check_imports, resolved
 from ..core.dag.source.pieces import Function
 from ..core.dag.source.proposed import checked_tree, names_in, without
 from ..core.dag.source.text_diff import FunctionText
@@ -100,7 +100,7 @@ class TextEditor:
         and other `DagError`s for the graph."""
         texts = self._by_node(code)
         values = {name: self.values(name, given, texts.get(name)) for name, given in params.items()}
-        return self._edited(texts, values, set(remove), after, rerun)
+        return self._checked(self._edited(texts, values, set(remove), after, rerun), texts)
 
     def values(self, name: str, params: Mapping[str, Any], source: str | None = None) -> dict[str, Any]:
         """Return values for a node's parameters, converted to the annotations of its code, or of a new `source`.
@@ -183,8 +183,13 @@ class TextEditor:
         params = params if self._by_owner else self.values(name, params, source)
         if name in self._dag and not after and len(texts) == 1:
             check_changeable(self._dag.nodes[name])
-            return reloaded(self._dag, self._node(name, source, params, texts), rerun)
-        return self._edited(texts, {name: params}, set(), {name: after}, rerun)
+            return self._checked(reloaded(self._dag, self._node(name, source, params, texts), rerun), texts)
+        return self._checked(self._edited(texts, {name: params}, set(), {name: after}, rerun), texts)
+
+    def _checked(self, change: Changeset, texts: Iterable[str]) -> Changeset:
+        if not self._by_owner:
+            check_classes(change.target or self._dag.apply(change), texts)
+        return change
 
     def _by_node(self, code: Mapping[str, str]) -> dict[str, str]:
         """The text for each node. A text that also defines the function of another node changes that node, too."""
@@ -213,8 +218,8 @@ class TextEditor:
             check_bindings(name, source, {key: part for (where, key), part in known.items() if where == module}, nodes)
         check_imports(name, source, known, by_owner=self._by_owner)
         classes = [value.place for value in objects_in(params_of(name, values)[0])]
-        others = {key: str(spec.params[SOURCE]) for key, spec in self._dag.nodes.items() if is_text(spec)} | dict(texts)
-        del others[name]
+        others = {key: str(spec.params.get(SOURCE)) for key, spec in self._dag.nodes.items() if is_text(spec)}
+        others = {key: text for key, text in (others | dict(texts)).items() if key != name}
         used, prelude = resolved(name, source, module, known, loaded, self._dag, classes=classes, others=others)
         code.prelude, code.module = prelude, module
         if old is None:

@@ -202,7 +202,7 @@ def _new_classes(values: Iterable[Any]) -> list[type]:
 
 
 class _TextModule(ModuleType):
-    """The module of all texts. Dataclasses and pydantic look up annotations in it, and find the running text's names."""
+    """The module of all texts. Dataclasses and pydantic look up annotations here, in the running text."""
 
     @property
     def __dict__(self) -> dict[str, Any]:  # type: ignore[override]

@@ -17,7 +17,6 @@ from ...core.dag.code_text import own_params
 from ...core.dag.dag import Dag
 from ...core.dag.node import part_of
 from ...core.dag.source.definitions import Definition, GlobalName, sources_in
-from ...core.dag.source.names import check_classes
 from ...core.dag.source.pieces import Function
 from ...core.dag.source.proposed import checked_tree
 from ...core.machine.state import RunState
@@ -58,7 +57,6 @@ def change_for(
     unused = set(before) - set(state.dag) - {*code} - dag.above(study.terms.objective, *(code.keys() & set(dag)))
     for name in sorted(unused.intersection(dag), key=dag.level, reverse=True):  # nodes that earlier experiments added
         dag = dag.remove_node(name)
-    check_classes(dag, code)
     net = Changeset.between(state.dag, dag)
     return Changeset(net.base, net.nodes, net.edges)
 

@@ -55,6 +55,7 @@ class Watch(Accesses):
 
     def expect(self, fn: Any, arguments: Mapping[str, Any]) -> None:
         """Note the files that a call mentions, before it is made."""
+        self._began = time.time_ns()  # the attempt may have paused since it has loaded its code
         try:
             self._mentions = found = mentions_of(fn, arguments)
             if found.texts or found.paths or self._task.files:

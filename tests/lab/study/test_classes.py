@@ -175,13 +175,13 @@ class TestStudy:
         run.pull(tmp_path / "pipeline_of_classes.py")
         assert (tmp_path / "pipeline_of_classes.py").read_text().count("class Box") == 1
 
-    def test_parameters_can_be_objects(self, study, run, pipeline):
+    def test_parameters_can_be_objects(self, study, run, pipeline, tmp_path):
         kind, config = pipeline.Kind.B, pipeline.Config(4, pipeline.Kind.B)
         values = {"kind": kind, "config": config, "pair": pipeline.Pair(2), "options": pipeline.Options(n=3)}
         assert score_of(study, params={"model": values}) == 1123
         study.propose().vote("dana", "approve")
-        run.rerun("model").wait(30)
-        assert run.result("model") == 1123
+        assert run.wait(30)["score"] == 1123
+        assert "Config(depth=4, kind=Kind.B)" in run.pull(tmp_path / "pipeline_of_classes.py")
 
     def test_json_becomes_the_class_of_its_parameter(self, study):
         values = {"kind": "b", "config": {"depth": 4, "kind": "b"}, "pair": [2], "options": {"n": 3}}

@@ -182,10 +182,10 @@ def check_classes(dag: Dag, changed: Iterable[str]) -> None:
 
     An input gets the class of its name in the code that reads it."""
 
-    def classes(node: str) -> dict[str, bytes]:
+    def classes(node: str) -> dict[str, str]:
         spec = dag.nodes[node]
-        body = ast.parse(str(spec.params[SOURCE])).body if is_text(spec) else []
-        return {part.name: identity_of(part, part.name) for part in body if isinstance(part, ast.ClassDef)}
+        found = bindings(str(spec.params.get(SOURCE, ""))) if is_text(spec) else {}
+        return {name: text for name, text in found.items() if isinstance(ast.parse(text).body[0], ast.ClassDef)}
 
     for node in sorted(changed):
         own = classes(node)
