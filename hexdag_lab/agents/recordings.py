@@ -19,6 +19,11 @@ from ..core.base.errors import HexdagError, SchemaError
 from ..text_files import read_text
 
 _SECONDS = re.compile(r"-?\d+(?:\.\d+)? s\b")
+_OBJECTIONS = re.compile(r"(?<=Your answer cannot be used:)(\n- .*)+")
+_REWORDED = re.compile(
+    "goes on with the run|resumes the run|lets the run go on|resumed the run|goes on|resumes|continues|"
+    "saved what it has, at its|saved its state at|is not called any more|is no longer called"
+)
 SHOWN = 160  #: characters of a question in an error
 
 
@@ -46,10 +51,12 @@ class Tape:
         again. This is counted separately for each `take`, such as a run.
 
         Raises `NotRecorded`, and `SchemaError` if the tape is damaged or missing."""
-        asked = same(question)
         rows = self._rows()
-        found = [answer for recorded, answer in rows if same(recorded) == asked]
-        if not found:
+        for key in (same, _in_any_release):
+            asked = key(question)
+            if found := [answer for recorded, answer in rows if key(recorded) == asked]:
+                break
+        else:
             raise NotRecorded(self._nearest(question, [recorded for recorded, _ in rows]))
         with self._lock:
             turn = self._played.get((take, asked), 0)
@@ -94,6 +101,11 @@ class Tape:
 def same(question: str) -> str:
     """A question without measured seconds, which differ in each run."""
     return _SECONDS.sub("# s", question)
+
+
+def _in_any_release(question: str) -> str:
+    """A question without the lab's own wording of objections and events, which a release may change."""
+    return _REWORDED.sub("#", _OBJECTIONS.sub("", same(question)))
 
 
 def _difference(one: str, other: str) -> tuple[str, str]:

@@ -50,6 +50,24 @@ def test_measured_seconds_make_no_other_question(tape: Path) -> None:
         Tape(tape).play("ends 0.3 s later, 4 nodes")
 
 
+@pytest.mark.parametrize(
+    ("released", "now"),
+    [
+        ("dana lets the run go on", "dana resumed the run"),
+        ("fit goes on with the answer", "fit continues with the answer"),
+        (
+            "Your answer cannot be used:\n- there already is a node",
+            "Your answer cannot be used:\n- there is already one",
+        ),
+    ],
+)
+def test_a_recording_still_plays_after_the_lab_has_reworded_an_event_or_an_objection(tape, released, now) -> None:
+    Tape(tape).record(f"Goal: a\n{released}", b"yes")
+    assert Tape(tape).play(f"Goal: a\n{now}") == b"yes"
+    with pytest.raises(NotRecorded):
+        Tape(tape).play(f"Goal: b\n{now}")
+
+
 def test_a_question_without_a_recording_shows_the_nearest_one_and_where_they_part(tape: Path) -> None:
     made = Tape(tape)
     made.record("approve the plan for node fit_7?", b"1")
