@@ -22,7 +22,8 @@ class Host:
         _ip("-n", name, "addr", "add", address, "dev", "eth0")
         for link in ("eth0", "lo"):
             _ip("-n", name, "link", "set", link, "up")
-        _ip("link", "set", self._port, "up")
+        # A port outside the bridge must not take packets for this process: so no ARP, and not the bridge's MAC.
+        _ip("link", "set", self._port, "arp", "off", "up")
         self.cut(False)
 
     @property
@@ -48,7 +49,7 @@ def network(count: int) -> Iterator[tuple[str, list[Host]]]:
     bridge, net = f"hx{number}br", f"10.231.{number}"
     with ExitStack() as undo:
         try:
-            _ip("link", "add", bridge, "type", "bridge")
+            _ip("link", "add", bridge, "address", f"02:00:00:00:00:{number:02x}", "type", "bridge")
         except subprocess.CalledProcessError as error:
             pytest.skip(f"no bridge can be made here: {error.stderr.decode().strip()}")
         undo.callback(_ip, "link", "del", bridge)
