@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 
 @dataclass
-class _Loaded:
+class _LoadedModule:
     """A module as it was loaded.
 
     Attributes:
@@ -58,12 +58,12 @@ class LoadedModules:
 
     def __init__(self, shell: InteractiveShell) -> None:
         self._names, self._extensions = shell.user_ns, shell.extension_manager
-        self._loaded: dict[str, _Loaded] = {}
+        self._loaded: dict[str, _LoadedModule] = {}
         homes = {_home(value) for value in list(self._names.values()) if _is_code(value)}
         for name, module, spec in _own_modules():
             with suppress(OSError):
                 if name in homes and _was_edited(module, Path(str(spec.origin))):
-                    self._loaded[name] = _Loaded(spec, b"")
+                    self._loaded[name] = _LoadedModule(spec, b"")
 
     def look(self) -> None:
         """Compare the modules with their files. Call it before and after each cell."""
@@ -79,7 +79,7 @@ class LoadedModules:
         status = file.stat()
         stamp = status.st_mtime_ns, status.st_size
         if known is None or known.spec is not spec:
-            self._loaded[name] = _Loaded(spec, file.read_bytes(), stamp, members=known.members if known else {})
+            self._loaded[name] = _LoadedModule(spec, file.read_bytes(), stamp, members=known.members if known else {})
         elif known.stamp != stamp:
             known.stamp, known.edited = stamp, _code_in(file.read_bytes()) != _code_in(known.text)
             _keep_source(module, str(file), known.text)

@@ -19,7 +19,7 @@ def paths_in(data: bytes | memoryview) -> list[str]:
     """Return the strings and paths of a pickle, without the source files of its functions."""
     if len(data) > LARGEST:
         return []
-    reader = _Reader(data)
+    reader = _TextFinder(data)
     with suppress(Exception):  # any bytes can be sent; what was found until then counts
         reader.found.append(reader.load())
     for value in islice(reader.found, MOST_VALUES):  # the list grows meanwhile
@@ -29,7 +29,7 @@ def paths_in(data: bytes | memoryview) -> list[str]:
     return [text for text in texts if not text.endswith(".py")]
 
 
-class _Reader(pickle.Unpickler):
+class _TextFinder(pickle.Unpickler):
     """Reads a pickle with a placeholder for each class and function. `found` has what these were given."""
 
     def __init__(self, data: bytes | memoryview) -> None:
