@@ -7,6 +7,7 @@ of other processes are not listed; they are visible through their stores.
 from __future__ import annotations
 
 import atexit
+import os
 import threading
 import warnings
 from collections.abc import Callable, Mapping
@@ -18,6 +19,7 @@ from ...core.base.urls import without_secrets
 
 LOCK = threading.RLock()  #: held while a lab is looked up, opened and added, so that it is not opened twice
 _LIVE: dict[str, AbstractContextManager[object]] = {}
+_PARENTS: list[object] = []  # kept, because their finalizers would remove the parent's files
 _REGISTERED: list[bool] = []
 ENDING = threading.Event()  #: set when the end of the process closes the labs
 
@@ -34,6 +36,7 @@ def opened(lab: AbstractContextManager[object], store: str) -> None:
         _REGISTERED.append(True)
         register = getattr(threading, "_register_atexit", atexit.register)
         register(_close_all)  # while a lab's threads can still do so: plain `atexit` comes too late
+        os.register_at_fork(after_in_child=_leave_to_parent)
 
 
 def closed(lab: object) -> None:
@@ -59,6 +62,12 @@ def warn_of_ignored(given: Mapping[str, Any], opened: Mapping[str, Any], functio
 
 def _shown(name: str, value: object) -> str:
     return without_secrets(f"{name}={value!r}", str(value))
+
+
+def _leave_to_parent() -> None:
+    """A fork, as by `multiprocessing`, lacks the threads of the open labs, so it can neither use nor close them."""
+    _PARENTS.extend(_LIVE.values())
+    _LIVE.clear()
 
 
 def _close_all() -> None:
