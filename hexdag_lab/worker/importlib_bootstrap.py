@@ -11,12 +11,13 @@ import sys
 import time
 from collections.abc import Callable
 from contextvars import ContextVar
-from functools import cache
+from functools import cache, partial
 from typing import Any
 
 from .ship import is_own
 
 YOUNG = 100_000  #: objects between two garbage collections during an import, which makes many and little garbage
+STACK_SLOTS = 2**16  #: Python rounds the memory of such a frame up to 1 MiB, which leaves half of it for deeper calls
 
 
 class ImportClock:
@@ -64,6 +65,17 @@ def _is_users(name: str) -> bool:
     return module is not None and is_own(name, module)
 
 
+def _on_large_stack(call: Callable[[], Any]) -> Any:
+    """Call a function with room for all frames below it.
+
+    Python keeps frames in chunks of 16 KiB, and frees a chunk as soon as it is empty. A loop at the edge of one asks
+    the system for memory in each call, which can add half a second to the import of scikit-learn."""
+    return call()
+
+
+_on_large_stack.__code__ = _on_large_stack.__code__.replace(co_stacksize=STACK_SLOTS)
+
+
 @cache
 def install() -> None:
     """Let the clocks of this process run, and make its imports quicker. Only for processes that belong to the lab."""
@@ -72,12 +84,14 @@ def install() -> None:
 
     def find_and_load(name: str, *arguments: Any) -> Any:
         running, young = clock.get(), gc.get_threshold()[0]
-        if raises := 0 < young < YOUNG:
-            gc.set_threshold(YOUNG)
+        call = partial(load, name, *arguments) if running is None else partial(running._time, name, load, arguments)
+        if not 0 < young < YOUNG:  # as within another import
+            return call()
+        gc.set_threshold(YOUNG)
         try:
-            return load(name, *arguments) if running is None else running._time(name, load, arguments)
+            return _on_large_stack(call)
         finally:
-            if raises and gc.get_threshold()[0] == YOUNG:  # unless the module has set its own
+            if gc.get_threshold()[0] == YOUNG:  # unless the module has set its own
                 gc.set_threshold(young)
 
     if load is not None:
