@@ -18,6 +18,7 @@ from collections.abc import Callable, Iterable, Mapping
 from contextvars import ContextVar
 from functools import lru_cache, singledispatch
 from hashlib import sha256
+from operator import is_
 from pickle import PicklingError
 from textwrap import dedent
 from types import CodeType, FunctionType, MappingProxyType, ModuleType
@@ -154,7 +155,7 @@ def classes_of(spec: NodeSpec) -> dict[tuple[str, str], type]:
 def pack_value(value: Any, what: str, *, given: Any = None) -> bytes:
     """Functions and everything they need, as bytes. Errors call it `what`. Strings in `given` may name globals."""
     parts = value if isinstance(value, tuple) else (value,)
-    own = frozenset(name for name, module in list(sys.modules.items()) if is_own(name, module))
+    own = frozenset(own_modules())
     named = own & {getattr(part, "__module__", None) or "" for part in parts}
     try:
         try:
@@ -393,7 +394,19 @@ def is_own(name: str, module: Any) -> bool:
     return known[1]
 
 
-_known: dict[str, tuple[Any, bool]] = {}  # a cache, because `pack_value` checks all modules, often thousands
+def own_modules() -> Mapping[str, ModuleType]:
+    """Return the imported modules that are the user's own, by name. Quick unless `sys.modules` has changed."""
+    global _last_look
+    now, (before, own) = sys.modules.copy(), _last_look
+    if [*now] != [*before] or not all(map(is_, now.values(), before.values())):
+        own = {name: module for name, module in now.items() if is_own(name, module)}
+        _last_look = now, own
+    return own
+
+
+# Caches, because a notebook asks several times in each cell, and has thousands of modules.
+_known: dict[str, tuple[Any, bool]] = {}
+_last_look: tuple[dict[str, ModuleType], dict[str, ModuleType]] = {}, {}
 
 
 def _looks_own(name: str, module: Any) -> bool:

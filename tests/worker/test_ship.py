@@ -88,6 +88,15 @@ def test_a_function_of_a_test_module_runs_where_that_module_is_not_known() -> No
     assert elsewhere(data, "'tests' in str(sorted(sys.modules))") == "False"
 
 
+def test_own_modules_follow_new_replaced_and_removed_ones(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert "helpers_of_mine" not in ship.own_modules()
+    for _ in range(2):
+        monkeypatch.setitem(sys.modules, "helpers_of_mine", module := types.ModuleType("helpers_of_mine"))
+        assert ship.own_modules()["helpers_of_mine"] is module
+    monkeypatch.delitem(sys.modules, "helpers_of_mine")
+    assert "helpers_of_mine" not in ship.own_modules()
+
+
 def test_a_class_of_a_test_module_comes_along() -> None:
     assert elsewhere(pack(hx.NodeSpec("n", makes_a_row)), "fn(3).n") == "3"
 

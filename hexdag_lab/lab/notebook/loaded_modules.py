@@ -28,7 +28,7 @@ from ...core.dag.code.source_text import codes_in, compiled, functions_in, shape
 from ...core.dag.node import Node, NodeSpec
 from ...core.dag.source.pieces import lines_of
 from ...worker.module_files import imports_in
-from ...worker.ship import is_own
+from ...worker.ship import own_modules
 
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import InteractiveShell
@@ -60,7 +60,7 @@ class LoadedModules:
         self._names, self._extensions = shell.user_ns, shell.extension_manager
         self._loaded: dict[str, _LoadedModule] = {}
         homes = {_home(value) for value in list(self._names.values()) if _is_code(value)}
-        for name, module, spec in _own_modules():
+        for name, module, spec in _own_source_modules():
             with suppress(OSError):
                 if name in homes and _was_edited(module, Path(str(spec.origin))):
                     self._loaded[name] = _LoadedModule(spec, b"")
@@ -70,7 +70,7 @@ class LoadedModules:
         if any(name.endswith("autoreload") for name in getattr(self._extensions, "loaded", ())):
             self._loaded.clear()  # it loads edits itself
             return
-        for name, module, spec in _own_modules():
+        for name, module, spec in _own_source_modules():
             with suppress(OSError):  # a module whose file is gone stays as it is
                 self._compare(name, module, spec)
 
@@ -133,9 +133,9 @@ def modules_in(shell: InteractiveShell) -> LoadedModules:
     return _modules[shell]
 
 
-def _own_modules() -> Iterator[tuple[str, ModuleType, ModuleSpec]]:
-    for name, module in sys.modules.copy().items():
-        spec = vars(module).get("__spec__") if is_own(name, module) else None
+def _own_source_modules() -> Iterator[tuple[str, ModuleType, ModuleSpec]]:
+    for name, module in own_modules().items():
+        spec = vars(module).get("__spec__")
         if isinstance(spec, ModuleSpec) and type(spec.loader) is SourceFileLoader:
             yield name, module, spec
 
