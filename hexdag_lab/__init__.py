@@ -119,6 +119,9 @@ if not TYPE_CHECKING:  # a type checker would take any name for one of ours
     def __getattr__(name: str) -> Any:
         if name not in _HOME:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        if name == "Lab":
+            with import_module(".runtime.pools.local.head_start", __name__).importing_lab():
+                import_module(_HOME[name], __name__)
         value = globals()[name] = getattr(import_module(_HOME[name], __name__), name)
         return value
 

@@ -7,10 +7,12 @@ import sys
 from collections.abc import Collection, Mapping
 from functools import partial
 from os import PathLike
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ...core.base.urls import has_password, without_password
-from ...ports import Pool
+
+if TYPE_CHECKING:  # slow to import, and `local.head_start` must not wait for it
+    from ...ports import Pool
 
 _REGION = re.compile(r"[\w.-]+")
 
@@ -41,7 +43,7 @@ def pool_of(
 
         own = OwnCluster(workers, threads, capabilities, standby) if pool == "dask" else None
         if own is not None and "distributed" not in sys.modules:
-            own.prepare()  # both processes import Dask at the same time
+            own.prepare()  # the cluster comes up while this process imports Dask
         from .dask.pool import DaskPool
 
         if own is not None:

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import socket
 import sys
-import tempfile
 import threading
 import time
 from collections.abc import Iterable
@@ -22,10 +21,11 @@ from pathlib import Path
 from ....worker.dask.resources import offered
 from ....worker.system_memory import control_groups
 from ....worker.thread_limits import cores
-from ...temporary_folders import owned, remove_folder
+from ...temporary_folders import remove_folder
+from . import head_start
 from .libraries import LibraryList
 from .printed_output import Echo
-from .processes import Child, Processes
+from .processes import Child, Processes, cluster_folder
 
 SHORT_LIFE = 10.0  #: seconds; if workers keep dying sooner than this, restarts are delayed more and more
 LONGEST_PAUSE = 2.0  #: seconds; the longest delay
@@ -59,28 +59,40 @@ class OwnCluster:
         self._lock = threading.Lock()  # one thread may restart a worker while another one stops the cluster
 
     def prepare(self) -> None:
-        """Begin the slow part of `start` in the background. `stop` ends it."""
+        """Begin `start` in the background. `stop` ends it."""
         with self._lock, suppress(OSError):  # `start` tries again, and reports the error
-            self._prepared()[0].prepare()
+            processes, _ = prepared = self._prepared()
+            processes.prepare()
+            threading.Thread(target=self._start_early, args=prepared, name="hexdag-cluster", daemon=True).start()
 
     def _prepared(self) -> tuple[Processes, Path]:
         if self._processes is None or self._directory is None:
-            self._directory = owned(tempfile.mkdtemp(prefix="hexdag-cluster-"))
-            self._processes = Processes(self._directory)  # from now on, `stop` removes the folder
+            early = head_start.take()
+            self._directory = cluster_folder() if early is None else early.directory
+            self._processes = early or Processes(self._directory)  # from now on, `stop` removes the folder
         return self._processes, self._directory
+
+    def _start_early(self, processes: Processes, directory: Path) -> None:
+        with self._lock, suppress(OSError):
+            if self._processes is processes:  # it has not been stopped
+                self._start(processes, directory)
 
     def start(self) -> None:
         """Start all processes without waiting until they are ready. Raises `OSError` if that fails, or if the cluster
         is stopped at the same time."""
         with self._lock:
-            processes, directory = self._prepared()
-            port, slots = _free_port(self._reservation), (self.count - self.standby) * self.threads
-            self.address = f"tcp://127.0.0.1:{port}"
-            self._echo, self._libraries = Echo(directory), LibraryList(directory)
-            self.share_libraries()
-            self._scheduler = processes.begin("scheduler", {"port": port, "slots": slots, "groups": self._groups})
-            for number in range(self.count):
-                self._start_worker(processes, standby=number >= self.count - self.standby)
+            self._start(*self._prepared())
+
+    def _start(self, processes: Processes, directory: Path) -> None:
+        if self._scheduler is not None:
+            return
+        port, slots = _free_port(self._reservation), (self.count - self.standby) * self.threads
+        self.address = f"tcp://127.0.0.1:{port}"
+        self._echo, self._libraries = self._echo or Echo(directory), LibraryList(directory)
+        self.share_libraries()
+        self._scheduler = processes.begin("scheduler", {"port": port, "slots": slots, "groups": self._groups})
+        for number in range(self.count):
+            self._start_worker(processes, standby=number >= self.count - self.standby)
 
     def _start_worker(self, processes: Processes, standby: bool) -> None:
         name = f"w{self._started}"
@@ -97,8 +109,8 @@ class OwnCluster:
 
     def echo(self) -> None:
         """Print new output of nodes."""
-        if self._echo is not None:
-            self._echo.wake()
+        if (echo := self._echo) is not None:
+            echo.wake()
 
     @property
     def folder(self) -> Path | None:
@@ -181,8 +193,9 @@ class OwnCluster:
             processes.close()
             self._reservation.close()
             self._processes, self._workers, self._scheduler = None, {}, None
-            if self._echo is not None:
-                self._echo.end()
+            echo, self._echo = self._echo, None
+            if echo is not None:
+                echo.end()
             if self._directory is not None:
                 remove_folder(self._directory)
                 self._directory = None

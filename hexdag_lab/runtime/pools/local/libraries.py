@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from ....worker.module_files import is_library_file
 from ....worker.ship import is_own
+from .head_start import running_cell
 
 FILE = "libraries"
 FIRST_WORKER = "w0"  #: imports them before the others, and gets the first node
@@ -53,8 +54,8 @@ class LibraryList:
             return
         self._sizes, in_notebook = sizes, "get_ipython" in vars(main)
         modules = libraries_of(main)
-        if in_notebook and type(cells := vars(main).get("_ih")) is list and cells:
-            modules |= libraries_in(str(cells[-1]))  # workers need not wait until the kernel has imported them
+        if in_notebook:
+            modules |= libraries_in(running_cell())  # workers need not wait until the kernel has imported them
         if modules != self._modules:
             self._modules, new = modules, self._file.with_suffix(".new")
             with suppress(OSError):  # nodes import what they need

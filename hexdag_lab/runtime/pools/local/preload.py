@@ -6,6 +6,7 @@ under way, unless that hangs, and no other import begins until the worker is idl
 
 from __future__ import annotations
 
+import gc
 import os
 import pickle
 import sys
@@ -25,6 +26,7 @@ from .libraries import FILE, Wanted
 from .processes import Child
 
 INTERVAL = 0.2  #: seconds between two looks for more libraries, and for which a worker must have been idle
+EAGER_INTERVAL, EAGER_SECONDS = 0.02, 3.0  #: a new worker looks more often, because *Run all* does not pause
 PATIENCE = 2.0  #: seconds without a new module after which an import counts as hanging
 HEAD_START = 3.0  #: seconds
 SPARE = 0.25  #: share of the memory that must be free
@@ -43,6 +45,7 @@ class Preloader:
         self._tried: set[str] = set()
         self._changed = threading.Condition()
         self._running, self._idle_since = 0, -INTERVAL
+        self._unused = True  # no node has run here
         self._importing: ExitStack | None = None  # undoes what was changed for the import
         self._outputs = {1, sys.stderr.fileno()}
 
@@ -53,6 +56,7 @@ class Preloader:
                 modules = len(sys.modules)
                 if not self._changed.wait(PATIENCE) and len(sys.modules) == modules:
                     self._end_import()
+            self._unused = False
 
     def __exit__(self, *_: object) -> None:
         with self._changed:
@@ -64,12 +68,13 @@ class Preloader:
         threading.Thread(target=self._main, name="hexdag-preload", daemon=True).start()
 
     def _main(self) -> None:
+        eager_until = time.monotonic() + EAGER_SECONDS
         while True:
             with suppress(OSError):  # there is no list yet
                 file = self._folder / FILE
                 if abs(time.time() - file.stat().st_mtime) >= self._delay:
                     self._import_all(pickle.loads(file.read_bytes()))
-            time.sleep(INTERVAL)
+            time.sleep(EAGER_INTERVAL if time.monotonic() < eager_until else INTERVAL)
 
     def _import_all(self, wanted: Wanted) -> None:
         steps: dict[str, Callable[[], None]] = {"IPython": _prepare_cells} if wanted.in_notebook else {}
@@ -84,6 +89,8 @@ class Preloader:
                 if _package(name) not in self._deadly():
                     step()
             with self._changed:
+                if self._unused:  # later, the garbage may hold large arrays
+                    gc.freeze()  # or the first node would wait for a collection of all the library's objects
                 self._end_import()
 
     def _begin_import(self, name: str, environment: Mapping[str, str]) -> bool:

@@ -28,7 +28,6 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from ....worker.system_memory import Memory, be_killed_first
 from ...interpreter_tuning import garbage
 from ...temporary_folders import remove_folder
 
@@ -40,6 +39,7 @@ def main() -> None:
     gc.disable()  # imports make many objects and little garbage
     _settings(directory)
     import distributed  # noqa: F401
+    import fsspec.implementations.local  # noqa: F401  # or a first task would import it beside the `Preloader`
 
     import hexdag_lab.worker.dask.tasks  # noqa: F401
 
@@ -79,6 +79,9 @@ def _lines(parent: int) -> Iterator[bytes]:
 
 
 def _become(options: dict[str, Any], directory: str, parent: int) -> None:
+    from hexdag_lab.worker.dask import internals
+    from hexdag_lab.worker.system_memory import be_killed_first
+
     role = options.pop("role")
     with suppress(OSError):  # the name in `ps` and `top`, on systems that allow it
         Path("/proc/self/comm").write_text(f"dask-{role}")
@@ -95,8 +98,6 @@ def _become(options: dict[str, Any], directory: str, parent: int) -> None:
     own = directory if role == "scheduler" else None
     for watch in (lambda: _end_of_input(asked), lambda: _end_of(parent)):
         threading.Thread(target=_leave_after, args=(watch, own), daemon=True).start()
-    from hexdag_lab.worker.dask import internals
-
     internals.ignore_the_clock()
     internals.take_shortcuts()
     with asyncio.Runner(loop_factory=_new_loop) as runner:
@@ -172,6 +173,7 @@ async def _scheduler(port: int, slots: int, groups: list[str], directory: str) -
 
     from hexdag_lab.worker.dask import internals
     from hexdag_lab.worker.dask.board import Board
+    from hexdag_lab.worker.system_memory import Memory
 
     from .core_shares import CoreShares
     from .memory_guard import MemoryGuard
@@ -216,6 +218,7 @@ async def _worker(
 
     from hexdag_lab.worker import importlib_bootstrap
     from hexdag_lab.worker.dask.lab_worker import LabWorker
+    from hexdag_lab.worker.system_memory import Memory
 
     from .libraries import FIRST_WORKER
     from .preload import Preloader

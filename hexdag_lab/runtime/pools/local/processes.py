@@ -14,6 +14,7 @@ import os
 import signal
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 from contextlib import suppress
@@ -21,6 +22,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import psutil
+
+from ...temporary_folders import owned
 
 FORKS = sys.platform == "linux"
 
@@ -58,7 +61,7 @@ class Processes:
     them."""
 
     def __init__(self, directory: Path) -> None:
-        self._directory, self._forks = directory, FORKS
+        self.directory, self._forks = directory, FORKS
         self._server: subprocess.Popen[bytes] | None = None
         self._interpreters: dict[int, subprocess.Popen[bytes]] = {}
         self._closing = threading.Lock()
@@ -114,12 +117,17 @@ class Processes:
             return self._server
 
     def _interpreter(self, *mode: str) -> subprocess.Popen[bytes]:
-        command = [sys.executable, "-m", "hexdag_lab.runtime.pools.local.process_main", str(self._directory), *mode]
-        with (self._directory / "begin.log").open("ab") as log:
+        command = [sys.executable, "-m", "hexdag_lab.runtime.pools.local.process_main", str(self.directory), *mode]
+        with (self.directory / "begin.log").open("ab") as log:
             return subprocess.Popen(
                 command, stdin=subprocess.PIPE, stdout=subprocess.PIPE if self._forks else log, stderr=log,
                 env=child_environment(), start_new_session=True,
             )  # fmt: skip
+
+
+def cluster_folder() -> Path:
+    """Make a folder for the files of a cluster. Raises `OSError`."""
+    return owned(tempfile.mkdtemp(prefix="hexdag-cluster-"))
 
 
 def _write(process: subprocess.Popen[bytes], line: str) -> None:

@@ -1,0 +1,98 @@
+"""Starts the forking process of a notebook's cluster while the kernel is still importing `Lab`.
+
+Each takes most of a second, and a worker can import the notebook's libraries only afterwards. This module must stay
+quick to import.
+"""
+
+from __future__ import annotations
+
+import ast
+import atexit
+import sys
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from ...temporary_folders import remove_folder
+from .processes import FORKS, Processes, child_environment, cluster_folder
+
+LIFETIME = 10.0  #: seconds after which the process is ended if no cluster has taken it
+_OTHER_POOLS = {"pool", "regions", "controller", "leader", None}  #: arguments of `Lab`; None stands for `**options`
+
+
+class _Waiting(NamedTuple):
+    processes: Processes
+    inherited: tuple[Path, dict[str, str]] | None
+    expiry: threading.Timer
+
+
+_waiting: list[_Waiting] = []  # at most one; `pop` gives it to only one thread
+
+
+@contextmanager
+def importing_lab() -> Iterator[None]:
+    """Start the forking process for `take`, if the running cell opens a lab with workers of its own."""
+    processes = None
+    try:
+        if FORKS and "ipykernel" in sys.modules and opens_own_cluster(running_cell()):
+            with suppress(OSError):  # the cluster tries again, and reports the error
+                processes = Processes(cluster_folder())
+                processes.prepare()
+        yield
+    finally:
+        if processes is not None:
+            expiry = threading.Timer(LIFETIME, _discard)
+            expiry.name, expiry.daemon = "hexdag-head-start", True
+            _waiting.append(_Waiting(processes, _inherited(), expiry))  # only now, because the import sets a variable
+            atexit.register(_discard)
+            expiry.start()
+
+
+def take() -> Processes | None:
+    """Return the waiting processes, unless the working directory, the variables or `sys.path` have changed since."""
+    try:
+        waiting = _waiting.pop()
+    except IndexError:
+        return None
+    waiting.expiry.cancel()
+    if waiting.inherited == _inherited():
+        return waiting.processes
+    _end(waiting.processes)
+    return None
+
+
+def running_cell() -> str:
+    """Return the code of the notebook's latest cell; empty in other programs."""
+    cells = vars(sys.modules["__main__"]).get("_ih")
+    return str(cells[-1]) if type(cells) is list and cells else ""
+
+
+def opens_own_cluster(cell: str) -> bool:
+    """Whether a cell calls `Lab` with the default pool."""
+    with suppress(SyntaxError, ValueError, RecursionError):
+        return any(
+            isinstance(call, ast.Call)
+            and ast.unparse(call.func).rpartition(".")[2] == "Lab"
+            and not call.args
+            and _OTHER_POOLS.isdisjoint(keyword.arg for keyword in call.keywords)
+            for call in ast.walk(ast.parse(cell))
+        )
+    return False
+
+
+def _inherited() -> tuple[Path, dict[str, str]] | None:
+    with suppress(OSError):  # the working directory is gone
+        return Path.cwd(), child_environment()
+    return None
+
+
+def _discard() -> None:
+    if (processes := take()) is not None:
+        _end(processes)
+
+
+def _end(processes: Processes) -> None:
+    processes.close()
+    remove_folder(processes.directory)
