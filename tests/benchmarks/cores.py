@@ -33,8 +33,8 @@ OPENING = "import hexdag_lab as hx\nlab = hx.Lab()\nrun = lab.live('first')"
 NODES = (*(f"@hx.node\n{function}" for function in FUNCTIONS), "print(fit.result())")
 #: The kernel and a worker each import the libraries. They can do so at the same time only if the lab is already open.
 OURS = {"the lab opened first": (OPENING, IMPORTS, *NODES), "the imports first": (IMPORTS, OPENING, *NODES)}
-#: The least that any worker adds to that second order: a process that only repeats the imports and does the work.
-SCRIPT = "\n".join(("import gc, os; gc.disable()", *PLAIN, "os._exit(0)"))
+#: The least that a Dask worker adds to the second order: a bare process that imports Dask, and then does the same.
+SCRIPT = "\n".join(("import gc, os; gc.disable(); import distributed", *PLAIN, "os._exit(0)"))
 BARE = (IMPORTS, f"import subprocess, sys\nprint(float(subprocess.check_output([sys.executable, '-uc', {SCRIPT!r}])))")
 
 
@@ -55,7 +55,7 @@ def rows(rounds: int = 3) -> list[Row]:
     """Measure all rows."""
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # otherwise each new process may compile all that it imports
     starts = []
-    for order, cells in (OURS | {"the imports first, then a bare process in place of a lab": BARE}).items():
+    for order, cells in (OURS | {"the imports first, a bare process with Dask in place of ours": BARE}).items():
         seconds = _in_turns(partial(first_result, PLAIN), partial(first_result, cells), rounds)
         starts.append(Row(f"new kernel to first result, 2 MB, {order}", *seconds, goal=1.6))
     return [*starts, *_fits(rounds)]

@@ -13,7 +13,7 @@ from tests.benchmarks import chain, cores, edits
 from tests.benchmarks.page import command, machine
 
 SMALL, LARGE = 2 * 10**6, 240 * 10**6  #: bytes of a frame
-LONG_ROUNDS = 3  #: at most, of the chains
+LONG_ROUNDS = 5  #: at most, of the chains
 
 
 def edit_rows(rounds: int) -> list[str]:

@@ -74,7 +74,7 @@ def add(commands: Commands) -> None:
         )  # fmt: skip
         command.add_argument(
             "--notify", action="append", default=[], metavar="[PERSON=]ADDRESS",
-            help="whom to notify when a run needs people, fails or ends: mailto://…, slack://…; repeatable. "
+            help="where to send a message when a run needs a person, fails or ends: mailto://…, slack://…; repeatable. "
             "Set more in the variable HEXDAG_NOTIFY, separated by spaces",
         )  # fmt: skip
         command.add_argument(

@@ -34,7 +34,7 @@ AGAIN = 2.0  #: seconds until a standby tries again to lead, or to continue a ru
 
 
 class Service:
-    """Leads one lab until `stop`. `say(text)` tells whoever reads its log; `owner` is the person it resumes runs for.
+    """Leads one lab until `stop`. `say(text)` writes to its log; `owner` is the person it resumes runs for.
 
     `announced` is made while it leads, and only then."""
 

@@ -58,7 +58,7 @@ class Feed:
 
     @property
     def deleted(self) -> bool:
-        """Whether this is a placeholder for a deleted run. `broken` then says by whom."""
+        """Whether this is a placeholder for a deleted run. If so, `broken` says who deleted it."""
         return self.ended and not self.state.started and isinstance(self.broken, Refused)
 
     @property

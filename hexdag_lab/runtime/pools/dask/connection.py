@@ -85,7 +85,7 @@ class DaskConnection:
             raise PoolUnavailable(f"{problem}; install hexdag-lab there too, and restart it")
 
     async def _allow_ahead(self) -> None:
-        """Tasks may only prefer hosts if the scheduler lets go of that when the hosts are gone."""
+        """Let tasks prefer hosts, if the scheduler can drop that preference when the hosts are gone."""
         self._sends_ahead = False
         with suppress(Exception):  # the scheduler is slow, or has a release without the plugin
             async with asyncio.timeout(ANSWER_TIMEOUT):
