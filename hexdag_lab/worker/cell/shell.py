@@ -66,6 +66,7 @@ def _new_shell() -> Any:
     shell.display_formatter.formatters["image/png"].for_type("matplotlib.figure.Figure", figures.png_of)
     on_import("plotly.io._renderers", _render_as_in_kernel)
     on_import("pandas.core.config_init", _columns_as_in_kernel)
+    on_import("pandas.io.formats.format", _cut_rows_first)
     return shell
 
 
@@ -77,6 +78,21 @@ def _columns_as_in_kernel(_: ModuleType) -> None:
         config._registered_options[key] = config._registered_options[key]._replace(defval=KERNEL_COLUMNS)
         if config.get_option(key) == 0:
             config.set_option(key, KERNEL_COLUMNS)
+
+
+def _cut_rows_first(module: ModuleType) -> None:
+    """To show a wide frame, pandas copies all rows of its outer columns, and the next node would wait for that."""
+    with suppress(AttributeError):  # a release that cuts frames elsewhere
+        formatter = module.DataFrameFormatter
+        rows, columns = formatter._truncate_vertically, formatter._truncate_horizontally
+
+        def truncate(self: Any) -> None:
+            if self.is_truncated_vertically:
+                rows(self)
+            if self.is_truncated_horizontally:
+                columns(self)
+
+        formatter.truncate = truncate
 
 
 def _render_as_in_kernel(module: ModuleType) -> None:
