@@ -104,6 +104,7 @@ def test_equal_columns_are_stored_once_however_they_lie_in_memory():
         lambda: np.broadcast_to(np.arange(3.0), (ROWS, 3)),
         lambda: np.frombuffer(bytes(COLUMN)),
         lambda: np.array([[f"text {i}" for i in range(ROWS)], [None] * ROWS], dtype=object),
+        lambda: np.datetime64("2020-01-01").astype(object) + np.arange(ROWS).astype("m8[D]").astype(object),
     ],
 )
 def test_an_array_comes_back_as_from_one_pickle_and_has_its_hash(make):

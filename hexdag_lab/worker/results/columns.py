@@ -9,13 +9,15 @@ from __future__ import annotations
 import pickle
 import sys
 from collections.abc import Callable
+from datetime import date, timedelta
+from decimal import Decimal
 from pickle import PickleBuffer
 from typing import Any
 
 from .pickling import Pickler
 
 LARGE = 64 * 1024  #: bytes; smaller buffers stay in the pickle
-_SCALARS = {str, bytes, int, float, bool, type(None)}
+_SCALARS = {str, bytes, int, float, bool, type(None), date, timedelta, Decimal}
 
 Reduced = tuple[Any, ...]
 
@@ -61,7 +63,7 @@ def _is_transposed(array: Any) -> bool:
 
 
 def _objects(array: Any) -> Reduced | None:
-    """Each column of texts becomes a pickle of its own. Other objects may be shared with the rest of the value."""
+    """A column of texts or dates becomes its own pickle. Other objects may be shared with the rest of the value."""
     np = sys.modules["numpy"]
     is_block = array.ndim == 2 and array.flags.c_contiguous and array[0].nbytes > LARGE  # of a frame
     if not (is_block or array.ndim == 1) or not set(map(type, array.flat)) <= _SCALARS:

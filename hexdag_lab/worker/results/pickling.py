@@ -15,14 +15,14 @@ import io
 import pickle
 import sys
 import threading
-from collections import ChainMap
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from enum import Enum
-from functools import cached_property, singledispatchmethod
+from functools import cached_property, reduce, singledispatchmethod
+from operator import or_
 from types import CodeType, FunctionType
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, NamedTuple
 from uuid import uuid4
 
 import cloudpickle
@@ -33,6 +33,7 @@ from .. import sent_modules
 Classes = Mapping[tuple[str, str], type]
 """Classes by module and qualified name."""
 
+_DEFINITIONS = (type, FunctionType)
 _BY_VALUE = b"_make_skeleton_"  #: appears in each pickle that includes a class
 _MEMBERS = "members"  #: the key of the attributes of an enum's members
 _COPY = "copy:"  #: begins the id of a class that was made from the text of one of the owner's
@@ -209,10 +210,15 @@ if sys.version_info < (3, 12):  # later ones have no lock
 class Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no types
     """Pickles objects of a notebook."""
 
-    dispatch_table: ClassVar[Any] = ChainMap(_REDUCERS, cloudpickle.Pickler.dispatch_table)
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        # Cloudpickle's `ChainMap` is asked for each object, which takes longer than pickling that.
+        self.dispatch_table = reduce(or_, reversed(cloudpickle.Pickler.dispatch_table.maps)) | _REDUCERS
+        super().__init__(*arguments, **options)
 
     def reducer_override(self, obj: Any) -> Any:
-        if isinstance(obj, type | FunctionType) and (sent := sent_modules.reduced(obj)):
+        if not isinstance(obj, _DEFINITIONS):
+            return NotImplemented
+        if sent := sent_modules.reduced(obj):
             return sent
         reduced = super().reducer_override(obj)
         if not isinstance(reduced, tuple) or reduced[0] not in (inner._make_skeleton_class, inner._make_skeleton_enum):
