@@ -68,7 +68,7 @@ class AttemptRunner:
                 return execute_watched(task, code, upstream, say, self._world, scope=scope, alone=self._alone)
         finally:
             if process is not None:
-                process.leave()
+                process.leave(imports_files=bool(modules_in(code)))
 
     def _confined(self, task: Task, code: bytes, say: Say, surroundings: str) -> AttemptOutcome:
         from ..sandbox.attempt import execute_confined  # most workers never need it

@@ -28,6 +28,11 @@ class OwnModules:
         self._others: dict[Hashable, Imported] = {}
         self._seen = set(sys.modules)
 
+    @property
+    def any_imported(self) -> bool:
+        """Whether the current run has imported such a module."""
+        return bool(self._imported)
+
     def enter(self, run: Hashable) -> None:
         """Show the modules of a run. If one of their files has changed, all are imported again."""
         if run != self._run:

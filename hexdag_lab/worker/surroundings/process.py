@@ -19,6 +19,7 @@ import psutil
 
 from ...core.runs.surroundings import RunNotice, Surroundings
 from . import settings
+from .joblib_pool import end_joblib_pool
 from .modules import OwnModules
 
 FILE_PREFIX = "surroundings-"
@@ -94,6 +95,8 @@ class WorkerProcess:
         `scope` identifies the run. Returns a notice if the working directory is gone."""
         wanted = wanted or self._initial
         other, self._current = wanted is not self._current, wanted
+        if other:
+            end_joblib_pool()
         if other or _raw_environment() != self._variables:
             set_environment({**wanted.environment, "MPLBACKEND": settings.BACKEND})
             self._variables = dict(_raw_environment())
@@ -106,9 +109,11 @@ class WorkerProcess:
         self._settings.apply(wanted.settings)
         return notice
 
-    def leave(self) -> None:
-        """Call this when an attempt has ended."""
+    def leave(self, *, imports_files: bool) -> None:
+        """Call this when an attempt has ended. `imports_files`: whether its code imports modules of the user's."""
         self._modules.leave()
+        if imports_files or self._modules.any_imported:  # the files may be edited before the next attempt
+            end_joblib_pool()
 
     def _change_directory(self, directory: str, other: bool) -> RunNotice | None:
         try:

@@ -187,7 +187,7 @@ class OwnCluster:
                 return
             children = [*self._workers.values(), *([self._scheduler] if self._scheduler is not None else ())]
             for child in children:
-                child.kill()
+                child.end()
             for child in children:
                 processes.reap(child)
             processes.close()

@@ -26,6 +26,7 @@ import psutil
 from ...temporary_folders import owned
 
 FORKS = sys.platform == "linux"
+GRACE = 1.0  #: seconds for the children of a killed process to clean up
 
 
 class Child(NamedTuple):
@@ -54,6 +55,22 @@ class Child(NamedTuple):
         """Kill the process and its children."""
         with suppress(ProcessLookupError, PermissionError):
             os.killpg(self.pid, signal.SIGKILL)
+
+    def end(self) -> None:
+        """Kill the process, and ask its children to end. The resource trackers of joblib and `multiprocessing` then
+        free the shared memory of the others, which would otherwise stay until a reboot."""
+        with suppress(ProcessLookupError, PermissionError):
+            os.kill(self.pid, signal.SIGKILL)
+            os.killpg(self.pid, signal.SIGTERM)
+
+    def kill_rest(self) -> None:
+        """Kill the children that are left after `GRACE`. Call it when the process is reaped."""
+        give_up = time.monotonic() + GRACE
+        with suppress(ProcessLookupError, PermissionError):
+            while time.monotonic() < give_up:
+                os.killpg(self.pid, 0)  # raises if none is left
+                time.sleep(0.005)
+            self.kill()
 
 
 class Processes:
@@ -84,12 +101,13 @@ class Processes:
 
     def reap(self, child: Child) -> None:
         """Kill a process and reap it. No process has state that needs a clean shutdown."""
-        child.kill()
+        child.end()
         if self._forks:
             with suppress(OSError):  # the forking process is gone, and its children with it
                 self._ask(str(child.pid))
         elif (process := self._interpreters.pop(child.pid, None)) is not None:
             _end(process)
+        child.kill_rest()
 
     def close(self) -> None:
         """Start no more processes. May be called from any thread, even while `begin` waits. Reap all children
