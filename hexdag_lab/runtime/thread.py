@@ -7,6 +7,7 @@ All are daemons, so that a node or an agent that never returns does not keep the
 from __future__ import annotations
 
 import asyncio
+import os
 import threading
 from collections.abc import Callable, Coroutine, Iterable
 from concurrent.futures import CancelledError, Future
@@ -51,6 +52,7 @@ class LoopThread:
         self.loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._main, name=name, daemon=True)
         self._ended, self._lock = False, threading.Lock()
+        self._pid = os.getpid()
         _threads[id(self.loop)] = self
 
     def start(self) -> None:
@@ -71,6 +73,9 @@ class LoopThread:
 
     def submit(self, work: Coroutine[Any, Any, T]) -> Future[T]:
         """Start a coroutine on the loop; its result comes in the future. Raises `HexdagError` after the loop's end."""
+        if os.getpid() != self._pid:  # the fork has no such thread, and would wait for ever
+            work.close()
+            raise HexdagError("a forked process cannot use its parent's lab; pass it the results that it needs")
         with self._lock:
             if not self._ended:
                 return asyncio.run_coroutine_threadsafe(work, self.loop)

@@ -15,6 +15,10 @@ def large(size):
 
 def child():
     print(open_labs())
+    try:
+        lab.runs()
+    except hx.HexdagError as error:
+        print(str(error).partition(";")[0])
 
 lab = hx.Lab(sys.argv[1], sys.argv[2], workers=1)
 before = lab.start(hx.Dag.of(large), inputs={"size": 100_000})
@@ -34,5 +38,5 @@ print(process.exitcode, len(before.result("large")), after.wait(60)["large"])
 def test_a_forked_process_leaves_the_lab_to_its_parent(tmp_path, pool, store):
     command = [sys.executable, "-c", PROGRAM, pool, store]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
-    assert done.stdout == "[]\n0 100000 xx\n"
+    assert done.stdout == "[]\na forked process cannot use its parent's lab\n0 100000 xx\n"
     assert "Traceback" not in done.stderr
