@@ -41,7 +41,7 @@ from ..runtime.artifacts.shipping import Shipping
 from ..runtime.journal.agent_keys import Keys
 from ..runtime.journal.journal import drafts_of
 from ..runtime.leader.store_retry import Asked
-from ..runtime.pools import checked_regions
+from ..runtime.pools import checked_count, checked_regions
 from ..runtime.process_ids import check_system
 from ..runtime.publish.feed import Feed
 from ..runtime.stores import checked_store
@@ -162,6 +162,8 @@ class Lab:
     ) -> None:
         check_system()
         store = checked_store(store)
+        workers = None if workers is None else checked_count("workers", workers)
+        threads, standby = checked_count("threads", threads), checked_count("standby", standby)
         offers = tuple(sorted([capabilities] if isinstance(capabilities, str) else capabilities))
         how: dict[str, Any] = {"region": region, "grouping": grouping, "capabilities": offers}
         given: dict[str, Any] = {"pool": pool, "blobs": blobs, "workers": workers, "threads": threads}

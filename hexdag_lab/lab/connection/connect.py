@@ -149,11 +149,13 @@ class Entrance(NamedTuple):
         controller = Controller(self.store, made, self.shipping, self.owner, self.keys, self.ttl, site=self.site)
         pools = self.pool.values() if isinstance(self.pool, Mapping) else (self.pool,)
         wait = "dask" not in pools if wait_for_pool is None else wait_for_pool
-        if await controller.open(wait_for_pool=wait):
-            return controller
-        if "dask" in pools:  # its cluster may have begun to start
-            await made.close()
-        return None
+        leads = False
+        try:
+            leads = await controller.open(wait_for_pool=wait)
+        finally:
+            if not leads and "dask" in pools:  # its cluster may have begun to start
+                await made.close()
+        return controller if leads else None
 
     async def _claim(self) -> None:
         """Prepare the store for a leader with this key and these blobs."""

@@ -28,7 +28,7 @@ from ...runtime.journal.journal import Journal
 from ...runtime.leader.regions import Outlook
 from ...runtime.leader.store_retry import Asked, StoreRetry
 from ...runtime.publish.feed import Feed
-from ...runtime.thread import LoopThread
+from ...runtime.thread import LoopThread, cancelled
 from ...worker.sandbox.confine import obstacle
 from ..kernel import current_shell
 from ..lazy_results import UnreadResults
@@ -105,12 +105,13 @@ class Connection:
         self._left: list[LabClient] = []
         self._changing = asyncio.Lock()  # held while the client is replaced or closed
         self._succession = Succession(self.store, owner.id, client=lambda: self.client, take_lead=self._take_lead)
+        self._entering: list[asyncio.Task[Any]] = []
         self.thread = LoopThread("hexdag-controller")
         self.thread.start()
         try:
-            self.client = self.thread.run(entrance.enter(leader))
+            self.thread.run(self._enter(leader))
         except BaseException:
-            self.thread.run(entrance.store.close())
+            self.thread.run(self._give_up())
             self._end()
             raise
         self.site, self.place, self.check_key = entrance.site, entrance.place, entrance.check_key
@@ -126,6 +127,17 @@ class Connection:
             self.thread.submit(entrance.look_after(lambda: bool(self.held.active()), self.client.fail))
         if self.outlook is not None:  # check whether this region is cut off, and publish the events seen here
             self.thread.submit(self.outlook.keep(lambda: self.client.seqs()))
+
+    async def _enter(self, leader: bool | None) -> None:
+        self._entering += filter(None, [asyncio.current_task()])
+        self.client = await self._entrance.enter(leader)
+
+    async def _give_up(self) -> None:
+        """Undo `_enter`. After a KeyboardInterrupt, it may still be under way, or have just succeeded."""
+        await cancelled(self._entering)
+        if hasattr(self, "client"):
+            await self.client.close()
+        await self._entrance.store.close()
 
     def check_open(self) -> None:
         """Raise `HexdagError` if the lab was closed."""

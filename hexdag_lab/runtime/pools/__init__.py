@@ -6,6 +6,7 @@ import re
 import sys
 from collections.abc import Collection, Mapping
 from functools import partial
+from numbers import Real
 from os import PathLike
 from typing import TYPE_CHECKING, Any
 
@@ -60,6 +61,16 @@ def pool_of(
     from .dask.pool import DaskPool
 
     return DaskPool(pool, blobs, grouping)
+
+
+def checked_count(name: str, count: Any) -> int:
+    """Return a number of workers or threads as an `int`. Raises `TypeError` or `ValueError` for anything else."""
+    text = f"{name}= must be a whole number such as 2, not {count!r}; leave it out for the default"
+    if not isinstance(count, Real):
+        raise TypeError(text)
+    if count < 0 or not float(count).is_integer():
+        raise ValueError(text)
+    return int(float(count))
 
 
 def checked_regions(regions: Any, region: str, pool: Any = "dask") -> None:

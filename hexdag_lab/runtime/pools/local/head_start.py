@@ -36,7 +36,7 @@ def importing_lab() -> Iterator[None]:
     """Start the forking process for `take`, if the running cell opens a lab with workers of its own."""
     processes = None
     try:
-        if FORKS and "ipykernel" in sys.modules and opens_own_cluster(running_cell()):
+        if FORKS and not _waiting and "ipykernel" in sys.modules and opens_own_cluster(running_cell()):
             with suppress(OSError):  # the cluster tries again, and reports the error
                 processes = Processes(cluster_folder())
                 processes.prepare()
