@@ -33,7 +33,7 @@ from .. import sent_modules
 Classes = Mapping[tuple[str, str], type]
 """Classes by module and qualified name."""
 
-_DEFINITIONS = (type, FunctionType)
+_DEFINITIONS: Any = (type, FunctionType)
 _BY_VALUE = b"_make_skeleton_"  #: appears in each pickle that includes a class
 _MEMBERS = "members"  #: the key of the attributes of an enum's members
 _COPY = "copy:"  #: begins the id of a class that was made from the text of one of the owner's
