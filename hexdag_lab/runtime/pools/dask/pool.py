@@ -166,7 +166,7 @@ class DaskPool:
         self._read_code = code
         if self._up and self._connection.blobs is None and any(task.confined for task in tasks):
             tasks = await asyncio.to_thread(with_blobs, tasks, self._connection.labs_blobs)
-        if not self._up:
+        if not self._up or not self._connection.alive:  # the watcher may not have noticed yet
             for task in tasks:
                 self._attempts.wait(task, code)
             return

@@ -67,8 +67,9 @@ class Child(NamedTuple):
         """Kill the children that are left after `GRACE`. Call it when the process is reaped."""
         give_up = time.monotonic() + GRACE
         with suppress(ProcessLookupError, PermissionError):
-            while time.monotonic() < give_up:
-                os.killpg(self.pid, 0)  # raises if none is left
+            os.killpg(self.pid, 0)  # raises if none is left
+            rest = [Child(pid, 0.0) for pid in psutil.pids() if _group_of(pid) == self.pid]
+            while any(child.alive for child in rest) and time.monotonic() < give_up:
                 time.sleep(0.005)
             self.kill()
 
@@ -146,6 +147,12 @@ class Processes:
 def cluster_folder() -> Path:
     """Make a folder for the files of a cluster. Raises `OSError`."""
     return owned(tempfile.mkdtemp(prefix="hexdag-cluster-"))
+
+
+def _group_of(pid: int) -> int | None:
+    with suppress(OSError):
+        return os.getpgid(pid)
+    return None
 
 
 def _write(process: subprocess.Popen[bytes], line: str) -> None:
