@@ -77,6 +77,15 @@ def test_a_cluster_that_is_stopped_while_it_starts_in_the_background_leaves_noth
     assert list(tmp_path.iterdir()) == []
 
 
+def test_a_start_that_a_stop_has_overtaken_starts_nothing():
+    cluster = OwnCluster(1)
+    stops = cluster.stops
+    cluster.stop()
+    with pytest.raises(OSError, match="being stopped"):
+        cluster.start(stops)
+    assert cluster.folder is None
+
+
 @pytest.mark.slow
 @pytest.mark.dask
 def test_the_workers_of_a_notebook_come_from_the_process_that_started_early(tmp_path):

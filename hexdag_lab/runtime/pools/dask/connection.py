@@ -95,7 +95,7 @@ class DaskConnection:
     async def _boot(self, own: OwnCluster) -> None:
         try:
             async with asyncio.timeout(BOOT_TIMEOUT):
-                await asyncio.to_thread(own.start)
+                await asyncio.to_thread(own.start, own.stops)
         except OSError as error:  # TimeoutError is one
             raise self._unavailable(error) from error
         self.address = own.address

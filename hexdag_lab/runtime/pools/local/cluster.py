@@ -45,6 +45,7 @@ class OwnCluster:
         self.threads, self.standby = threads, standby
         self.resources = offered(capabilities)
         self.address = ""
+        self.stops = 0  #: how often `stop` was called
         self._processes: Processes | None = None
         self._scheduler: Child | None = None
         self._workers: dict[str, Child] = {}
@@ -77,10 +78,12 @@ class OwnCluster:
             if self._processes is processes:  # it has not been stopped
                 self._start(processes, directory)
 
-    def start(self) -> None:
+    def start(self, stops: int | None = None) -> None:
         """Start all processes without waiting until they are ready. Raises `OSError` if that fails, or if the cluster
-        is stopped at the same time."""
+        is stopped at the same time. `stops`: their number when another thread asked for this start."""
         with self._lock:
+            if stops not in (None, self.stops):  # nobody would stop these processes
+                raise OSError("the cluster is being stopped")
             self._start(*self._prepared())
 
     def _start(self, processes: Processes, directory: Path) -> None:
@@ -180,6 +183,7 @@ class OwnCluster:
 
     def stop(self) -> None:
         """Kill all processes and remove their files."""
+        self.stops += 1
         if (processes := self._processes) is not None and self._scheduler is None:
             processes.close()  # ends the wait of `start` on another thread
         with self._lock:
