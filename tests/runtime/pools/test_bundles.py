@@ -186,7 +186,7 @@ def test_a_worker_that_dies_costs_only_what_of_its_bundle_had_not_ended(lab: hx.
     until(lambda: run.nodes["n07"].state == "RUNNING" and run.nodes["n19"].state == "SUCCEEDED")
     done = {name for name in run.dag if run.nodes[name].state == "SUCCEEDED"}
     assert {"n00", "n06"} <= done
-    os.kill(pids(witness, "n07")[-1], signal.SIGKILL)
+    os.kill(until(lambda: pids(witness, "n07"))[-1], signal.SIGKILL)
     until(lambda: executions(witness)["n07"] == 2)
     open_gate(gate)
     run.wait(PATIENCE)

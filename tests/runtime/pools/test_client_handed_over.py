@@ -59,8 +59,8 @@ def check(client: Client, folder: Path) -> None:
             "held", held, params={"name": "held", "witness": witness, "gate": str(gate)}, requires={"region:eu"}
         )
         run = lab.start(hx.Dag.of(named("part", part), waits))
-        until(lambda: run.nodes["held"].state == "RUNNING")
-        (first,) = pids(folder / "witness", "held")
+        (first,) = until(lambda: run.nodes["held"].state == "RUNNING" and pids(folder / "witness", "held"))
+        until(lambda: run.nodes["part"].kept)  # or it might be lost with the worker
         change = hx.Changeset.on(run.dag).add_node(named("both", both).after("part", "held"))
         run.propose(change, by="critic").vote("lea", "approve")
         os.kill(first, 9)

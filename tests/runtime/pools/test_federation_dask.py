@@ -131,6 +131,7 @@ def test_a_region_whose_scheduler_dies_comes_back_and_only_what_it_had_runs_agai
 ) -> None:
     run = lab.start(hx.Dag.of(far, near, beside), inputs={"witness": str(witness), "gate": str(gate)})
     until(lambda: run.nodes["far"].state == "RUNNING" and run.nodes["beside"].state == "SUCCEEDED")
+    until(lambda: executions(witness)["far"])
     os.kill(pids(lab, "us")["scheduler"], signal.SIGKILL)
     until(lambda: executions(witness)["far"] == 2, "it is tried again on a new cluster", 60)
     open_gate(gate)

@@ -68,7 +68,7 @@ def test_a_region_is_not_used_up_and_a_device_is(lab: hx.Lab, witness: Path, gat
     run.wait(30)
     gate.unlink()
     run = lab.start(hx.Dag.of(*(holding(name, witness, gate, requires={"gpu"}) for name in ("c", "d", "e"))))
-    until(lambda: [node.state for node in run.nodes.values()].count("RUNNING"))
+    until(lambda: {"c", "d", "e"} & set(executions(witness)))
     last = lab.start(hx.Dag.of(hx.NodeSpec("passes", lambda: 1)))
     assert last.wait(30) == {"passes": 1}, "the other slot is free"
     assert len({"c", "d", "e"} & set(executions(witness))) == 1
@@ -145,7 +145,7 @@ def test_a_worker_that_dies_comes_back_under_its_name_and_the_repeat_has_its_rea
 ) -> None:
     terminal = theirs.worker("mortal", "--can", "dying").says("joined")
     run = lab.start(hx.Dag.of(holding("held", witness, gate, requires={"dying"})))
-    until(lambda: run.nodes["held"].state == "RUNNING")
+    until(lambda: run.nodes["held"].state == "RUNNING" and pids(witness, "held"))
     os.kill(pids(witness, "held")[0], signal.SIGKILL)
     until(lambda: executions(witness)["held"] == 2)
     open_gate(gate)
