@@ -204,12 +204,14 @@ class TestOtherPools:
     def test_a_foreign_cluster_gets_no_variable_and_each_difference_is_said_once(self, dask, tmp_path, monkeypatch):
         monkeypatch.chdir(tmp_path)
         monkeypatch.setenv("TOKEN", SECRET)
+        for name in ("_PYVIZ_COMMS_INSTALLED", "__DASK_PARENT_PID"):  # as Panel and Dask do for themselves
+            monkeypatch.setenv(name, "2")
         with hx.Lab(pool=dask, store="memory://") as lab:
             said = warned(lab, look, look)
             assert result(lab, look)[1] is False
         assert len([text for text in said if f"not in {tmp_path}" in text]) == 1
         assert len([text for text in said if "TOKEN" in text]) == 1
-        assert SECRET not in "".join(said)
+        assert not [text for text in said if SECRET in text or "PYVIZ" in text or "__DASK" in text]
 
     @pytest.mark.slow
     def test_inline_only_the_settings_of_scikit_learn_differ(self, lab, tmp_path, monkeypatch):

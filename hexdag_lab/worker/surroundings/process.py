@@ -26,6 +26,7 @@ FILE_PREFIX = "surroundings-"
 #: prefixes of variables that IPython, pytest and libraries set for themselves
 _NOT_THE_USERS = (
     "CLICOLOR", "FORCE_COLOR", "GIT_PAGER", "KMP_", "LC_CTYPE", "MPLBACKEND", "PAGER", "PYDEVD_", "PYTEST_", "TERM",
+    "_PYVIZ_", "__DASK_",
 )  # fmt: skip
 
 
