@@ -16,7 +16,8 @@ from typing import Any
 
 from .ship import is_own
 
-YOUNG = 100_000  #: objects between two garbage collections during an import, which makes many and little garbage
+YOUNG = 1_000_000  #: objects between two garbage collections during an import, which makes many and little garbage
+MANY = 50_000  #: new objects of an import that the next collections should not have to visit
 STACK_SLOTS = 2**16  #: Python rounds the memory of such a frame up to 1 MiB, which leaves half of it for deeper calls
 
 
@@ -76,6 +77,12 @@ def _on_large_stack(call: Callable[[], Any]) -> Any:
 _on_large_stack.__code__ = _on_large_stack.__code__.replace(co_stacksize=STACK_SLOTS)
 
 
+def _age_all_objects() -> None:
+    """Move them to the oldest generation at once. Collections would visit each twice on its way there."""
+    gc.freeze()
+    gc.unfreeze()
+
+
 @cache
 def install() -> None:
     """Let the clocks of this process run, and make its imports quicker. Only for processes that belong to the lab."""
@@ -91,6 +98,8 @@ def install() -> None:
         try:
             return _on_large_stack(call)
         finally:
+            if gc.get_count()[0] > MANY:
+                _age_all_objects()
             if gc.get_threshold()[0] == YOUNG:  # unless the module has set its own
                 gc.set_threshold(young)
 

@@ -10,6 +10,7 @@ import os
 import sys
 from collections.abc import Callable
 from contextlib import suppress
+from pathlib import Path
 from typing import NamedTuple
 
 from threadpoolctl import LibController, ThreadpoolController
@@ -56,13 +57,21 @@ def _asked(variables: tuple[str, ...]) -> int:
     return 0
 
 
+def _size_of_libraries() -> bytes:
+    """The size of this process's shared libraries, as Linux writes it; empty on other systems."""
+    try:
+        return Path("/proc/self/status").read_bytes().partition(b"VmLib:")[2].partition(b"\n")[0]
+    except OSError:
+        return b""
+
+
 class ThreadLimits:
     """One for each process. `share` returns the threads that a node may use now, or `ALL`."""
 
     def __init__(self, share: Callable[[], int]) -> None:
         self.share = share
         self._libraries: dict[str, _Library] = {}
-        self._modules = 0
+        self._modules, self._code = 0, b""
 
     def find_libraries(self) -> None:
         """Look for new libraries if something was imported, which takes some milliseconds."""
@@ -83,6 +92,9 @@ class ThreadLimits:
 
     def _find_new(self) -> list[_Library]:
         self._modules = len(sys.modules)
+        before, self._code = self._code, _size_of_libraries()
+        if before and before == self._code:  # only Python code is new
+            return []
         try:
             loaded = ThreadpoolController().lib_controllers
         except (OSError, ValueError, Warning):  # the node can run without limits

@@ -35,3 +35,13 @@ def test_the_calls_of_an_import_do_not_each_ask_the_system_for_memory(tmp_path):
 def test_a_librarys_warning_names_the_line_that_imports_it(tmp_path):
     said = imported(tmp_path, "import warnings\nwarnings.warn('old', stacklevel=2)").stderr
     assert "main.py:3: UserWarning: old" in said
+
+
+def test_no_collection_visits_the_objects_of_a_large_import(tmp_path):
+    library = (
+        "import atexit, gc\nmany, visited = [[] for _ in range(200_000)], [0]\n"
+        "gc.callbacks.append(lambda *_: visited.append(gc.get_count()[0]))\n"
+        "atexit.register(lambda: print(len([[] for _ in range(20_000)]), max(visited)))"
+    )
+    made, visited = map(int, imported(tmp_path, library).stdout.split())
+    assert 0 < visited < made

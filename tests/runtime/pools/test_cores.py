@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -93,3 +95,20 @@ class TestOnOwnWorkers:
         else:
             run.wait(60)
             assert run.nodes["node"].seconds < 1
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells the size of a process's libraries")
+def test_libraries_are_only_searched_again_after_one_was_loaded() -> None:
+    program = """
+import threadpoolctl
+from hexdag_lab.worker import thread_limits
+searches = []
+thread_limits.ThreadpoolController = lambda: searches.append(name) or threadpoolctl.ThreadpoolController()
+limits = thread_limits.ThreadLimits(lambda: 1)
+for name in ("os", "colorsys", "numpy"):
+    __import__(name)
+    limits.apply_to_new()
+print(searches, {found["num_threads"] for found in threadpoolctl.threadpool_info()})
+"""
+    variables = {name: value for name, value in os.environ.items() if not name.endswith("_NUM_THREADS")}
+    assert subprocess.check_output([sys.executable, "-c", program], env=variables, text=True) == "['os', 'numpy'] {1}\n"

@@ -12,6 +12,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.runtime.pools.local.libraries import FIRST_WORKER, libraries_in, libraries_of
+from tests.notebooks.kernels import Kernel
 from tests.runtime.kit import until
 
 
@@ -94,3 +95,21 @@ def test_libraries_are_there_before_the_first_node_and_bad_ones_harm_nothing(tmp
     printed, result = done.stdout.splitlines()
     assert printed.endswith("from the node")
     assert json.loads(result) == [["prints", "reads"], ["late", None]]
+
+
+@pytest.mark.slow
+@pytest.mark.dask
+def test_a_library_finds_the_shell_of_a_notebook_and_an_unchanged_yaml(tmp_path: Path) -> None:
+    (installed := tmp_path / "site-packages").mkdir()
+    (installed / "curious.py").write_text(
+        "import os, pathlib, IPython, yaml\nfound = [IPython.get_ipython() is not None, yaml.safe_load.__module__]\n"
+        f"pathlib.Path({str(tmp_path)!r}, f'imported-{{os.getpid()}}').touch()"
+    )
+    kernel = Kernel(tmp_path)
+    try:
+        kernel.run(f"import sys; sys.path.append({str(installed)!r})\nimport curious")
+        kernel.run("import hexdag_lab as hx\nlab = hx.Lab(workers=1)\ndef look():\n    return curious.found")
+        until(lambda: len(list(tmp_path.glob("imported-*"))) == 2, "the worker imports it without a node")
+        assert kernel.run("print(lab.start(hx.Dag.of(look)).wait(60)['look'])").text == "[True, 'yaml']\n"
+    finally:
+        kernel.close()

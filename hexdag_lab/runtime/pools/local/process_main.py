@@ -1,7 +1,7 @@
 """The main program of the scheduler and worker processes of the lab's own cluster.
 
-`python -m hexdag_lab.runtime.pools.local.process_main DIRECTORY fork`, or `… once NAME`. The name only labels the
-process in tools such as `ps`.
+`python -m hexdag_lab.runtime.pools.local.process_main DIRECTORY fork notebook|script`, or `… once NAME`. The name
+only labels the process in tools such as `ps`.
 
 The program imports everything that schedulers and workers need. Then it reads lines of JSON from its standard input,
 each with a role and its options. With `once`, it takes that role itself. With `fork`, it forks a copy for each line and
@@ -25,6 +25,8 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import partial
+from importlib import import_module
 from pathlib import Path
 from typing import Any
 
@@ -37,12 +39,8 @@ PARENT_POLL_INTERVAL = 1.0  #: seconds between two checks for the parent
 def main() -> None:
     directory, mode = sys.argv[1:3]
     gc.disable()  # imports make many objects and little garbage
-    _settings(directory)
-    import distributed  # noqa: F401
-    import fsspec.implementations.local  # noqa: F401  # or a first task would import it beside the `Preloader`
-
-    import hexdag_lab.worker.dask.tasks  # noqa: F401
-
+    _import_dask(directory)
+    _import_rest(for_notebook="notebook" in sys.argv[3:])
     gc.freeze()  # otherwise a garbage collection in a copy would write to all shared memory
     gc.enable()
     parent = os.getppid()
@@ -149,6 +147,29 @@ def _end_of(parent: int) -> None:
         time.sleep(PARENT_POLL_INTERVAL)
 
 
+def _import_dask(directory: str) -> None:
+    import yaml
+
+    slow_load = yaml.safe_load  # Dask reads its defaults with it, which takes a tenth of its import
+    yaml.safe_load = partial(yaml.load, Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader))
+    _settings(directory)
+    from distributed.versions import get_versions
+
+    yaml.safe_load = slow_load
+    get_versions()  # it keeps its answer, which each copy needs to join the cluster
+
+
+def _import_rest(*, for_notebook: bool) -> None:
+    """Import what each copy would otherwise import for itself, while they all compete for the cores."""
+    for name in ("hexdag_lab.worker.dask.tasks", ".preload", "tornado.platform.asyncio"):
+        import_module(name, __package__)
+    import_module("fsspec.implementations.local")  # or a first task would import it beside the `Preloader`
+    with suppress(ImportError):  # not available on Windows
+        import_module("uvloop")
+    if for_notebook:
+        import_module("hexdag_lab.worker.cell.shell")
+
+
 def _settings(directory: str) -> None:
     import dask
 
@@ -230,8 +251,8 @@ async def _worker(
         dashboard=False, memory_limit=0, death_timeout=60, standby=standby, trails=directory,
         during_attempts=preloader,
     )  # fmt: skip
+    preloader.start()  # while the worker waits for its scheduler
     async with worker:
-        preloader.start()
         await worker.finished()
 
 

@@ -132,7 +132,8 @@ class Processes:
         with self._closing:
             if self._closed:
                 raise OSError("the cluster is being stopped")
-            self._server = self._server or self._interpreter("fork")
+            user = "notebook" if "ipykernel" in sys.modules else "script"
+            self._server = self._server or self._interpreter("fork", user)
             return self._server
 
     def _interpreter(self, *mode: str) -> subprocess.Popen[bytes]:
