@@ -160,7 +160,7 @@ def test_a_ballot_does_not_wait_while_the_code_that_a_node_proposes_is_stored(la
     soon(lambda: proposal.vote("marie", "approve"))
     assert not run.proposals
     blobs.go_on.set()
-    until(lambda: run.proposals)
+    until(lambda: run.proposals and "NodeSucceeded" in [e.kind for e in run.events()])
     assert [e.kind for e in run.events() if e.kind in ("NodeSucceeded", "ProposalMade")] == [
         "ProposalMade",
         "NodeSucceeded",
