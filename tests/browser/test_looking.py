@@ -264,10 +264,11 @@ def test_version_marks_that_would_touch_are_one_mark_that_steps_through_them(des
     run = desk.start()
     for number in range(12):
         run.propose(hx.Changeset.on(run.dag).add_node(fit.as_node(f"fit_{number}").after("load")), by="dana")
-    until(lambda: run.dag.version == 13)
+    until(lambda: [node.state for node in run.nodes.values()].count("SUCCEEDED") == 14)  # the scale ends here
     page = desk.open(pages, run)
     marks = page.locator(".scale .version")
     expect(marks.last).to_contain_text("13")
+    scale = page.locator(".scale").bounding_box()
     edges = marks.evaluate_all("all => all.map(m => m.getBoundingClientRect()).flatMap(box => [box.left, box.right])")
     assert edges == sorted(edges)
     joined = marks.filter(has_text="–").first
@@ -275,3 +276,4 @@ def test_version_marks_that_would_touch_are_one_mark_that_steps_through_them(des
     for number in (first, first + 1):
         joined.click()
         expect(page.locator("header.top > .dim")).to_have_text(f"v{number}")
+        assert page.locator(".scale").bounding_box()["width"] == scale["width"], "the marks stay under the pointer"

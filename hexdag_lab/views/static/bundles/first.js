@@ -127,8 +127,13 @@ https://github.com/highlightjs/highlight.js/issues/2277`),languageName=codeOrLan
       />
       ${marks.map(mark=>m2`<${VersionMark} key=${mark.versions[0]?.number} mark=${mark} run=${run} go=${go} />`)}
     </div>
-    <span class="dim">${clock(first)} – ${until}</span>
-    ${run.past&&m2`<button type="button" class="primary" onClick=${()=>go({past:null})}>Back to now</button>`}
+    <span class="dim period">
+      <span>${clock(first)} – ${until}</span>
+      <span class="reserved extra">${clock(first)} – ${clock(last)}</span>
+    </span>
+    <button type="button" class=${run.past?"primary":"primary reserved extra"} onClick=${()=>go({past:null})}>
+      Back to now
+    </button>
   </div>`}var HEADS=["run","state","objective","waiting","version","nodes done","duration","by","started"],PAGE_OF={proposal:"Decide",question:"Decide",study:"Studies",outdated:"Run"};function Status({status,word,orphaned=!1}){return m2`<span class=${`chip ${orphaned?"paused":status.toLowerCase()}`}>
     <${Icon2} name=${orphaned?"orphaned":status} size=${12} /> ${word}${orphaned&&" (orphaned)"}
   </span>`}function cellsOf(run,go){let{objective,seconds,waits=[]}=run.facts??{},link=({kind,text:text2,tone})=>m2`<button type="button" class=${`link waits ${tone}`} onClick=${()=>go({page:PAGE_OF[kind],run:run.id})}>
@@ -1760,8 +1765,10 @@ aside { display: flex; flex-direction: column; min-height: 0; min-width: 0 } .si
 .cells { display: flex; flex-wrap: wrap; gap: 3px } .wb .cell { min-height: 24px; padding: 1px 5px; border-radius: 4px; font-size: 12px; white-space: nowrap } .wb .hx-table.grid :is(th, td) { padding: 1px 3px 1px 0; border: 0 } .wb .cell.failed { background: color-mix(in srgb, var(--bad) 20%, var(--paper)); border-color: var(--bad) } .wb .cell.running { border-color: var(--accent) }
 .sides { display: grid; grid-template-columns: 1fr 1fr; gap: 4px 16px } .sides h4 { grid-column: 1 / 3 } .events { list-style: none; margin: 0; padding: 0 }
 /* time */
-.timeline canvas { display: block; width: 100%; cursor: pointer } .moments { flex: 1 1 260px; display: flex; gap: 10px; align-items: center; min-width: 0 } .scale { position: relative; flex: 1; min-width: 90px; height: 34px } .scale input { position: absolute; left: 0; right: 0; top: 10px; width: 100%; margin: 0; padding: 0; border: 0; min-height: 20px; accent-color: var(--accent) }
+.timeline canvas { display: block; width: 100%; cursor: pointer } .moments { flex: 1 1 440px; display: flex; gap: 10px; align-items: center; min-width: 0 } .scale { position: relative; flex: 1; min-width: 90px; height: 34px } .scale input { position: absolute; left: 0; right: 0; top: 10px; width: 100%; margin: 0; padding: 0; border: 0; min-height: 20px; accent-color: var(--accent) }
 .wb .version { position: absolute; top: 0; transform: translateX(-50%); border: 0; background: none; padding: 0; min-height: 16px } .version span { display: block; font-size: 11px; padding: 0 5px; line-height: 14px; border: 1px solid var(--line); border-radius: 8px; background: var(--paper); white-space: nowrap }
+/* The scale keeps its width when one looks back. Otherwise its marks would move and regroup between two clicks. */
+.moments .reserved { visibility: hidden } .period { display: grid; font-variant-numeric: tabular-nums } .period > span { grid-area: 1 / 1 }
 /* a phone */
 @container (max-width: 899px) { .run > aside { order: 3; border-top: 1px solid var(--line) } .run > aside.first { order: 1 } .run > .picture { order: 2; height: 360px } .run > .pane { order: 4 } .wb.pages .run { display: flex; flex-direction: column; flex: 1 0 auto } .run > * { flex: none } .pages .side { overflow: visible; max-height: none } .side { --sticky-bottom: 0 } .pages .node footer { position: static } }
 @media (max-width: 700px) {

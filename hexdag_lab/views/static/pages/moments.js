@@ -81,7 +81,12 @@ export function Moments({ run, go }) {
       />
       ${marks.map((mark) => html`<${VersionMark} key=${mark.versions[0]?.number} mark=${mark} run=${run} go=${go} />`)}
     </div>
-    <span class="dim">${clock(first)} – ${until}</span>
-    ${run.past && html`<button type="button" class="primary" onClick=${() => go({ past: null })}>Back to now</button>`}
+    <span class="dim period">
+      <span>${clock(first)} – ${until}</span>
+      <span class="reserved extra">${clock(first)} – ${clock(last)}</span>
+    </span>
+    <button type="button" class=${run.past ? "primary" : "primary reserved extra"} onClick=${() => go({ past: null })}>
+      Back to now
+    </button>
   </div>`;
 }
