@@ -78,7 +78,7 @@ _on_large_stack.__code__ = _on_large_stack.__code__.replace(co_stacksize=STACK_S
 
 
 def _age_all_objects() -> None:
-    """Move them to the oldest generation at once. Collections would visit each twice on its way there."""
+    """Put all objects into the oldest generation, so that collections of the younger ones skip them."""
     gc.freeze()
     gc.unfreeze()
 
