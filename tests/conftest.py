@@ -32,7 +32,16 @@ STARTS = {
 }  # fmt: skip
 #: each test in tests/released starts Python; `make test` runs these, and `make test-slow` the rest
 RELEASED = Path(__file__).with_name("released")
-QUICK_RELEASED = {"c121443-first_run", "c121443-proposals", "078832d-forks", "078832d-surface", "078832d"}
+QUICK_RELEASED = {
+    "c121443-first_run",
+    "c121443-proposals",
+    "078832d-forks",
+    "078832d-surface",
+    "078832d",
+    "17acb25-a_study",
+    "17acb25-surface",
+    "17acb25",
+}
 
 
 def pytest_collection() -> None:

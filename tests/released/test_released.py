@@ -18,7 +18,7 @@ pytestmark = [
 RELEASES = sorted(path for path in Path(__file__).parent.iterdir() if (path / "programs").is_dir())
 PROGRAMS = [program for release in RELEASES for program in sorted((release / "programs").glob("*.py"))]
 SURFACES = [surface for release in RELEASES for surface in sorted(release.glob("surface*.json"))]
-# The two releases name the first parameter of `notify` differently, and only one name can be in the first place.
+# The first two releases name the first parameter of `notify` differently, and only one name can be in the first place.
 # Calls by position and by either name work: see tests/lab/test_notify.py.
 RENAMED = {"surface-c121443.json": ["names / hexdag_lab.Lab: notify: the parameter webhook is not at place 1 any more"]}
 
