@@ -63,6 +63,7 @@ if TYPE_CHECKING:
     from .llm import LLMAgent
     from .runtime.agents.webhook import Webhook
     from .worker import Note, RunContext, context, question
+    from .worker.score import Score, score
 
 __version__ = "0.2.0"
 
@@ -72,10 +73,10 @@ __all__ = [
     "HexdagError", "HumanAgent", "HumanApproval", "InvalidAnswer", "InvalidName", "LLMAgent", "Lab", "LabInUse",
     "LogOdds", "Majority", "NoRetry", "Node", "NodeSpec", "NodeState", "NotAllowed", "NotFinished", "Note", "Operation",
     "OwnerDecides", "Owners", "Policy", "PoolUnavailable", "ProposalHandle", "ProposalState", "Quorum", "Refused",
-    "Run", "RunContext", "RunFailed", "RunStatus", "Sandbox", "SchemaError", "SharedDraft", "StaleBase", "StaleWarning",
-    "StoreUnavailable", "Study", "Supermajority", "TypeMismatch", "Unanimous", "UnboundParameter", "UnknownNode",
-    "Veto", "Webhook", "WouldBlock", "context", "diff", "from_delayed", "from_functions", "from_hexdag", "node",
-    "python_source", "question",
+    "Run", "RunContext", "RunFailed", "RunStatus", "Sandbox", "SchemaError", "Score", "SharedDraft", "StaleBase",
+    "StaleWarning", "StoreUnavailable", "Study", "Supermajority", "TypeMismatch", "Unanimous", "UnboundParameter",
+    "UnknownNode", "Veto", "Webhook", "WouldBlock", "context", "diff", "from_delayed", "from_functions", "from_hexdag",
+    "node", "python_source", "question", "score",
 ]  # fmt: skip
 
 _NAMES = {
@@ -110,6 +111,7 @@ _NAMES = {
     ".lab.tools.imports": "from_delayed from_functions from_hexdag",
     ".runtime.agents.webhook": "Webhook",
     ".worker": "Note RunContext context question",
+    ".worker.score": "Score score",
 }
 _HOME = {name: module for module, names in _NAMES.items() for name in names.split()}
 

@@ -1,0 +1,317 @@
+"""`hx.score`: the value of any metric, with what a study needs to compare it with another.
+
+A metric such as AUC is not a mean over rows, so its interval comes from the jackknife: the rows are dealt to parts, and
+the metric is computed once without each part. Two scores of the same rows have the same parts, so they can be paired.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+import warnings
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from contextvars import ContextVar
+from functools import partial
+from math import isfinite
+from typing import Any, Literal, Self
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ..core.base.errors import SchemaError
+from ..core.base.field_types import brief
+from .metrics import as_number
+from .row_hashes import mixed
+from .score_rows import Rows
+
+Best = Literal["min", "max"]
+Metric = Callable[..., Any]
+
+MOST_PARTS, FEWEST_PARTS = 200, 20
+ROW_BUDGET = 4_000_000  #: the metric reads about this many rows for all parts together, unless they are the fewest
+_SUFFIXES: dict[str, Best] = {"_score": "max", "_loss": "min", "_error": "min"}
+_ORDER_STATISTIC = re.compile(r"(^|_)(median|percentile)(_|$)|(^|_)max_(\w+_)?error$")
+_DIGEST = re.compile(r"[0-9a-f]{64}")
+_CALL = "hx.score(roc_auc_score, labels, predictions)"
+
+
+class Score(float):
+    """The value of a metric, as `score` returns it. It is a float, and arithmetic on it gives a plain float.
+
+    It holds neither the labels nor the predictions, and cannot be changed.
+
+    Attributes:
+        metric: The name of the metric's function.
+        best: "max" if higher is better, "min" if lower is.
+        rows: The number of rows.
+        groups: The number of groups, or None without `groups=`.
+        parts: A jackknife pseudo-value for each part of the rows. Their mean is the score, and a paired t interval
+            over the parts of two scores is the interval of their difference. Empty if the score has no interval.
+        why: Why `parts` is empty, and the fix; else "".
+        fingerprints: A hash of the predictions of each row, or of each group.
+        digest: The SHA-256 of the labels, groups and weights. Scores of the same rows have the same.
+    """
+
+    __slots__ = ("best", "digest", "fingerprints", "groups", "metric", "parts", "rows", "why")
+    metric: str
+    best: Best
+    rows: int
+    groups: int | None
+    parts: NDArray[np.float64]
+    why: str
+    fingerprints: NDArray[np.uint32]
+    digest: str
+
+    def __new__(
+        cls,
+        value: float,
+        metric: str,
+        best: Best,
+        rows: int,
+        groups: int | None,
+        parts: bytes,
+        why: str,
+        fingerprints: bytes,
+        digest: str,
+    ) -> Self:
+        # Stored results hold these arguments, and those from a sandbox may be anything.
+        arguments = (value, metric, best, rows, 0 if groups is None else groups, parts, why, fingerprints, digest)
+        if tuple(map(type, arguments)) != (float, str, str, int, int, bytes, str, bytes, str):
+            raise SchemaError(f"this score is malformed; make it with {_CALL}")
+        self = super().__new__(cls, value)
+        attributes = {
+            "metric": sys.intern(metric),  # a pickle's bytes depend on which strings are the same object
+            "best": sys.intern(best),
+            "rows": rows,
+            "groups": groups,
+            "parts": np.frombuffer(parts, "<f8"),
+            "why": sys.intern(why),
+            "fingerprints": np.frombuffer(fingerprints, "<u4"),
+            "digest": sys.intern(digest),
+        }
+        for name, attribute in attributes.items():
+            object.__setattr__(self, name, attribute)
+        if not self._is_consistent():
+            raise SchemaError(f"this score is malformed; make it with {_CALL}")
+        return self
+
+    def _is_consistent(self) -> bool:
+        units = self.rows if self.groups is None else self.groups
+        return (
+            isfinite(self)
+            and self.best in ("min", "max")
+            and 0 < units == len(self.fingerprints) <= self.rows
+            and len(self.parts) == (0 if self.why else _part_count(self.rows, units))
+            and bool(np.isfinite(self.parts).all())
+            and _DIGEST.fullmatch(self.digest) is not None
+        )
+
+    def __getnewargs__(self) -> tuple[Any, ...]:
+        parts, fingerprints = self.parts.tobytes(), self.fingerprints.tobytes()
+        return float(self), self.metric, self.best, self.rows, self.groups, parts, self.why, fingerprints, self.digest
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Score, self.__getnewargs__()
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        raise AttributeError("a Score cannot be changed; call hx.score again")
+
+    def __delattr__(self, name: str) -> None:
+        raise AttributeError("a Score cannot be changed; call hx.score again")
+
+
+def score(
+    metric: Metric, labels: Any, predictions: Any, /, *, groups: Any = None, best: Best | None = None, **keywords: Any
+) -> Score:
+    """Compute a metric, so that a study can tell whether a change of it is more than chance.
+
+    Args:
+        metric: Any function `metric(labels, predictions)` that returns one number, such as `roc_auc_score`.
+        labels: The true values: a list, array, Series, frame or tensor with one entry for each row.
+        predictions: The classes, probabilities or values that were predicted for the same rows, in the same order.
+        groups: The group of each row, if rows are not independent: its patient, or its week in a time series.
+        best: "max" or "min". By default "max" for a metric named `…_score`, and "min" for `…_loss` and `…_error`.
+        **keywords: Passed to the metric. One with a value for each row (`sample_weight`) is cut with the rows.
+
+    Returns:
+        The metric's value on all rows. If it has no interval, its `why` says why.
+
+    Raises:
+        SchemaError: If the rows do not match or have missing values, the metric fails on them, or its direction is
+            unknown.
+
+    Example:
+        >>> hx.score(f1_score, labels, predictions, groups=patient, average="macro")
+        0.8125
+    """
+    _check_metric(metric, (labels, predictions))
+    name = _name(metric)
+    direction = _direction(name, best)
+    if isinstance(metric, partial):  # its keywords may have a value for each row, too
+        keywords = metric.keywords | keywords
+    rows = Rows(labels, predictions, groups, keywords)
+    value = _value_of_all(metric, name, rows)
+    try:
+        parts, why = _pseudo_values(metric, name, rows, value), ""
+    except _NoInterval as reason:
+        parts, why = np.empty(0), str(reason)
+    return Score(
+        value,
+        metric=name,
+        best=direction,
+        rows=rows.count,
+        groups=rows.unit_count if rows.grouped else None,
+        parts=parts.astype("<f8").tobytes(),
+        why=why,
+        fingerprints=rows.fingerprints().astype("<u4").tobytes(),
+        digest=rows.digest(),
+    )
+
+
+def _check_metric(metric: Any, others: tuple[Any, ...]) -> None:
+    if isinstance(metric, str):
+        raise SchemaError(f"the metric is the text {brief(metric)}; pass the function itself, as in {_CALL}")
+    if not callable(metric) and any(map(callable, others)):
+        raise SchemaError(f"the arguments are in the wrong order; put the metric first, as in {_CALL}")
+    if not callable(metric):
+        raise SchemaError(f"the metric is {brief(metric)}; pass the function without calling it, as in {_CALL}")
+    if hasattr(metric, "_score_func"):
+        raise SchemaError(f"the metric is a scorer, which takes a model; pass the metric's function, as in {_CALL}")
+
+
+def _name(metric: Metric) -> str:
+    while isinstance(metric, partial):
+        metric = metric.func
+    return str(getattr(metric, "__name__", type(metric).__name__))
+
+
+def _direction(name: str, best: Any) -> Best:
+    if best is None:
+        for suffix, direction in _SUFFIXES.items():
+            if name.endswith(suffix):
+                return direction
+        raise SchemaError(f'the name {name} does not say whether higher is better; pass best="max" or best="min"')
+    if not isinstance(best, str) or best not in ("min", "max"):
+        raise SchemaError(f'best is {brief(best)}; pass best="max" if higher is better, or best="min" if lower is')
+    return "max" if best == "max" else "min"
+
+
+def _value_of_all(metric: Metric, name: str, rows: Rows) -> float:
+    try:
+        result = metric(rows.labels, rows.predictions, **rows.keywords)
+    except Exception as error:  # a user's function
+        if _works_swapped(metric, rows):
+            fix = f"the labels and predictions seem swapped, so put the labels first, as in {_CALL}"
+        else:
+            fix = "give it the kind of predictions (classes or probabilities) and the keywords that it needs"
+        raise SchemaError(f"{name} raised {_described(error)}; {fix}") from error
+    value = as_number(result)
+    if value is None:
+        raise SchemaError(
+            f"{name} returned {brief(result)}, not one number; "
+            'pass a keyword such as average="macro", or wrap it in a function that returns one'
+        )
+    if not isfinite(value):
+        raise SchemaError(
+            f"{name} is {value} on these {rows.count:,} rows; "
+            "use rows on which it is defined, such as those of a stratified split with every class"
+        )
+    return value
+
+
+def _works_swapped(metric: Metric, rows: Rows) -> bool:
+    try:
+        with _quiet():
+            return isfinite(metric(rows.predictions, rows.labels, **rows.keywords))
+    except Exception:  # a user's function
+        return False
+
+
+def _described(error: Exception) -> str:
+    text = " ".join(str(error).split())[:200].rstrip(".")
+    return f"{type(error).__name__} ({text})" if text else type(error).__name__
+
+
+class _NoInterval(Exception):
+    """The jackknife does not work for this metric on these rows."""
+
+
+def _part_count(rows: int, units: int) -> int:
+    return min(units, MOST_PARTS, max(FEWEST_PARTS, ROW_BUDGET // rows))
+
+
+def _pseudo_values(metric: Metric, name: str, rows: Rows, value: float) -> NDArray[np.float64]:
+    if rows.count == 1:
+        raise _NoInterval("one row gives no interval; score more rows")
+    if rows.unit_count == 1:
+        raise _NoInterval("all rows are in one group, which gives no interval; score rows of several groups")
+    if _ORDER_STATISTIC.search(name):
+        raise _NoInterval(
+            f"{name} rests on one or two rows, which gives no reliable interval; "
+            "use a metric that averages over rows, such as mean_absolute_error or mean_pinball_loss"
+        )
+    count = _part_count(rows.count, rows.unit_count)
+    shuffled = mixed(np.arange(rows.unit_count)).argsort()
+    part_of_row = (shuffled % count)[rows.units]
+    with _quiet(), _without_validation():
+        without = np.array([_value_of_some(metric, name, rows, part_of_row != part) for part in range(count)])
+        changes = without - value  # exactly 0 where a part does not matter
+        parts: NDArray[np.float64] = value + (count - 1) * (changes.mean() - changes)
+    if not np.isfinite(parts).all():
+        raise _NoInterval(f"the values of {name} are too large for an interval; scale them down")
+    return parts
+
+
+def _value_of_some(metric: Metric, name: str, rows: Rows, keep: NDArray[np.bool_]) -> float:
+    labels, predictions, keywords = rows.select(keep)
+    try:
+        value = as_number(metric(labels, predictions, **keywords))
+    except Exception as error:  # a user's function
+        # Not the error's text: it may quote labels, which a Score must not hold.
+        fault = f"raises {type(error).__name__}"
+    else:
+        if value is not None and isfinite(value):
+            return value
+        fault = "is undefined"
+    units = "groups" if rows.grouped else "rows"
+    raise _NoInterval(
+        f"{name} {fault} when some {units} are left out, so it has no interval; score more {units}, "
+        "so that each class is in several, and pass weights and other values of rows as keywords"
+    )
+
+
+@contextmanager
+def _without_validation() -> Iterator[None]:
+    """Skip scikit-learn's checks of arguments, which the call on all rows has passed."""
+    with ExitStack() as stack:
+        if sklearn := sys.modules.get("sklearn"):
+            stack.enter_context(sklearn.config_context(assume_finite=True, skip_parameter_validation=True))
+        yield
+
+
+_is_quiet = ContextVar("hexdag_lab_quiet", default=False)
+
+
+class _WhileQuiet(type):
+    def __subclasscheck__(cls, category: type) -> bool:
+        return _is_quiet.get()
+
+
+class _QuietWarning(Warning, metaclass=_WhileQuiet):
+    """As the category of a filter, it matches every warning inside `_quiet`, and no other."""
+
+
+@contextmanager
+def _quiet() -> Iterator[None]:
+    """Ignore the warnings of this thread. `catch_warnings` would also silence other nodes, and may never undo that."""
+    ignore = ("ignore", None, _QuietWarning, None, 0)
+    filters: Any = warnings.filters
+    filters.insert(0, ignore)
+    token = _is_quiet.set(True)
+    try:
+        yield
+    finally:
+        _is_quiet.reset(token)
+        with suppress(ValueError):  # the metric has reset the filters
+            filters.remove(ignore)
