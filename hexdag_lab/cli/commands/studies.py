@@ -17,7 +17,7 @@ from ...text_files import read_text
 from ..parser import Commands, given, must_exist, pair, screen, watched
 
 POOL = 'where experiments run if no process leads the lab: "dask" (own workers), "inline" or a scheduler address'
-SANDBOX_FLAGS = ("read", "env", "network", "gpu", "memory")
+SANDBOX_FLAGS = ("read", "env", "network", "gpu", "memory", "shared_memory")
 
 
 def add(commands: Commands) -> None:
@@ -77,6 +77,8 @@ def _add_terms(improve: argparse.ArgumentParser) -> None:
     sandbox.add_argument(
         "--memory", metavar="SIZE", help="for one experiment, such as 4GB; default: half of the machine's memory"
     )
+    text = "the machine's shared memory, where the kernel cannot give the code a private one"
+    sandbox.add_argument("--shared-memory", action="store_true", help=text)
     sandbox.add_argument("--no-sandbox", action="store_true", help="everything: it runs with your permissions")
 
 
@@ -88,7 +90,7 @@ def _sandbox(options: argparse.Namespace) -> Sandbox | bool:
     allowed = {name: getattr(options, name) for name in SANDBOX_FLAGS}
     if not options.no_sandbox:
         return Sandbox(**allowed)
-    if flags := [f"--{name}" for name, value in allowed.items() if value]:
+    if flags := [f"--{name.replace('_', '-')}" for name, value in allowed.items() if value]:
         raise ValueError(f"{flags[0]} describes the sandbox, and --no-sandbox turns it off; leave one of them out")
     return False
 

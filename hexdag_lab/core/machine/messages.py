@@ -18,7 +18,7 @@ from ..runs.files import Files, Stamp
 from ..runs.region import Reach
 from ..runs.reuse import Found
 from ..runs.run import Bookmark, Failure, Outcome
-from ..runs.sandbox import Measure
+from ..runs.sandbox import Denial, Measure
 from ..runs.value import Kept
 from ..runs.worker import WorkerState
 from ..votes.agent import Seat
@@ -343,6 +343,8 @@ class Succeeded:
     files: Files | None = None
     output: Kept | None = None
     measure: Measure | None = None
+    denied: tuple[Denial, ...] = ()
+    wrote: tuple[str, ...] = ()
 
 
 @record
@@ -353,6 +355,7 @@ class Failed:
     seconds: float
     failure: Failure
     worker: str = ""
+    denied: tuple[Denial, ...] = ()
 
 
 @record

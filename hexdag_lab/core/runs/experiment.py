@@ -6,7 +6,7 @@ from ..base.codec import record
 from ..dag.changeset import Changeset
 from .files import Files
 from .run import Failure, NodeState
-from .sandbox import Measure
+from .sandbox import Denial, Measure
 from .value import Kept
 
 BASELINE = "baseline"  #: the id of the experiment that changes nothing
@@ -20,6 +20,8 @@ class Evaluation:
     fence   of its attempt: below 0, because it belongs to no node of a run
     lost    how many earlier attempts ended without an answer
     result  not signed, so that a pickle is only ever loaded in a sandbox
+    denied  what its code asked for in vain, also if it succeeded
+    wrote   the first files that it left in its working directory, which were discarded
     """
 
     key: str
@@ -34,6 +36,8 @@ class Evaluation:
     files: Files | None = None
     measure: Measure | None = None
     failure: Failure | None = None
+    denied: tuple[Denial, ...] = ()
+    wrote: tuple[str, ...] = ()
 
 
 @record

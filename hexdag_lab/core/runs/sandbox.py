@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 import re
-from collections.abc import Iterable
+import shlex
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple, Protocol
 
 from ..base.codec import record
@@ -23,7 +25,8 @@ class _PathLike(Protocol):
 
 @record
 class Sandbox:
-    """The permissions of experiments. They can always read the Python installation and use a temporary folder.
+    """The permissions of experiments. They can always read the Python installation, and write to a private stand-in
+    for the working directory.
 
     Args:
         read: Files and folders that it may read, relative to the working directory. The lab's own files stay
@@ -34,6 +37,8 @@ class Sandbox:
         gpu: Whether it may use the machine's GPUs. This is not tested.
         memory: The memory of one attempt with all its processes, in bytes or as text such as "4GB". Defaults to half
             of the machine's.
+        shared_memory: Whether it may use the machine's shared memory, where the kernel cannot give it a private one.
+            It can then read and change what your other programs keep there.
 
     Raises:
         SchemaError: If an argument is not valid.
@@ -48,6 +53,7 @@ class Sandbox:
     network: bool = False
     gpu: bool = False
     memory: int | None = None
+    shared_memory: bool = False
 
     def __init__(
         self,
@@ -57,12 +63,14 @@ class Sandbox:
         network: bool = False,
         gpu: bool = False,
         memory: int | str | None = None,
+        shared_memory: bool = False,
     ) -> None:
         object.__setattr__(self, "read", _texts(read, 'read takes paths, as in read=["data"]', r"[^\0\n]+"))
         object.__setattr__(self, "env", _texts(env, 'env takes names of variables, as in env=["SEED"]', r"[^\0\s=]+"))
         object.__setattr__(self, "network", _switch(network, "network"))
         object.__setattr__(self, "gpu", _switch(gpu, "gpu"))
         object.__setattr__(self, "memory", None if memory is None else _size(memory))
+        object.__setattr__(self, "shared_memory", _switch(shared_memory, "shared_memory"))
 
     def allows(self) -> tuple[str, ...]:
         """Return short phrases that say what the code may do."""
@@ -71,9 +79,96 @@ class Sandbox:
             f"sees the variable{'s' * (len(self.env) > 1)} {', '.join(self.env)}" if self.env else "",
             "uses the network" if self.network else "no network",
             "uses the GPU" if self.gpu else "",
+            "uses the shared memory of other programs" if self.shared_memory else "",
             f"{size_in_words(self.memory)} of memory" if self.memory else "half of the machine's memory",
         )
         return tuple(filter(None, phrases))
+
+
+@record
+class Denial:
+    """Something that an attempt asked for, and that the sandbox denied or withheld.
+
+    kind  what a `Sandbox` can allow: "file", "variable", "network", "device", "shared_memory"; and what none can:
+          "write" (outside the stand-in), "socket" (of Unix), "lab" (its own files), "output" (of another node)
+    name  the path, the variable's name or the host; empty if it is not known
+    """
+
+    kind: str
+    name: str = ""
+
+
+MOST_NAMED = 5  #: denials of one kind that a sentence lists
+#: for each kind: what was denied, with names and without
+_DENIED = {
+    "file": ("reading {}", "reading a file"),
+    "variable": ("the variable {}", "a variable"),
+    "network": ("the network ({})", "the network"),
+    "device": ("the GPU ({})", "the GPU"),
+    "shared_memory": ("shared memory ({})", "shared memory"),
+    "write": ("writing {}", "writing a file"),
+    "socket": ("a Unix socket ({})", "a Unix socket"),
+    "lab": ("reading {}", "reading the lab's files"),
+    "output": ("reading {}", "reading a file of another node"),
+}
+_WITHOUT_OPTION = {
+    "write": "write to a relative path or to tempfile.gettempdir(), as hx.Sandbox(read=…) allows only reading",
+    "socket": "no sandbox allows Unix sockets, so use that service in a node that the study does not run",
+    "lab": "the lab's own files stay unreadable in every sandbox",
+    "output": "a node above has written that, and the nodes of an experiment share no files, so return its content",
+}
+
+
+def explain_denials(denials: Iterable[Denial], sandbox: Sandbox | None) -> str:
+    """Say what was denied, and which sandbox and flags allow it, in lower case and without a full stop.
+
+    Returns "" if nothing was denied. `sandbox` is the present one, which the advice extends."""
+    names: dict[str, list[str]] = {}
+    for denial in dict.fromkeys(denials):
+        names.setdefault(denial.kind, []).extend([denial.name] if denial.name else [])
+    if not names:
+        return ""
+    parts = [f"the sandbox denied {' and '.join(_denied(kind, names[kind]) for kind in names)}"]
+    present = sandbox or Sandbox()
+    wider = Sandbox(
+        read=(*present.read, *names.get("file", ())),
+        env=(*present.env, *names.get("variable", ())),
+        network=present.network or "network" in names,
+        gpu=present.gpu or "device" in names,
+        memory=present.memory,
+        shared_memory=present.shared_memory or "shared_memory" in names,
+    )
+    if wider != present:
+        arguments, flags = zip(*_options(wider), strict=True)
+        parts.append(f"the owner can allow that with hx.Sandbox({', '.join(arguments)}), or {' '.join(flags)}")
+    parts += [_WITHOUT_OPTION[kind] for kind in names if kind in _WITHOUT_OPTION]
+    return "; ".join(parts)
+
+
+def _denied(kind: str, names: list[str]) -> str:
+    with_names, without = _DENIED.get(kind, ("{}", kind))
+    if not names:
+        return without
+    if kind == "variable" and len(names) > 1:
+        with_names = "the variables {}"
+    more = f" and {len(names) - MOST_NAMED} more" if len(names) > MOST_NAMED else ""
+    return with_names.format(", ".join(names[:MOST_NAMED]) + more)
+
+
+def _options(sandbox: Sandbox) -> Iterator[tuple[str, str]]:
+    """Yield each option that is set, as an argument in Python and as flags of the command line."""
+    if sandbox.read:
+        flags = [f"--read {shlex.quote(path)}" for path in sandbox.read]
+        yield f"read={json.dumps(sandbox.read, ensure_ascii=False)}", " ".join(flags)
+    if sandbox.env:
+        yield f"env={json.dumps(sandbox.env, ensure_ascii=False)}", f"--env {shlex.quote(','.join(sandbox.env))}"
+    for name in ("network", "gpu", "shared_memory"):
+        if getattr(sandbox, name):
+            yield f"{name}=True", f"--{name.replace('_', '-')}"
+    if sandbox.memory:
+        size = size_in_words(sandbox.memory).replace(" ", "")
+        size = size if _size(size) == sandbox.memory else str(sandbox.memory)
+        yield f'memory="{size}"', f"--memory {size}"
 
 
 def size_in_words(size: int) -> str:
@@ -139,6 +234,7 @@ class Confined(NamedTuple):
     metric     measure the result: "" the value itself, or else this key or attribute of it; None: do not
     paired     keep the measured sequence;  against  an earlier one, for `Measure.interval`
     look       only the preview and the output are wanted, not the result
+    outputs    the files that the nodes above have written in this experiment; the project has other versions of them
     """
 
     study: str
@@ -153,3 +249,4 @@ class Confined(NamedTuple):
     against: Kept | None = None
     look: bool = False
     try_plain: bool = False
+    outputs: tuple[str, ...] = ()

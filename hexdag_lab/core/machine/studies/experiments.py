@@ -162,11 +162,12 @@ def report(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Lost | ms.U
     match m:
         case ms.Succeeded():
             new = replace(old, state=NodeState.SUCCEEDED, seconds=m.seconds, result=m.result, measure=m.measure)
-            new = replace(new, preview=m.preview, output=m.output, files=m.files)
+            new = replace(new, preview=m.preview, output=m.output, files=m.files, denied=m.denied, wrote=m.wrote)
             step.act(ef.Forget(((m.node, m.fence),)))
         case ms.Failed():
             failure = replace(m.failure, output=None)
             new = replace(old, state=NodeState.FAILED, seconds=m.seconds, failure=failure, output=m.failure.output)
+            new = replace(new, denied=m.denied)
         case ms.Skipped():
             new = replace(old, state=NodeState.SKIPPED, seconds=m.seconds)
         case ms.Suspended():

@@ -156,7 +156,9 @@ def tell_studies(step: Step, message: ms.Message) -> None:
 
 
 def take_over(step: Step, proposal: Proposal) -> None:
-    """A study's proposal is applied: sign and use the results that exactly this code made of exactly these inputs."""
+    """A study's proposal is applied: sign and use the results that exactly this code made of exactly these inputs.
+
+    A node that wrote files runs again, because the sandbox has discarded them."""
     if proposal.evidence is None:
         return
     terms, made = terms_of(step.state, proposal.evidence.study), {one.node: one for one in proposal.made}
@@ -164,7 +166,7 @@ def take_over(step: Step, proposal: Proposal) -> None:
     for name in sorted(made.keys() & step.state.dag.nodes.keys(), key=step.state.dag.level):
         state, one = step.state, made[name]
         rec = state.nodes[name]
-        if rec.state is not NodeState.READY or rec.submitted or one.result is None:
+        if rec.state is not NodeState.READY or rec.submitted or one.result is None or one.wrote:
             continue
         results = {up: _digest(state, terms, up) for up in state.dag.dependencies(name) if not state.nodes[up].void}
         if key_of(state.dag.entries[name], results, state.inputs) == one.key:
@@ -204,7 +206,7 @@ def _handover(state: RunState, proposal: Proposal) -> tuple[list[str], list[str]
         ups, one = dag.dependencies(name), made.get(name)
         results = {up: taken[up] for up in ups if up in taken}
         results |= {up: _digest(state, terms, up) for up in ups if up not in affected and not state.nodes[up].void}
-        if one and one.result and key_of(dag.entries[name], results, state.inputs) == one.key:
+        if one and one.result and not one.wrote and key_of(dag.entries[name], results, state.inputs) == one.key:
             taken[name] = one.result.sha256
         else:
             running.append(name)
