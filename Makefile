@@ -105,6 +105,7 @@ bench: install ## the published figures: overhead over Dask, the graph, import, 
 	$(BIN)/python -m tests.benchmarks.live
 	$(BIN)/python -m tests.benchmarks.views
 	$(BIN)/python -m tests.benchmarks.results
+	$(BIN)/python -m tests.benchmarks.scores
 	$(BIN)/python -m tests.benchmarks.proposals
 	$(BIN)/python -m tests.benchmarks.slow_blobs
 	$(BIN)/python -m tests.benchmarks.votes

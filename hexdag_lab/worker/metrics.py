@@ -9,7 +9,7 @@ from operator import attrgetter
 from typing import Any, NamedTuple
 
 from ..core.base.errors import SchemaError
-from ..core.base.field_types import brief
+from ..core.base.field_types import DirectedNumber, Direction, brief
 from ..core.runs.result_metrics import LONGEST_NAME as LONGEST_NAME
 from ..core.runs.result_metrics import NAMES as NAMES
 from ..core.runs.result_metrics import VALUE as VALUE
@@ -49,7 +49,7 @@ def numbers_from_json(data: Mapping[str, Any]) -> dict[str, Any]:
     """Return the data of a preview with the numbers that `numbers_to_json` was given."""
     metrics, curves = data.get("metrics", {}), data.get("curves", {})
     return {
-        **data,
+        **{key: part for key, part in data.items() if key != "directions"},  # only the core reads these
         "metrics": {name: float(value) for name, value in metrics.items()},
         "curves": {name: [[step, float(value)] for step, value in curve] for name, curve in curves.items()},
     }
@@ -85,6 +85,7 @@ class Metrics:
 
     def __init__(self, saved: Mapping[str, Any] | None = None) -> None:
         self.last: dict[str, float] = {}
+        self.directions: dict[str, Direction] = {}  #: of the metrics that are an `hx.score`
         self.dropped = 0  #: values that were not kept, because there are `NAMES` metrics already
         self._points: dict[str, list[_Point]] = {}
         self._saved = saved
@@ -110,6 +111,8 @@ class Metrics:
             self.dropped += 1
             return number
         self.last[name] = number
+        if isinstance(value, DirectedNumber):
+            self.directions[name] = value.best
         if name in self._points or len(self._points) < CURVES:
             points = self._points.get(name, [])
             if name in self._resumed:
@@ -123,6 +126,7 @@ class Metrics:
     def snapshot(self) -> dict[str, Any]:
         """Return the metrics as JSON data, to be saved with a checkpoint."""
         return {
+            "directions": self.directions.copy(),
             "last": {name: as_json(value) for name, value in self.last.items()},
             "points": {name: [[*p[:2], as_json(p.value)] for p in points] for name, points in self._thinned().items()},
         }
@@ -134,4 +138,5 @@ class Metrics:
             points = {name: [_Point(n, s, float(v)) for n, s, v in curve] for name, curve in saved["points"].items()}
             self._resumed = points.keys() - self._points.keys()
             self.last = {name: float(value) for name, value in saved["last"].items()} | self.last
+            self.directions = saved.get("directions", {}) | self.directions
             self._points = points | self._points

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Mapping, Set
+from contextlib import suppress
+from datetime import date
 from decimal import Decimal
 from hashlib import blake2b
 from numbers import Integral, Real
@@ -40,9 +42,11 @@ def _as_array(rows: Any) -> NDArray[Any]:
         return np.asarray(rows.toarray())
     if not isinstance(rows, list | tuple):
         return np.asanyarray(rows)
-    if all(isinstance(row, int | np.integer) for row in rows) or all(isinstance(row, float) for row in rows):
-        return np.asarray(rows)
-    return np.fromiter(rows, object, len(rows))  # NumPy would turn NaN among text into "nan", and refuse ragged rows
+    with suppress(ValueError):  # rows of different lengths
+        array = np.asarray(rows)
+        if array.dtype.kind in "biuf" and not (np.abs(array) >= 2**53).any():  # larger integers may have lost digits
+            return array
+    return np.fromiter(rows, object, len(rows))  # NumPy would turn NaN among text into "nan"
 
 
 def _combined(cells: Hashes) -> Hashes:
@@ -74,14 +78,14 @@ def _float_hashes(numbers: NDArray[np.float64]) -> Hashes:
 
 def _object_hashes(cells: list[Any]) -> Hashes:
     hashes = np.zeros(len(cells), np.uint64)
-    texts: dict[str, int] = {}  # classes repeat
+    known: dict[str | date, int] = {}  # classes and groups repeat
     integers: dict[int, int] = {}  # by position, to be hashed together
     floats: dict[int, float] = {}
     for position, cell in enumerate(cells):
-        if isinstance(cell, str):
-            if cell not in texts:
-                texts[cell] = _text_hash(cell)
-            hashes[position] = texts[cell]
+        if isinstance(cell, str | date):
+            if cell not in known:
+                known[cell] = _other_hash(cell)
+            hashes[position] = known[cell]
         elif isinstance(cell, float):
             floats[position] = cell
         elif isinstance(cell, int | np.bool_ | Integral):
@@ -95,17 +99,17 @@ def _object_hashes(cells: list[Any]) -> Hashes:
     return hashes
 
 
-def _other_hash(cell: Any) -> int | np.uint64:
+def _other_hash(cell: Any) -> int:
     pandas = sys.modules.get("pandas")  # loaded if there is such a value
     if cell is None or (pandas is not None and (cell is pandas.NA or cell is pandas.NaT)):
-        return MISSING
+        return int(MISSING)
     if isinstance(cell, Mapping):
         cell = list(cell.items())
     elif isinstance(cell, Set):  # its order differs between processes
         return _text_hash(str(sorted(_object_hashes(list(cell)).tolist())))
     if isinstance(cell, list | tuple):
         inner = _object_hashes(list(cell))
-    elif hasattr(cell, "__array__"):
+    elif hasattr(cell, "__array__") and not isinstance(cell, str | bytes | np.complexfloating | np.void):
         inner = _cell_hashes(np.asarray(cell).ravel())
     else:
         return _text_hash(str(cell))

@@ -14,29 +14,29 @@ from contextlib import ExitStack, contextmanager, suppress
 from contextvars import ContextVar
 from functools import partial
 from math import isfinite
-from typing import Any, Literal, Self
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
 from ..core.base.errors import SchemaError
-from ..core.base.field_types import brief
-from .metrics import as_number
+from ..core.base.field_types import DirectedNumber, Direction, brief
+from ..core.runs.result_metrics import as_number
 from .row_hashes import mixed
 from .score_rows import Rows
 
-Best = Literal["min", "max"]
 Metric = Callable[..., Any]
 
 MOST_PARTS, FEWEST_PARTS = 200, 20
 ROW_BUDGET = 4_000_000  #: the metric reads about this many rows for all parts together, unless they are the fewest
-_SUFFIXES: dict[str, Best] = {"_score": "max", "_loss": "min", "_error": "min"}
-_ORDER_STATISTIC = re.compile(r"(^|_)(median|percentile)(_|$)|(^|_)max_(\w+_)?error$")
+_SUFFIXES: dict[str, Direction] = {"_score": "max", "_loss": "min", "_error": "min"}
+# For these, the jackknife finds a gain in up to 9 % of comparisons without one: tests/benchmarks/scores.py.
+_ORDER_STATISTIC = re.compile(r"(^|_)(median|medae|mdape|percentile)(_|$)|(^|_)max_(\w+_)?error$", re.IGNORECASE)
 _DIGEST = re.compile(r"[0-9a-f]{64}")
 _CALL = "hx.score(roc_auc_score, labels, predictions)"
 
 
-class Score(float):
+class Score(DirectedNumber):
     """The value of a metric, as `score` returns it. It is a float, and arithmetic on it gives a plain float.
 
     It holds neither the labels nor the predictions, and cannot be changed.
@@ -55,7 +55,7 @@ class Score(float):
 
     __slots__ = ("best", "digest", "fingerprints", "groups", "metric", "parts", "rows", "why")
     metric: str
-    best: Best
+    best: Direction
     rows: int
     groups: int | None
     parts: NDArray[np.float64]
@@ -63,18 +63,10 @@ class Score(float):
     fingerprints: NDArray[np.uint32]
     digest: str
 
-    def __new__(
-        cls,
-        value: float,
-        metric: str,
-        best: Best,
-        rows: int,
-        groups: int | None,
-        parts: bytes,
-        why: str,
-        fingerprints: bytes,
-        digest: str,
-    ) -> Self:
+    def __new__(cls, value: Any, *details: Any) -> Any:
+        if not details:  # `statistics.mean` converts its result to the class of the values
+            return float(value)
+        metric, best, rows, groups, parts, why, fingerprints, digest = details
         # Stored results hold these arguments, and those from a sandbox may be anything.
         arguments = (value, metric, best, rows, 0 if groups is None else groups, parts, why, fingerprints, digest)
         if tuple(map(type, arguments)) != (float, str, str, int, int, bytes, str, bytes, str):
@@ -122,7 +114,14 @@ class Score(float):
 
 
 def score(
-    metric: Metric, labels: Any, predictions: Any, /, *, groups: Any = None, best: Best | None = None, **keywords: Any
+    metric: Metric,
+    labels: Any,
+    predictions: Any,
+    /,
+    *,
+    groups: Any = None,
+    best: Direction | None = None,
+    **keywords: Any,
 ) -> Score:
     """Compute a metric, so that a study can tell whether a change of it is more than chance.
 
@@ -156,17 +155,11 @@ def score(
         parts, why = _pseudo_values(metric, name, rows, value), ""
     except _NoInterval as reason:
         parts, why = np.empty(0), str(reason)
-    return Score(
-        value,
-        metric=name,
-        best=direction,
-        rows=rows.count,
-        groups=rows.unit_count if rows.grouped else None,
-        parts=parts.astype("<f8").tobytes(),
-        why=why,
-        fingerprints=rows.fingerprints().astype("<u4").tobytes(),
-        digest=rows.digest(),
-    )
+    group_count = rows.unit_count if rows.grouped else None
+    part_bytes = parts.astype("<f8").tobytes()
+    fingerprints = rows.fingerprints().astype("<u4").tobytes()
+    result: Score = Score(value, name, direction, rows.count, group_count, part_bytes, why, fingerprints, rows.digest())
+    return result
 
 
 def _check_metric(metric: Any, others: tuple[Any, ...]) -> None:
@@ -186,7 +179,7 @@ def _name(metric: Metric) -> str:
     return str(getattr(metric, "__name__", type(metric).__name__))
 
 
-def _direction(name: str, best: Any) -> Best:
+def _direction(name: str, best: Any) -> Direction:
     if best is None:
         for suffix, direction in _SUFFIXES.items():
             if name.endswith(suffix):
@@ -246,6 +239,11 @@ def _pseudo_values(metric: Metric, name: str, rows: Rows, value: float) -> NDArr
         raise _NoInterval("one row gives no interval; score more rows")
     if rows.unit_count == 1:
         raise _NoInterval("all rows are in one group, which gives no interval; score rows of several groups")
+    if rows.unit_count > 2 and (largest := np.bincount(rows.units).max()) > rows.count / 2:  # with two, t allows for it
+        raise _NoInterval(
+            f"one group has {largest:,} of the {rows.count:,} rows, which gives no reliable interval; "
+            "score more groups, or fewer rows of that one"
+        )
     if _ORDER_STATISTIC.search(name):
         raise _NoInterval(
             f"{name} rests on one or two rows, which gives no reliable interval; "

@@ -15,7 +15,7 @@ from itertools import accumulate
 from typing import Any, Literal
 
 from ..core.machine.messages import PreviewMade
-from ..core.runs.result_metrics import metrics_of
+from ..core.runs.result_metrics import directions_of, numbers_by_name
 from ..core.runs.value import Kept
 from .cell.capture import Cell, Keep, NoCell
 from .cell.figures import pyplot_state
@@ -36,11 +36,24 @@ _log = logging.getLogger(__name__)
 PreviewOption = Callable[[Any], Any] | Literal[False] | None
 
 
-def _first_metrics(metrics: Mapping[str, float | str]) -> bytes:
+def _first_metrics(numbers: Mapping[str, Any]) -> bytes:
     """A preview with nothing but the metrics that fit into the journal, as JSON; empty if there are none."""
+    metrics = numbers["metrics"]
     sizes = accumulate(len(name) + len(str(value)) + 4 for name, value in metrics.items())
     first = {name: metrics[name] for name, size in zip(metrics, sizes, strict=True) if size <= SMALL_PREVIEW}
-    return values.written({"metrics": first})[1] if first else b""
+    preview = {"metrics": first}
+    if "directions" in numbers:
+        preview["directions"] = {name: best for name, best in numbers["directions"].items() if name in first}
+    return values.written(preview)[1] if first else b""
+
+
+def _numbers(value: Any, reported: Metrics) -> dict[str, Any]:
+    """The metrics, curves and directions of a preview. A result's own numbers win over reported ones."""
+    own = numbers_by_name(value)
+    numbers = numbers_to_json(reported.last | {name: float(number) for name, number in own.items()}, reported.curves)
+    if directions := reported.directions | directions_of(own):
+        numbers["directions"] = directions
+    return numbers
 
 
 class Showing:
@@ -61,8 +74,7 @@ class Showing:
         at_cell = self._cell.expect_result(value, hidden=option is not None)
         small = isinstance(made, Original) and made.codec == "json" and made.size <= values.INLINE
         if not small or option is not None or reported.last:
-            own = {} if option is False else metrics_of(value)
-            self._numbers = numbers_to_json(reported.last | own, reported.curves)
+            self._numbers = _numbers(None if option is False else value, reported)
         elif not at_cell:
             return
         make = partial(self._make, value, made, option, at_cell)
@@ -110,7 +122,7 @@ class Showing:
         if kept.size <= SMALL_PREVIEW or self._keep is None:
             return kept
         self._keep(kept.inline or b"")
-        return kept._replace(inline=None, where="blob", metrics=_first_metrics(self._numbers["metrics"]))
+        return kept._replace(inline=None, where="blob", metrics=_first_metrics(self._numbers))
 
     def output(self) -> Kept | None:
         """Store the cell's output, to report it with the result."""

@@ -14,7 +14,7 @@ from fractions import Fraction
 from functools import cache
 from operator import is_
 from types import NoneType, UnionType
-from typing import Any, TypeVar, Union, get_args, get_origin, get_type_hints
+from typing import Any, Literal, TypeVar, Union, get_args, get_origin, get_type_hints
 
 from .canon import SCALAR_BASES
 from .errors import SchemaError
@@ -24,6 +24,15 @@ Converter = Callable[[Any], Any]
 """Returns the value, converted if necessary. Raises `_Mismatch`."""
 
 LARGEST = 2**63  #: numbers are smaller than this, so that they can be added up, shown and converted to float
+
+Direction = Literal["max", "min"]
+
+
+class DirectedNumber(float):
+    """A number that says whether higher or lower is better. It is what the core knows of `hx.Score`."""
+
+    __slots__ = ()
+    best: Direction
 
 
 class _Mismatch(Exception):

@@ -9,14 +9,17 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Hashable, Iterable, Mapping
 from math import isnan
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
+from ..base.field_types import Direction as Direction
+from ..base.frozen import FrozenDict
 from ..base.last_answer import last_answer
 from ..dag.code_text import DIGEST, REPLACED, is_text
 from ..dag.dag import Dag
 from ..dag.node import NodeSpec, part_of
+from .result_metrics import journaled_direction
+from .run import NodeRecord
 
-Direction = Literal["max", "min"]
 NodeMetrics = Mapping[str, Mapping[str, float]]
 """Node -> name of a metric -> its last value."""
 
@@ -75,6 +78,21 @@ def objective_of(dag: Dag) -> Ranking | None:
     return Ranking(*goals.pop(), frozenset(spec.name for spec in named))
 
 
+def directed(ranking: Ranking, dag: Dag, records: Mapping[str, NodeRecord]) -> Ranking:
+    """Return a ranking with the direction of its nodes' `hx.score`, unless they disagree or a node sets `best=`."""
+    if any(dag.nodes[name].best for name in ranking.nodes):
+        return ranking
+    of_scores = (journaled_direction(records[name], ranking.metric) for name in ranking.nodes if name in records)
+    directions = {direction for direction in of_scores if direction is not None}
+    return ranking._replace(best=directions.pop()) if len(directions) == 1 else ranking
+
+
+def directed_objective(dag: Dag, records: Mapping[str, NodeRecord]) -> Ranking | None:
+    """Return `objective_of(dag)` with the direction that its results give it."""
+    objective = objective_of(dag)
+    return None if objective is None else directed(objective, dag, records)
+
+
 def _has_own_options(spec: NodeSpec) -> bool:
     """False for `python_source`, because an agent that proposes such a node also sets its options."""
     return not is_text(spec) or REPLACED in spec.code.names()
@@ -95,9 +113,9 @@ def function_of(spec: NodeSpec) -> Hashable:
     return code.module, code.name, part_of(spec) and spec.name
 
 
-def rankings(dag: Dag, found: NodeMetrics) -> dict[str, Ranking]:
+def rankings(dag: Dag, found: NodeMetrics, records: Mapping[str, NodeRecord] = FrozenDict()) -> dict[str, Ranking]:
     """Return the ranking of each node that has metrics: the objective, or that of the nodes of its function."""
-    objective = objective_of(dag)
+    objective = directed_objective(dag, records)
     ranked = {} if objective is None else dict.fromkeys(objective.nodes, objective)
     functions = defaultdict[Hashable, list[NodeSpec]](list)
     for name in found:
@@ -105,7 +123,7 @@ def rankings(dag: Dag, found: NodeMetrics) -> dict[str, Ranking]:
             functions[function_of(spec := dag.nodes[name])].append(spec)
     for specs in functions.values():
         if (ranking := _ranking(specs, found, objective)) is not None:
-            ranked |= dict.fromkeys(ranking.nodes, ranking)
+            ranked |= dict.fromkeys(ranking.nodes, directed(ranking, dag, records))
     return ranked
 
 

@@ -11,7 +11,7 @@ from functools import lru_cache
 from numbers import Real
 from typing import Any
 
-from ..base.field_types import encodable
+from ..base.field_types import DirectedNumber, Direction, encodable
 from .run import NodeRecord
 
 VALUE = "value"  #: the name of the metric that a plain number is
@@ -38,7 +38,12 @@ def as_number(value: Any) -> float | None:
 
 def metrics_of(value: Any) -> dict[str, float]:
     """Return the numbers in a result: a plain one as "value", those of a dict by their keys, as in "test.accuracy"."""
-    if (number := as_number(value)) is not None:
+    return {name: float(number) for name, number in numbers_by_name(value).items()}
+
+
+def numbers_by_name(value: Any) -> dict[str, float]:
+    """Return the same as `metrics_of`, but keep each `DirectedNumber`."""
+    if (number := _keeping_direction(value)) is not None:
         return {VALUE: number}
     found: dict[str, float] = {}
     with suppress(Exception):  # a user's mapping must not make the node fail
@@ -64,8 +69,34 @@ def numbers_in(mapping: Mapping[Any, Any], prefix: str = "") -> Iterator[tuple[s
                 continue
             if isinstance(item, dict) and depth < DEPTH:
                 todo.append((f"{name}.", item, depth + 1))
-            elif (number := as_number(item)) is not None:
+            elif (number := _keeping_direction(item)) is not None:
                 yield name, number
+
+
+def _keeping_direction(value: Any) -> float | None:
+    return value if issubclass(type(value), DirectedNumber) else as_number(value)
+
+
+def directions_of(numbers: Mapping[str, float]) -> dict[str, Direction]:
+    """Return the direction of each metric that has its own."""
+    return {name: number.best for name, number in numbers.items() if isinstance(number, DirectedNumber)}
+
+
+def journaled_direction(rec: NodeRecord, metric: str) -> Direction | None:
+    """Return the direction that a node's `hx.score` gives a metric; None if the metric is no such score."""
+    if rec.preview is None or rec.preview.codec != "json":
+        return None
+    text = rec.preview.inline or rec.preview.metrics
+    return _direction_in(text, metric) if b'"directions"' in text else None
+
+
+@lru_cache(maxsize=1024)  # screens rank the nodes for each update
+def _direction_in(text: bytes, metric: str) -> Direction | None:
+    try:
+        direction: Direction = json.loads(text)["directions"][metric]
+    except (ValueError, TypeError, LookupError, RecursionError):  # a worker can report anything
+        return None
+    return direction if direction in ("max", "min") else None
 
 
 def journaled_metric(rec: NodeRecord, metric: str) -> float | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ...core.machine.explain.objective import objective_in
+from ...core.machine.explain.objective import objective_in, scored_in
 from ...core.machine.explain.work import affected_in, current_results, ended_in, records_in, started_in
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import terms_of
@@ -21,7 +21,8 @@ def receipt(view: RunView, number: int) -> Receipt:
     """Return the receipt of the change that made version `number`."""
     state = view.state
     dag, old = state.versions[number - 1].dag, state.versions[number - 2].dag
-    affected, objective = affected_in(state, number), objective_in(state, dag, number)
+    affected = affected_in(state, number)
+    objective = objective_in(state, dag, number, records=scored_in(state, number))
     ran = started_in(state, number) & affected
     ended = ended_in(state, number, ran | (affected & objective.nodes) if objective else affected)
     cost = float(sum(dag.nodes[name].cost for name in ran))
@@ -45,7 +46,7 @@ def receipt(view: RunView, number: int) -> Receipt:
     ]  # fmt: skip
     before = _metrics(view, {name: earlier[name] for name in peers})
     after = {name: found for name, found in before.items() if name in dag and name not in affected} | made
-    ranking = objective or rankings(dag, after).get(min(made))
+    ranking = objective or rankings(dag, after, ended.records).get(min(made))
     if ranking is None or (objective is None and len(ranking.nodes) < 2):
         return Receipt(ended.done, cost, seconds, "", None, None)
     label = f"best {ranking.metric}" if objective else _label(ranking, dag.nodes[min(made)].code.name)
@@ -118,7 +119,7 @@ class VersionScores:
         if number in self._fixed and number < state.version:
             return self._fixed[number]
         dag = state.versions[number - 1].dag
-        objective = objective_in(state, dag, number + 1)
+        objective = objective_in(state, dag, number + 1, records=scored_in(state, number))
         ended = ended_in(state, number, objective.nodes if objective else ())
         results = current_results(dag, records_in(state, number), ended)
         found = {name: self._metrics(view, name, rec) for name, rec in results.items()}

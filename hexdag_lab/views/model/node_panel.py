@@ -77,7 +77,7 @@ def failure_of(state: RunState, name: str) -> dict[str, str] | None:
 
 def _peers(state: RunState, name: str, found: NodeMetrics) -> dict[str, Any] | None:
     """The values of the nodes with the same function, and the rank of this one among them."""
-    ranking = rankings(state.dag, found).get(name)
+    ranking = rankings(state.dag, found, state.nodes).get(name)
     values = {} if ranking is None else ranking.values(found)
     if ranking is None or name not in values or len(values) < 2:
         return None

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import openings
-from ...core.runs.metrics import objective_of
+from ...core.runs.metrics import directed_objective
 from ...core.runs.run import NodeState
 from ...core.votes.study import StudyTerms
 from ...lab.study.study import Study
@@ -27,7 +27,7 @@ def run_facts(view: RunView, studies: Sequence[Study], viewer: str, now: float) 
 
 def objective(view: RunView) -> RunObjective | None:
     """Return the objective that a run's code names, or else that of its latest study."""
-    if (ranking := objective_of(view.dag)) is not None:
+    if (ranking := directed_objective(view.dag, view.state.nodes)) is not None:
         name, value = ranking.metric, ranking.top({node: view.result_preview(node).metrics for node in ranking.nodes})
     else:
         named = [p.opens for p in openings(view.state).values() if p.opens and p.opens.objective in view.dag]

@@ -13,7 +13,7 @@ from ...core.machine.events import AnyEvent
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import seen_by, sentence
 from ...core.machine.state import RunState
-from ...core.runs.metrics import NodeMetrics, objective_of, rankings
+from ...core.runs.metrics import NodeMetrics, directed_objective, objective_of, rankings
 from ...core.runs.run import SETTLED, NodeState, RunStatus
 from ...core.votes.proposal import ProposalState
 from ...runtime.publish.node_output import Line
@@ -55,7 +55,8 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
     chips += [{"text": f"{len(old)} stale", "search": "state:stale", "tone": "stale"}] if old else []
     used, limits = state.used(state.at), state.budget
     best = None
-    if (objective := objective_of(state.dag)) is not None and (value := objective.top(found)) is not None:
+    objective = directed_objective(state.dag, state.nodes)
+    if objective is not None and (value := objective.top(found)) is not None:
         best = {"metric": objective.metric, "text": wording.number(value)}
     return {
         "run": state.run, "status": state.status.value, "word": _word(state, viewer), "version": state.version,
@@ -111,7 +112,8 @@ def receipt(found: Receipt) -> str:
 
 def results(view: RunView, found: NodeMetrics, search: str) -> dict[str, Any]:
     """A table with a row for each node: its state, seconds, parameters and metrics."""
-    state, objective, ranked = view.state, objective_of(view.dag), rankings(view.dag, found)
+    state = view.state
+    objective, ranked = directed_objective(view.dag, state.nodes), rankings(view.dag, found, state.nodes)
     groups = sorted(set(ranked.values()), key=lambda group: (group != objective, min(map(natural, group.nodes))))
     order: list[str] = []  # the objective first, then function by function, each from best to worst
     for group in groups:

@@ -17,6 +17,7 @@ from math import isfinite
 from numbers import Integral, Number
 from typing import Any, NamedTuple
 
+from ...core.base.field_types import DirectedNumber
 from ...core.base.safe_text import safe
 from ..metrics import metrics_of
 from ..timeout import Stopped
@@ -101,6 +102,8 @@ def is_plain(value: Any) -> bool:
             if len(todo) + len(item) > 2000:
                 return False
             todo += [*item, *item.values()] if kind is dict else item
+        elif issubclass(kind, DirectedNumber):
+            continue
         elif kind not in _SCALARS and not (kind.__module__ == "numpy" and issubclass(kind, Number)):
             return False
     return True

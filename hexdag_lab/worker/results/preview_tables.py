@@ -13,6 +13,7 @@ from itertools import islice
 from math import isfinite, prod
 from typing import Any, NamedTuple
 
+from ...core.base.field_types import DirectedNumber
 from ..timeout import Stopped
 
 ROWS, COLUMNS = 10, 30  #: the part of a table that is shown
@@ -63,6 +64,8 @@ def _cell(value: Any) -> Any:
     with _IgnoreErrors():
         if type(value).__module__ == "numpy" and value.shape == () and value.dtype.kind in "biuf":
             value = value.item()
+        if isinstance(value, DirectedNumber):
+            return float(value)
         if type(value) in (int, bool) and value.bit_length() <= 128:
             return value
         if type(value) is float and isfinite(value):

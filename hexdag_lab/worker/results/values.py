@@ -1,7 +1,8 @@
 """Values as bytes: JSON if that preserves the types, else a pickle.
 
 A pickle is only read after a check of its origin (see `runtime.journal.hmac_key`). `original` has the form of results
-in a worker's memory. Results of a study may have a third codec, `plain`, which is only read here.
+in a worker's memory. The third codec, `plain`, is for results of a study, and for values that would be JSON
+if they held no `hx.Score`.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import io
 import json
 from collections.abc import Iterable
+from contextlib import suppress
 from hashlib import sha256
 from math import isfinite
 from pickle import PickleBuffer
@@ -17,6 +19,7 @@ from typing import Any
 from pydantic_core import from_json
 
 from ...core.base.errors import SchemaError
+from ...core.base.field_types import DirectedNumber
 from ...core.runs.value import Kept
 from ..cell.figures import figures_closed
 from .columns import LARGE, BufferPickler
@@ -42,7 +45,13 @@ def written(value: Any, buffers: list[PickleBuffer] | None = None) -> tuple[str,
     bytes. Raises `SchemaError`."""
     if value is None or (type(value) is int and value.bit_length() < 64):  # JSON's encoder is slow to start
         return "json", b"null" if value is None else b"%d" % value
-    data = as_json(value)
+    codec = _codec_for(value)
+    if codec == "plain":
+        from . import plain  # loads numpy, which is slow
+
+        with suppress(plain.NotPlain):  # a user's subclass of `Score`
+            return codec, plain.dumps(value)
+    data = _json_bytes(value) if codec == "json" else None
     return ("pickle", pickled(value, buffers)) if data is None else ("json", data)
 
 
@@ -101,14 +110,19 @@ def _size_of_frame(value: Any) -> int | None:
 
 def as_json(value: Any) -> bytes | None:
     """A value as JSON; None if that would not preserve it."""
+    return _json_bytes(value) if _codec_for(value) == "json" else None
+
+
+def _json_bytes(value: Any) -> bytes | None:
     try:
-        return _JSON.encode(value).encode() if _faithful(value) else None
+        return _JSON.encode(value).encode()
     except UnicodeEncodeError:  # half of a surrogate pair, as in names of files
         return None
 
 
-def _faithful(value: Any) -> bool:
-    """Whether JSON preserves a value with its types. False for very deep or long ones, which are not checked."""
+def _codec_for(value: Any) -> str:
+    """The simplest codec that preserves a value with its types. Very deep or long values are not checked."""
+    codec = "json"
     todo, seen = [(value, 0)], 0
     while todo:
         item, depth = todo.pop()
@@ -117,19 +131,21 @@ def _faithful(value: Any) -> bool:
             continue
         if kind is int:
             if item.bit_length() >= 1000:
-                return False
+                return "pickle"
         elif kind is float:
             if not isfinite(item):
-                return False
+                return "pickle"
         elif depth >= MAX_DEPTH or seen + len(todo) > MAX_ITEMS:
-            return False
+            return "pickle"
         elif kind is list:
             todo += [(inner, depth + 1) for inner in item]
         elif kind is dict and all(type(key) is str for key in item):
             todo += [(inner, depth + 1) for inner in item.values()]
+        elif issubclass(kind, DirectedNumber):
+            codec = "plain"
         else:
-            return False
-    return True
+            return "pickle"
+    return codec
 
 
 def pickled(value: Any, buffers: list[PickleBuffer] | None = None) -> bytes:

@@ -7,6 +7,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field, TypeAdapter
 
+from ...core.base.field_types import Direction
 from ...core.base.safe_text import safe
 from ..cell.recording import EDGE
 from ..results import pending
@@ -85,6 +86,7 @@ class _PartsData(Checked):
 class _WholePreview(_ShownPart):
     metrics: dict[_Short, _Metric]
     curves: dict[_Short, list[tuple[float, _Metric]]]
+    directions: dict[_Short, Direction] = {}
 
 
 _DATA: dict[str, TypeAdapter[Any]] = {
@@ -103,7 +105,8 @@ def checked_preview(data: bytes) -> dict[str, Any]:
             raise ValueError("too large")
         whole = _WholePreview.model_validate_json(data)
         curves = {name: [list(point) for point in curve] for name, curve in whole.curves.items() if curve}
-        return {**_shown(whole, DEPTH), "metrics": whole.metrics, "curves": curves}
+        preview = {**_shown(whole, DEPTH), "metrics": whole.metrics, "curves": curves}
+        return preview | {"directions": whole.directions} if whole.directions else preview
     except ValueError:
         return Preview("none", "no preview: the attempt sent one that is not valid")._asdict()
 

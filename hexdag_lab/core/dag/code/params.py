@@ -15,6 +15,7 @@ from typing import Any
 from ...base.canon import SCALAR_BASES, not_plain, plain
 from ...base.encoding import composed
 from ...base.errors import SchemaError
+from ...base.field_types import DirectedNumber
 from ...base.frozen import FrozenDict
 from ...base.typed import OBJECT, Typed, kind_of
 from .function_code import class_digest
@@ -55,6 +56,8 @@ def _typed(value: Any, copy: Callable[[Any], Any]) -> Any:
     cls = type(value)
     if cls is Typed:
         return value
+    if isinstance(value, DirectedNumber):
+        return float(value)
     if (kind := kind_of(cls)) is not None:
         return Typed(kind.name, copy(kind.write(value)))
     if isinstance(value, Enum):

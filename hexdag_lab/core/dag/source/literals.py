@@ -10,6 +10,7 @@ from enum import Enum, Flag
 from math import isfinite, prod
 from typing import Any
 
+from ...base.field_types import DirectedNumber
 from ...base.frozen import FrozenDict
 from ...base.typed import OBJECT, Typed, kind_of
 
@@ -101,6 +102,8 @@ class Literals:
 
     def _object(self, value: Any, depth: int) -> str | None:
         cls, known = type(value), kind_of(type(value))
+        if isinstance(value, DirectedNumber):
+            return repr(value)
         if isinstance(value, Enum):
             name = self._name_of(cls)
             return f"{name}({value.value!r})" if isinstance(value, Flag) else f"{name}.{value.name}"

@@ -14,7 +14,7 @@ from ...dag.conflict import Conflict
 from ...dag.dag import Dag
 from ...dag.node import NodeSpec
 from ...runs.inputs import readers
-from ...runs.metrics import Ranking, objective_of
+from ...runs.metrics import Ranking, directed_objective, objective_of
 from ...votes.proposal import Proposal
 from ..state import RunState
 from .objective import objective_in
@@ -90,7 +90,10 @@ def _other_objective(state: RunState, dag: Dag, change: Changeset, old: Ranking)
     rebased = change.rebase(dag)
     if isinstance(rebased, Conflict) or rebased.target is None:
         return ""
-    new = objective_in(state, rebased.target) if objective_of(dag) is None else objective_of(rebased.target)
+    if objective_of(dag) is None:
+        new = objective_in(state, rebased.target)
+    else:
+        new = directed_objective(rebased.target, state.nodes)
     if new is None:
         return f"Removes the objective: the run is no longer scored by {old.metric}."
     if (new.metric, new.best) != (old.metric, old.best):

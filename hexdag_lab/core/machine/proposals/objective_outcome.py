@@ -11,7 +11,7 @@ from ...runs.metrics import NodeMetrics
 from ...runs.result_metrics import journaled_metric
 from ...runs.run import NodeRecord, NodeState
 from ...votes.proposal import Effect, Proposal
-from ..explain.objective import objective_in
+from ..explain.objective import objective_in, scored_in
 from ..explain.work import affected_in, current_results, ended_in, records_in
 from ..state import RunState
 
@@ -43,14 +43,15 @@ def measured(state: RunState, proposal: Proposal) -> ObjectiveOutcome | None:
 
 
 def _by_run_objective(state: RunState, number: int) -> ObjectiveOutcome | None:
-    dag, old = state.versions[number - 1].dag, objective_in(state, state.versions[number - 2].dag, number)
+    dag, earlier = state.versions[number - 1].dag, records_in(state, number - 1)
+    old = objective_in(state, state.versions[number - 2].dag, number, records=earlier)
     if old is None:
         return None
-    earlier, metric = records_in(state, number - 1), old.metric
+    metric = old.metric
     before = _values({name: earlier[name] for name in old.nodes}, metric)
     if (was := old.top(before)) is None:
         return None
-    new = objective_in(state, dag, number)
+    new = objective_in(state, dag, number, records=scored_in(state, number))
     if new is None or (new.metric, new.best) != (metric, old.best):
         return ObjectiveOutcome(None)
     affected = new.nodes & affected_in(state, number)
