@@ -23,7 +23,7 @@ def objective_in(
     direction of an `hx.score` is read from `records`, which are the present ones by default."""
     if (named := directed_objective(dag, state.nodes if records is None else records)) is not None:
         return named
-    earlier = [terms for terms in _studied(state.proposals) if before is None or terms.version < before]
+    earlier = studies_before(state, before)
     if not earlier or earlier[-1].objective not in dag:
         return None
     return Ranking(earlier[-1].metric or "value", earlier[-1].best, frozenset({earlier[-1].objective}))
@@ -38,6 +38,11 @@ def scored_in(state: RunState, number: int) -> dict[str, NodeRecord]:
     records = {name: earlier[name] for name in objective.nodes if name in earlier}
     ended = ended_in(state, number, objective.nodes).records
     return records | {name: rec for name, rec in ended.items() if rec.state is NodeState.SUCCEEDED}
+
+
+def studies_before(state: RunState, before: int | None) -> list[StudyTerms]:
+    """Return the terms of the studies that were opened on versions below `before`, or of all, the latest last."""
+    return [terms for terms in _studied(state.proposals) if before is None or terms.version < before]
 
 
 @last_answer

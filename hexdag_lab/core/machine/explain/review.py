@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection
 from typing import NamedTuple
 
@@ -17,11 +16,10 @@ from ...runs.inputs import readers
 from ...runs.metrics import Ranking, directed_objective, objective_of
 from ...votes.proposal import Proposal
 from ..state import RunState
-from .objective import objective_in
+from ..studies.opening import terms_of
+from .objective import objective_in, studies_before
+from .roles import roles_in
 
-_MODEL = re.compile(
-    r"model|predict|classif|regress|estimator|forecast|(?<![a-z])(fit|fitted|trained|pred|preds)(?![a-z])"
-)
 MOST_NAMES = 4
 
 
@@ -73,14 +71,25 @@ def objective_note(state: RunState, proposal: Proposal) -> ObjectiveNote | None:
     incomparable = "Scores before and after may not be comparable."
     if judges := objective.nodes & touched:
         return ObjectiveNote(f"Changes the objective: {metric} is computed by {_names(judges)}. {incomparable}", True)
-    data, models = _inputs_of(dag, objective)
-    if changed := data & touched:
+    roles = roles_in(dag, objective.nodes, _changeable(state, proposal, objective))
+    if changed := roles.data & touched:
         text = f"Changes the data that the objective ({metric}) is computed on: {_names(changed)}. {incomparable}"
         return ObjectiveNote(text, warns=True)
-    if changed := models & touched:
+    if changed := roles.unknown & touched:
+        text = f"The objective ({metric}) depends on {_names(changed)}. Check that its labels and rows stay the same."
+        return ObjectiveNote(text, warns=False)
+    if changed := roles.models & touched:
         text = f"The objective ({metric}) scores this change of {_names(changed)}. Its own code and data stay the same."
         return ObjectiveNote(text, warns=False)
     return None
+
+
+def _changeable(state: RunState, proposal: Proposal, objective: Ranking) -> tuple[str, ...]:
+    """The nodes that a person has named as the model of an objective: in the proposal's study, or in the latest."""
+    studies = studies_before(state, proposal.base + 1)
+    if proposal.evidence is not None:
+        studies.append(terms_of(state, proposal.evidence.study))
+    return next((terms.may_change for terms in reversed(studies) if terms.objective in objective.nodes), ())
 
 
 def _other_objective(state: RunState, dag: Dag, change: Changeset, old: Ranking) -> str:
@@ -99,31 +108,6 @@ def _other_objective(state: RunState, dag: Dag, change: Changeset, old: Ranking)
     if (new.metric, new.best) != (old.metric, old.best):
         return f"Changes the objective from {old.metric} ({old.best}) to {new.metric} ({new.best})."
     return ""
-
-
-def _inputs_of(dag: Dag, objective: Ranking) -> tuple[set[str], set[str]]:
-    """Split the upstreams of an objective into its data and the models that it scores.
-
-    In `evaluate(model, split)` the data is `split` with its upstreams, and the nodes that reach `evaluate` only through
-    `model` make the model. Where the graph does not tell which input is the model, it counts as data."""
-    direct, other = set[str](), set[str]()
-    for judge in objective.nodes:
-        inputs = dag.dependencies(judge)
-        scored = _scored(dag, inputs)
-        direct |= inputs - scored
-        if inputs == scored:  # the data can only be further up
-            other |= {name for name in dag.above(*inputs) if not _MODEL.search(name.lower())}
-    data = direct | dag.above(*direct) | other
-    return data, set(dag.above(*objective.nodes)) - data
-
-
-def _scored(dag: Dag, inputs: frozenset[str]) -> set[str]:
-    """The inputs of a node that are models: by their names, or else the one that is computed from all others."""
-    named = {name for name in inputs if _MODEL.search(name.lower())}
-    if named or len(inputs) < 2:
-        return named
-    last = max(inputs, key=dag.level)
-    return {last} if inputs - {last} <= dag.above(last) else set()
 
 
 def _graph_before(state: RunState, proposal: Proposal) -> Dag:
