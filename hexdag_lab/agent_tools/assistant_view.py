@@ -13,9 +13,11 @@ from typing import Any
 
 from ..core.base.frozen import FrozenDict
 from ..core.base.persistent.overlay import Overlay
+from ..core.dag.source.hidden import HIDDEN, NOTHING_HIDDEN, Hidden
 from ..core.machine import events as ev
 from ..core.machine.explain.story import story
 from ..core.machine.explain.why import why
+from ..core.machine.state import RunState
 from ..core.runs.run import Failure, NodeState
 from ..lab import Run
 from ..runtime.publish.run_view import Read, RunView
@@ -30,7 +32,6 @@ _METRIC = re.compile(
 )
 _NAME = re.compile(r"[^\W\d][\w./@-]*")
 _SPLIT = re.compile(r"train|training|val|valid|validation|dev|eval|test|holdout|metrics|scores")
-HIDDEN = "hidden until the study has ended"
 _CONSTANTS = ("True", "False", "None", "nan", "inf", "-inf")
 
 
@@ -41,11 +42,20 @@ class AssistantView:
         run: The run.
         rows: Whether the assistant may see the data in results.
         hidden: The nodes of which it sees no result, metric, output or error: the holdout of its study.
+        hidden_code: The code and the parameters that it does not see.
     """
 
-    def __init__(self, run: Run, *, rows: bool, hidden: frozenset[str] = frozenset()) -> None:
+    def __init__(
+        self, run: Run, *, rows: bool, hidden: frozenset[str] = frozenset(), hidden_code: Hidden = NOTHING_HIDDEN
+    ) -> None:
         self.run, self.view, self._rows, self.hidden = run, _without_errors(run.view, hidden), rows, hidden
         self._sources: dict[str, str] = {}
+        self.hidden_code = hidden_code
+
+    @property
+    def state(self) -> RunState:
+        """The run's state for a description of its nodes, without hidden parameter values."""
+        return self.view.state._replace(dag=self.hidden_code.graph(self.view.dag))
 
     @property
     def values(self) -> bool:

@@ -28,7 +28,7 @@ def node_text(run: Run | AssistantView, name: str, parts: Sequence[NodePart] = (
     seen = AssistantView(run, rows=False) if isinstance(run, Run) else run
     view = seen.view
     node, rec = view.node(name), view.state.nodes.get(name)
-    head = node_line(view.state, name) if rec is not None else f"- {name} is not in the graph any more"
+    head = node_line(seen.state, name) if rec is not None else f"- {name} is not in the graph any more"
     head += f"\nattempt {node.attempt}, {node.seconds:.1f} s, since version {node.version}"
     reason = outdated(view.state).get(name) or (seen.why(name) if rec is not None else "")
     if reason and not node.failure:
@@ -55,7 +55,7 @@ def _error(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
 
 
 def _source(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
-    text = function_text(seen.run, name)
+    text = function_text(seen.run, name, seen.hidden_code)
     return framed_lines(text, f"source of {name}", tokens) if text else ""
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from ..agents.prompt_context import framed_lines
+from ..core.dag.source.hidden import NOTHING_HIDDEN, Hidden
 from ..core.machine.explain.conversation import previous, rivals, thread
 from ..core.machine.explain.diffs import revision_diff
 from ..core.machine.state import RunState
@@ -20,7 +21,9 @@ def rivals_of(state: RunState, proposal: Proposal) -> dict[str, Any]:
     return {"rivals": found} if found else {}
 
 
-def thread_text(state: RunState, proposal: Proposal, viewer: str, tokens: int, *, values: bool) -> str:
+def thread_text(
+    state: RunState, proposal: Proposal, viewer: str, tokens: int, *, values: bool, hidden: Hidden = NOTHING_HIDDEN
+) -> str:
     """Return the earlier revisions with their requests, and the diff since the last one; empty for a first proposal."""
     if (old := previous(state, proposal)) is None:
         return ""
@@ -28,5 +31,5 @@ def thread_text(state: RunState, proposal: Proposal, viewer: str, tokens: int, *
     verbs, share = {"proposal": "proposed", "request": "requested changes to"}, tokens // 2
     each = max(share // len(remarks), LEAST_TOKENS)
     lines = [f"{one.by} {verbs[one.kind]} {one.proposal}: {framed_lines(one.text, one.by, each)}" for one in remarks]
-    since = framed_lines(revision_diff(state, proposal, values=values).text, proposal.by, share)
+    since = framed_lines(revision_diff(state, proposal, values=values, hidden=hidden).text, proposal.by, share)
     return "\n".join(["", f"It revises {old.id}. The review so far:", *lines, f"Changes since {old.id}:", since])

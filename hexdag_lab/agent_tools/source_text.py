@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 
 from ..agents.prompt_context import framed_lines
 from ..core.base.errors import Refused
@@ -11,9 +11,10 @@ from ..core.dag.code_text import is_text, own_params, undecorated
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
 from ..core.dag.source.definitions import Definition, GlobalName, file_text, needed
+from ..core.dag.source.hidden import HIDDEN, Hidden, withheld
 from ..lab import Run
 from ..lab.source_change import source_of
-from ..lab.study.changes import offered_names
+from ..lab.study.changes import offered_names, withheld_in
 from ..lab.study.experiment import Experiment
 from ..lab.study.study import Study
 from ..runtime.artifacts.shipping import Shipping
@@ -24,35 +25,40 @@ MOST_OTHERS = 60  #: names of unused helpers that are listed
 SPARE = 3000  #: characters of unused helpers that a study shows whole
 
 
-def function_text(run: Run, name: str) -> str:
+def function_text(run: Run, name: str, hidden: Hidden) -> str:
     """Return the text of a node's function, without its decorator and without the owner's secrets."""
-    return _shown(run.source(name), run.dag.nodes.get(name))
+    spec = run.dag.nodes.get(name)
+    return f"# {HIDDEN}" if spec is not None and hidden.covers(spec) else _shown(run.source(name), spec)
 
 
 def _shown(text: str, spec: NodeSpec | None) -> str:
     return undecorated(text) if spec is not None and is_text(spec) else masked_code(undecorated(text))
 
 
-def source_text(run: Run, name: str, offered: Mapping[GlobalName, Definition], *, rows: bool) -> str:
+def source_text(run: Run, name: str, offered: Mapping[GlobalName, Definition], hidden: Hidden, *, rows: bool) -> str:
     """Return the code of a node, of one of the owner's `offered` names, or of all nodes. Raises `UnknownNode`.
 
     A notebook's variables may hold data. So without `rows`, a constant has its value only if a node uses it."""
     dag = run.dag
     if name and name not in dag:
         shown = {place: part if rows else _without_value(part) for place, part in offered.items()}
-        if text := _helper(dag, name, shown):
+        if text := _helper(dag, name, shown, hidden):
             return text
         run.node(name)  # raises unless an earlier version has it
         return f"{name} is not in the graph any more; `diff` shows the code that was removed"
-    texts = {node: function_text(run, node) for node in ([name] if name else dag)}
-    return framed_lines(_nodes(dag, texts, offered), f"source of {name or run.id}", WHOLE)
+    texts = {node: function_text(run, node, hidden) for node in ([name] if name else dag)}
+    return framed_lines(
+        _nodes(dag, texts, _except(offered, hidden.names), hidden), f"source of {name or run.id}", WHOLE
+    )
 
 
 def experiment_text(study: Study, experiment: Experiment, name: str, shipping: Shipping) -> str:
     """Return the code of a node or a helper in an experiment, or else of all that make its score. Raises `Refused`."""
     dag, offered = experiment.dag, offered_names(shipping, study.terms.names)
+    kept_back = withheld_in(study.feed.state, shipping)
+    hidden = kept_back.hidden
     if name and name not in dag:
-        if text := _helper(dag, name, offered):
+        if text := _helper(dag, name, offered, hidden):
             return text
         text = f"{experiment.id} has no node or helper {name!r}"
         raise Refused(text, rule="arguments", fix="leave out node= to see its code")
@@ -61,29 +67,40 @@ def experiment_text(study: Study, experiment: Experiment, name: str, shipping: S
         spec = dag.nodes[node]
         values = f"\n# The node has params={masked('', own_params(spec))}" if own_params(spec) else ""
         texts[node] = "# fixed\n" * (node not in own) + _shown(source_of(spec, shipping), spec).rstrip() + values
-    text = _nodes(dag, texts, offered, spare=0 if name else SPARE)
+        if hidden.covers(spec):
+            texts[node] = f"# {HIDDEN}"
+    text = _nodes(dag, texts, _except(offered, kept_back.barred), hidden, spare=0 if name else SPARE)
     return framed_lines(text, f"source of {experiment.id}", WHOLE)
 
 
-def _helper(dag: Dag, name: str, offered: Mapping[GlobalName, Definition]) -> str:
-    used = {part.place: part for spec in dag.nodes.values() if spec.source for part in spec.source.definitions}
-    known = {**offered, **used}
+def _except(offered: Mapping[GlobalName, Definition], places: Container[GlobalName]) -> dict[GlobalName, Definition]:
+    return {place: part for place, part in offered.items() if place not in places}
+
+
+def _helper(dag: Dag, name: str, offered: Mapping[GlobalName, Definition], hidden: Hidden) -> str:
+    specs = (spec for spec in dag.nodes.values() if spec.name not in hidden.nodes)
+    used = [part for spec in specs if spec.source for part in spec.source.definitions]
+    known = {part.place: part for part in hidden.definitions([*offered.values(), *used])}
+    known |= {place: withheld(place, why) for place, why in hidden.names.items()}
     helpers = needed([place for place in known if place[1] == name], known)
     return framed_lines(_modules(helpers), f"source of {name}", WHOLE) if helpers else ""
 
 
-def _nodes(dag: Dag, texts: Mapping[str, str], offered: Mapping[GlobalName, Definition], spare: int = 0) -> str:
+def _nodes(
+    dag: Dag, texts: Mapping[str, str], offered: Mapping[GlobalName, Definition], hidden: Hidden, spare: int = 0
+) -> str:
     """The functions of nodes after what they use. Unused names are listed, or shown if they fit `spare` characters."""
     used: dict[GlobalName, Definition] = {}
     functions: dict[str, list[str]] = {}
     for node in sorted(texts, key=lambda node: (dag.level(node), node)):
         spec = dag.nodes[node]
         own = None if spec.source is None or is_text(spec) else (spec.source.module, spec.source.call)
-        used |= {part.place: part for part in (spec.source.definitions if spec.source else ()) if part.place != own}
+        parts = spec.source.definitions if spec.source and not hidden.covers(spec) else ()
+        used |= {part.place: part for part in hidden.definitions(parts) if part.place != own}
         functions.setdefault(texts[node].rstrip() or "# its source is not known", []).append(node)
     unused = {place: part for place, part in offered.items() if place not in used and place[1] not in dag}
     if spare and sum(len(part.text) for part in unused.values()) <= spare:
-        used |= unused
+        used |= {part.place: part for part in hidden.definitions(unused.values())}
     blocks = [_modules(used.values()), *(f"# node {', '.join(nodes)}\n{text}" for text, nodes in functions.items())]
     others = sorted({place[1] for place in unused.keys() - used.keys()} - {""})
     if others:

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from types import MappingProxyType
 
 from ..core.base.errors import Refused
 from ..core.dag.dag import Dag
+from ..core.dag.source.definitions import Definition, GlobalName
+from ..core.dag.source.hidden import Hidden
 from ..core.machine.studies.experiments import barred
+from ..core.machine.studies.withheld import Withheld, holdout_only
 from ..core.votes.study import StudyTerms, is_study, listed, parent_of
 from ..lab import Lab, Run
 from ..lab.lab import connection_of
@@ -48,30 +53,44 @@ def study_for(lab: Lab, agent: str, *, run: str = "", study: str = "") -> Study:
 
 
 def hidden_nodes(lab: Lab, agent: str, run: Run) -> frozenset[str]:
-    """Return the nodes of a run that would show an agent the holdout of one of its studies that has not ended.
+    """Return the nodes of a run whose results would show an agent the holdout of one of its unfinished studies."""
+    hidden = set[str]()
+    for terms, dag in _guarded(lab, agent, run):
+        own = holdout_only(dag, terms.objective, terms.holdout_node)
+        hidden |= _in_run(own | dag.below(*own), terms, dag, run)
+    return frozenset(hidden | run.dag.below(*hidden.intersection(run.dag)))
 
-    In other runs, such as forks, these are the nodes with the same name and code."""
-    found = set[str]()
+
+def hidden_code(
+    lab: Lab, agent: str, run: Run, offered: Mapping[GlobalName, Definition] = MappingProxyType({})
+) -> Hidden:
+    """Return the code and the parameters of those holdouts. `offered`: the owner's further names."""
+    hidden = Hidden()
+    for terms, dag in _guarded(lab, agent, run):
+        nodes, names = Withheld(dag, terms.may_change, terms.objective, terms.holdout_node, offered).hidden
+        hidden = hidden.union(Hidden(_in_run(nodes, terms, dag, run), names))
+    return hidden
+
+
+def _guarded(lab: Lab, agent: str, run: Run) -> Iterator[tuple[StudyTerms, Dag]]:
+    """Yield the terms of an agent's unfinished studies with a holdout: with the baseline, and the current graph."""
     for study in dict.fromkeys([*run.studies, *_unfinished(lab)]):
         terms = study.terms
         if agent not in terms.agents or not terms.holdout or (study.state is not None and not study.open):
             continue
         home = lab.open_run(parent_of(study.id))
-        baseline = home.versions[terms.version - 1].dag
-        names = _only_for_holdout(baseline, terms)
-        if home.id == run.id:
-            found |= names | _only_for_holdout(run.dag, terms)
-        else:
-            found |= {n for n in names if n in run.dag and run.dag.nodes[n].code.name == baseline.nodes[n].code.name}
-    return frozenset(found | run.dag.below(*found.intersection(run.dag)))
+        baseline, now = home.versions[terms.version - 1].dag, home.dag
+        yield terms, baseline
+        if now != baseline and all(name in now for name in (terms.objective, terms.holdout_node)):
+            yield replace(terms, may_change=tuple(name for name in terms.may_change if name in now)), now
 
 
-def _only_for_holdout(dag: Dag, terms: StudyTerms) -> set[str]:
-    """The holdout, the nodes that it needs and the objective does not, and all that is made of these."""
-    if terms.holdout_node not in dag or terms.objective not in dag:
-        return set()
-    own = {terms.holdout_node, *dag.above(terms.holdout_node)} - {terms.objective, *dag.above(terms.objective)}
-    return own | dag.below(*own)
+def _in_run(nodes: frozenset[str], terms: StudyTerms, dag: Dag, run: Run) -> frozenset[str]:
+    """Some nodes of a study's graph in a run. In other runs, such as forks, those with the same name and code."""
+    if parent_of(terms.id) == run.id:
+        return nodes
+    theirs = run.dag.nodes
+    return frozenset(name for name in nodes if name in theirs and theirs[name].code.name == dag.nodes[name].code.name)
 
 
 def _admits(study: Study, agent: str) -> bool:

@@ -12,12 +12,16 @@ from ..agents.prompt_context import framed, framed_lines
 from ..core.dag.code.secrets import masked
 from ..core.dag.code_text import SOURCE, own_params
 from ..core.dag.dag import Dag
+from ..core.machine.explain.diffs import experiment_diff
 from ..core.machine.studies.evolve_studies import study_of
 from ..core.machine.studies.scope import chain, readable
 from ..core.runs.run import NodeState
 from ..core.votes.study import listed, span
+from ..lab.source_change import stored_functions
+from ..lab.study.changes import withheld_in
 from ..lab.study.experiment import Experiment
 from ..lab.study.study import Study
+from ..runtime.artifacts.shipping import Shipping
 from ..worker.failures import last_own_line, shortened
 from ..worker.results.preview import Preview, parts_of
 from .assistant_view import pictures_in
@@ -46,7 +50,7 @@ def overview(study: Study) -> dict[str, Any]:
     rules = [
         f"Change only {listed(terms.may_change)}, or add nodes that feed into them.",
         f"A parameter named like a node gets its result: only {listed(sorted(readable(state.dag, terms.may_change)))}.",
-        "Import inside your functions. Keep every row, and do not use the labels that are scored.",
+        "Import inside your functions. Keep every row, and do not use the labels that are scored, or their code.",
     ]
     if terms.plain:
         rules.append(f"{listed(terms.plain)} must return JSON values, arrays or frames, without other objects.")
@@ -145,15 +149,17 @@ def _twin(study: Study, experiment: Experiment) -> str | None:
     return None
 
 
-def details(study: Study, experiment: Experiment) -> dict[str, Any]:
+def details(study: Study, experiment: Experiment, shipping: Shipping) -> dict[str, Any]:
     """Return all about an experiment, with its figures as images."""
     record = experiment.record
     found = {key: value for key, value in summary(study, experiment).items() if key not in ("output", "error")}
     found |= {"by": record.by, "base": record.parent, "seconds": round(record.seconds, 1)}
+    state = study.feed.state
+    hidden = withheld_in(state, shipping).hidden
     texts = {
         "reason": record.reason,
         "error": f"{experiment.error or ''}\n{shortened(experiment.traceback)}",
-        "diff": experiment.diff,
+        "diff": experiment_diff(state, experiment.id, earlier=stored_functions(shipping), hidden=hidden).text,
         "output": experiment.output,
     }
     found |= {key: framed_lines(text, record.by, WHOLE) for key, text in texts.items() if text.strip()}

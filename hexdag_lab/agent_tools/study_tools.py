@@ -148,7 +148,7 @@ def experiments(toolbox: Toolbox, experiment: str = "", run: str = "", study: st
     found = toolbox.study_of(run, study)
     if not experiment:
         return {"study": found.id, "best": found.best.id, "tried": study_text.tried_text(found.experiments)}
-    answer = study_text.details(found, found.experiment(experiment))
+    answer = study_text.details(found, found.experiment(experiment), connection_of(toolbox.lab).shipping)
     return answer | {"images": answer["images"][:MOST_FIGURES]}
 
 

@@ -27,6 +27,7 @@ from ..core.base.errors import DagError, HexdagError, Refused
 from ..core.base.frozen import FrozenDict
 from ..core.base.limits import MOST_CALLS, RateLimit
 from ..core.dag.changeset import Changeset, Handling
+from ..core.dag.source.hidden import HIDDEN
 from ..core.machine.explain.diffs import versions_diff
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import terms_of
@@ -44,14 +45,14 @@ from ..lab.source_change import TextEditor, stored_functions
 from ..lab.study.study import Study
 from ..runtime.publish.results_shown import Receipt
 from ..worker.question_node import question as ask_node
-from .assistant_view import HIDDEN, AssistantView
+from .assistant_view import AssistantView
 from .fixes import for_tools, problem_of, with_fix
 from .node_text import NodePart, metrics_text, node_text
 from .outcome import OutcomeText, outcome_of, receipt_of
 from .pages import WHOLE, compact, size_of
 from .reviews import rivals_of, thread_text
 from .source_text import experiment_text, source_text
-from .studies import hidden_nodes, study_for
+from .studies import hidden_code, hidden_nodes, study_for
 
 VIA = "mcp"
 LONGEST_QUESTION = 2000  #: characters
@@ -100,7 +101,9 @@ class Toolbox:
         return self._with_rows and (self._guest is None or self._guest.rows)
 
     def _seen(self, run: Run) -> AssistantView:
-        return AssistantView(run, rows=self._rows, hidden=hidden_nodes(self.lab, self.agent, run))
+        if not (hidden := hidden_nodes(self.lab, self.agent, run)):
+            return AssistantView(run, rows=self._rows)
+        return AssistantView(run, rows=self._rows, hidden=hidden, hidden_code=hidden_code(self.lab, self.agent, run))
 
     def study_of(self, run: str = "", study: str = "") -> Study:
         """Return the study that the arguments of a tool mean. Raises `Refused`."""
@@ -168,7 +171,7 @@ class Toolbox:
     def get_dag(self, run: str = "", focus: str = "", depth: int = 2) -> dict[str, Any]:
         """A run's graph; with `focus`, the nodes within `depth` steps of that node."""
         found = self._run(run)
-        state = self._seen(found).view.state
+        state = self._seen(found).state
         if focus:
             found.node(focus)  # raises if there is none
         text = neighbourhood(state, focus, depth, WHOLE) if focus else brief(state, tokens=WHOLE)
@@ -182,7 +185,8 @@ class Toolbox:
             return {"experiment": tried.id, "text": experiment_text(within, tried, node, shipping)}
         found = self._run(run)
         state = found.state
-        text = source_text(found, node, connection_of(self.lab).names.of(found.id), rows=self._rows)
+        offered = connection_of(self.lab).names.of(found.id)
+        text = source_text(found, node, offered, hidden_code(self.lab, self.agent, found, offered), rows=self._rows)
         self._read |= {(found.id, name): state.version for name in ([node] if node else state.dag)}
         return {"run": found.id, "version": state.version, "text": text}
 
@@ -194,7 +198,7 @@ class Toolbox:
         parts = ("added", "removed", "changed", "edges_added", "edges_removed")
         names = {part: [list(x) if isinstance(x, tuple) else x for x in getattr(found, part)] for part in parts}
         earlier = stored_functions(connection_of(self.lab).shipping)
-        text = versions_diff(view.state, old, new, values=seen.values, earlier=earlier).text
+        text = versions_diff(view.state, old, new, values=seen.values, earlier=earlier, hidden=seen.hidden_code).text
         return {**names, "text": framed_lines(text, "diff", WHOLE)}
 
     def why(self, node: str, run: str = "") -> dict[str, Any]:
@@ -533,8 +537,8 @@ class Toolbox:
         if proposal not in view.state.proposals:
             raise _unknown(proposal)
         found = view.state.proposals[proposal]
-        text = proposal_text(found, view.state, tokens, values=seen.values)
-        text += thread_text(view.state, found, self.agent, tokens // 2, values=seen.values)
+        text = proposal_text(found, view.state, tokens, values=seen.values, hidden=seen.hidden_code)
+        text += thread_text(view.state, found, self.agent, tokens // 2, values=seen.values, hidden=seen.hidden_code)
         tally, why = str(view.proposals[proposal].tally), for_tools(self.lab.proposal(proposal).why)
         return {**self._state(proposal), "text": text, "tally": tally, "why": why, **self.study_facts(proposal)}
 

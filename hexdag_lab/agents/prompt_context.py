@@ -22,6 +22,7 @@ from ..core.dag.code.secrets import masked_code
 from ..core.dag.code_text import is_text, own_params
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
+from ..core.dag.source.hidden import NOTHING_HIDDEN, Hidden
 from ..core.dag.source.text_diff import TextDiff, source_or_note
 from ..core.dag.structure.entry import existing_nodes
 from ..core.machine.explain.diffs import proposal_diff
@@ -290,12 +291,15 @@ def proposal_text(
     values: bool = True,
     diff_tokens: int | None = None,
     evidence: Sequence[str] = (),
+    hidden: Hidden = NOTHING_HIDDEN,
 ) -> str:
     """A proposal: first the facts that the lab has computed, then the proposer's reason, marked as untrusted.
 
     Without `values`, its diff has only the sizes of inputs and of results that are set by hand. With
-    `diff_tokens`, the diff has this limit of its own. `evidence` comes on top of `tokens`."""
-    what = diff_text(proposal.changeset, state.dag) if proposal.raises is None else f"more budget: {proposal.raises}"
+    `diff_tokens`, the diff has this limit of its own. `evidence` comes on top of `tokens`. `hidden` is left out."""
+    what = f"more budget: {proposal.raises}"
+    if proposal.raises is None:
+        what = diff_text(hidden.change(proposal.changeset), hidden.graph(state.dag))
     lines = [f"Proposal {proposal.id} by {proposal.by}, {proposal.kind}. The change, as the lab has computed it:", what]
     effect = proposal.effect
     if effect is not None:
@@ -307,7 +311,7 @@ def proposal_text(
             )
     if (note := objective_note(state, proposal)) is not None:
         lines.append(note.text)
-    diff = _diff(state, proposal, values)
+    diff = _diff(state, proposal, values, hidden)
     if diff.unseen:
         lines.append(f"Not in the diff: {framed('; '.join(diff.unseen), proposal.by)}")
     if proposal.checks:
@@ -330,14 +334,14 @@ def added_operations(state: RunState, change: Changeset) -> list[NodeSpec]:
     return [spec for spec in added if not is_text(spec) and operation_of(state.operations, spec) is not None]
 
 
-def _diff(state: RunState, proposal: Proposal, values: bool) -> TextDiff:
+def _diff(state: RunState, proposal: Proposal, values: bool, hidden: Hidden) -> TextDiff:
     """The diff of a proposal. The code of the catalog's operations is the owner's, and is left out."""
     change = proposal.changeset
     if len(added_operations(state, change)) == len(change.added) and not (
         change.changed or change.results or change.inputs
     ):
-        return TextDiff("\n".join(change.source_diff(state.dag)))
-    return proposal_diff(state, proposal, values=values)
+        return TextDiff("\n".join(hidden.change(change).source_diff(state.dag)))
+    return proposal_diff(state, proposal, values=values, hidden=hidden)
 
 
 def _cut(lines: list[str], tokens: int) -> list[str]:

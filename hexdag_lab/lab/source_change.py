@@ -25,7 +25,7 @@ from ..core.dag.dag import Dag
 from ..core.dag.node import CALLBACKS, MODELS, NodeSpec, part_of
 from ..core.dag.source.capture import definitions_of
 from ..core.dag.source.definitions import Definition, GlobalName, NodeSource, needed
-from ..core.dag.source.names import check_bindings, check_classes, check_imports, resolved
+from ..core.dag.source.names import check_bindings, check_classes, check_imports, check_withheld, resolved
 from ..core.dag.source.pieces import Function
 from ..core.dag.source.proposed import checked_tree, names_in, without
 from ..core.dag.source.text_diff import FunctionText
@@ -214,6 +214,7 @@ class TextEditor:
         loaded = code.names().keys()
         known = self._known | {place: part for place, part in own.items() if place[0] != module or place[1] in loaded}
         if not self._by_owner:
+            check_withheld(name, source, module, known)
             nodes = {function.name, *(other for other in self._dag if other in names_in(source).bound)}
             check_bindings(name, source, {key: part for (where, key), part in known.items() if where == module}, nodes)
         check_imports(name, source, known, by_owner=self._by_owner)

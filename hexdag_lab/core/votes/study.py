@@ -60,6 +60,7 @@ class StudyTerms:
     cuts       how changed code can reach the score or its labels, each with the fix
     warnings   what else the approver should know
     names      the owner's functions, imports and constants at the opening;  modules  her modules, for `Confined`
+               holdout_modules  the same with what only the holdout uses, for the holdout's own nodes
     """
 
     id: str
@@ -85,6 +86,7 @@ class StudyTerms:
     preload: tuple[str, ...] = ()
     names: Kept | None = None
     modules: Kept | None = None
+    holdout_modules: Kept | None = None
 
     @property
     def label(self) -> str:

@@ -21,6 +21,7 @@ from ...core.dag.source.pieces import Function
 from ...core.dag.source.proposed import checked_tree
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
+from ...core.machine.studies.withheld import Withheld
 from ...core.runs.value import Kept
 from ...core.votes.study import listed
 from ...runtime.artifacts.shipping import Shipping
@@ -51,7 +52,8 @@ def change_for(
         fix = f'give params by node: {{"{study.terms.may_change[-1]}": {{"{name}": …}}}}'
         raise Refused(f"there is no node {name!r}", rule="unfit-code", fix=fix)
     base = _without_dropped_values(before, code, shipping)
-    editor = TextEditor(state, shipping, offered_names(shipping, study.terms.names), by_owner=False, dag=base)
+    names = withheld_in(state, shipping).names() if code else offered_names(shipping, study.terms.names)
+    editor = TextEditor(state, shipping, names, by_owner=False, dag=base)
     step = editor.edited(code, params=params, remove=gone)
     dag = base.apply(Changeset(step.base, _shipped(shipping, step), step.edges))
     unused = set(before) - set(state.dag) - {*code} - dag.above(study.terms.objective, *(code.keys() & set(dag)))
@@ -114,6 +116,13 @@ def _functions(source: str) -> dict[str, Function]:
     if not isinstance(source, str):
         raise SchemaError(f"code must be text, not {type(source).__name__}")
     return {part.name: part for part in checked_tree(source).body if isinstance(part, Function)}
+
+
+def withheld_in(state: RunState, shipping: Shipping) -> Withheld:
+    """Return what a study keeps from its experiments. `state` is that of the study."""
+    terms = study_of(state).terms
+    offered = offered_names(shipping, terms.names)
+    return Withheld(state.dag, terms.may_change, terms.objective, terms.holdout_node, offered)
 
 
 def offered_names(shipping: Shipping, names: Kept | None) -> Mapping[GlobalName, Definition]:

@@ -24,6 +24,7 @@ from ...core.machine.studies.ending import unchecked
 from ...core.machine.studies.opening import basis_of, openings, unready
 from ...core.machine.studies.progress import NEVER
 from ...core.machine.studies.scope import chain, unfit_graph
+from ...core.machine.studies.withheld import Withheld
 from ...core.runs.files import Files
 from ...core.runs.metrics import Direction, direction_of
 from ...core.runs.sandbox import Measure, Sandbox
@@ -69,7 +70,10 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
         raise Refused(f"experiments cannot be confined here: {obstacle}", rule="sandbox", fix=fix)
     view, spec = RunView(state, connection.client.reader(run_id)), state.dag.nodes[objective]
     metric, baseline = _baseline(view, objective, metric)
-    definitions = _definitions(state.dag, basis)
+    definitions, offered = _definitions(state.dag, basis), connection.names.of(run_id)
+    withheld = Withheld(state.dag, asked.may_change, objective, holdout, offered)
+    hidden = withheld.hidden
+    modules = _modules(hidden.definitions(_definitions(state.dag, sorted(basis.keys() - hidden.nodes))))
     terms = StudyTerms(
         id=study_id(run_id, len(openings(state)) + 1),
         objective=objective,
@@ -88,10 +92,12 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
         sandbox=asked.sandbox,
         directory=str(Path.cwd()),
         preload=_imported(definitions),
-        names=_stored(connection, _names(connection, run_id)),
-        modules=_stored(connection, _modules(definitions)),
+        names=_stored(connection, _names(hidden.definitions(offered.values()))),
+        modules=_stored(connection, modules),
+        holdout_modules=_stored(connection, _modules(definitions)) if holdout else None,
     )
     terms = _with_cuts(view, terms)
+    terms = replace(terms, cuts=(*terms.cuts, *_open_modules(withheld, terms)))
     known = holdout and state.nodes[holdout].result is not None
     remarks = [unchecked(state, terms, _holdout_score(view, terms) if known else None)]
     if asked.best is None and not (spec.metric == metric and spec.metric):
@@ -307,10 +313,19 @@ def _modules(definitions: Iterable[Definition]) -> dict[str, str]:
     return {path(module): text for module, text in texts.items()}
 
 
-def _names(connection: Connection, run_id: str) -> Mapping[str, Any]:
-    offered, table = connection.names.of(run_id), SourceTable()
+def _open_modules(withheld: Withheld, terms: StudyTerms) -> Iterator[str]:
+    """Warn if changed code inherits a whole module of the owner's, of which only the holdout uses a part."""
+    for module, name in withheld.sent_whole(terms.may_change).items():
+        yield (
+            f"Changed code gets the whole module {module}, and with it {name}, which only the holdout uses, so a score "
+            f"may be a leak. Move {name} to a module of its own."
+        )
+
+
+def _names(offered: list[Definition]) -> Mapping[str, Any]:
+    table = SourceTable()
     if offered:
-        table.index(NodeSource("", "", tuple(offered.values())))
+        table.index(NodeSource("", "", tuple(offered)))
     return table.to_data()
 
 

@@ -6,11 +6,11 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Literal, NamedTuple
 
-DefinitionKind = Literal["import", "constant", "function", "class", "module", "proposed", "data", "unknown"]
+DefinitionKind = Literal["import", "constant", "function", "class", "module", "proposed", "data", "unknown", "withheld"]
 GlobalName = tuple[str, str]
 """A module and a name in it."""
 
-_SHORT = ("import", "constant", "data", "unknown")
+_SHORT = ("import", "constant", "data", "unknown", "withheld")
 
 
 class Definition(NamedTuple):
@@ -21,7 +21,8 @@ class Definition(NamedTuple):
         name: The name. It is dotted for `import a.b`, and empty for a whole module.
         kind: A "constant" is written by value; a "function" or "class" as the user wrote it, without `@node`. A
             "module" is a file that a function imports in its body. "proposed" is the whole text of `Run.rewrite`. The
-            text of "data" and of "unknown" code binds the name to `...`, and describes the value in a comment.
+            text of "data" and of "unknown" code binds the name to `...`, and describes the value in a comment. So
+            does that of a name which a study has "withheld"; `lacks` then names the node that it belongs to.
         text: The statements, without a line end after the last.
         uses: The definitions that it needs.
         lacks: What the text leaves out, such as "a secret"; empty if it is complete.

@@ -18,6 +18,7 @@ from ..dag import Dag
 from .definitions import Definition, GlobalName, needed
 from .pieces import Function, identity_of
 from .proposed import bindings, names_in, only_in_annotations, packages_in, required_imports
+from .reach import Reach
 
 
 def resolved(
@@ -97,7 +98,8 @@ def _for_type_checkers(
 def _undefined(
     node: str, name: str, module: str, known: Mapping[GlobalName, Definition], prefix: str = ""
 ) -> SchemaError:
-    close = get_close_matches(name, [key for where, key in known if where == module], 1)
+    usable = [key for (where, key), part in known.items() if where == module and part.kind != "withheld"]
+    close = get_close_matches(name, usable, 1)
     fix = f"did you mean {prefix}{close[0]}?" if close else "import or define it in the text"
     return SchemaError(f"{node}: the name {prefix}{name} is not defined; {fix}")
 
@@ -143,9 +145,29 @@ def _members(
             module = found.origin[0] if found.origin and _is_module(found) else None
 
 
+def check_withheld(node: str, source: str, module: str, known: Mapping[GlobalName, Definition]) -> None:
+    """Raise `SchemaError` if a text uses a name that its study withholds, or all of a module that has one."""
+    if not any(part.kind == "withheld" for part in known.values()):
+        return
+    words = set(re.findall(r"\w+", source))
+    for place in Reach(known).of_text(source, module):
+        part = known.get(place)
+        if part is None or part.kind != "withheld":
+            continue
+        if part.name in words:
+            raise SchemaError(
+                f"{node}: the text may not use {part.name}, because that leads to {part.lacks}; get data through the "
+                f"parameters of {node}, and write any helper that it needs under a new name"
+            )
+        raise SchemaError(
+            f"{node}: the text may not use the module {part.module} as a whole, because that leads to {part.lacks}; "
+            f"name what it needs, as in `from {part.module} import NAME`"
+        )
+
+
 def check_imports(node: str, source: str, known: Mapping[GlobalName, Definition], *, by_owner: bool) -> None:
     """Raise `SchemaError` for an import that is known to fail, or that would run code which no diff shows."""
-    shown = {where for where, name in known if name}
+    shown = {where for (where, name), part in known.items() if name and part.kind != "withheld"}
     tree = ast.parse(source)
     required = set(required_imports(tree))
     for part in (part for part in ast.walk(tree) if isinstance(part, ast.Import | ast.ImportFrom)):
@@ -171,9 +193,10 @@ def check_bindings(node: str, source: str, hers: Mapping[str, Definition], funct
     rebound = [name for name, text in bindings(source).items() if name in hers and not _is_same(text, hers[name])]
     for name in (*rebound, *sorted(names_in(source).assigned & hers.keys()), *_modified(source, hers)):
         if name not in functions:
+            keep = "" if name in hers and hers[name].kind == "withheld" else f"use {name} as it is, or "
             raise SchemaError(
-                f"{node}: the text gives {name} a new meaning, but the owner already defines it; use {name} as it is, "
-                "or choose another name"
+                f"{node}: the text gives {name} a new meaning, but the owner already defines it; {keep}choose another "
+                "name"
             )
 
 

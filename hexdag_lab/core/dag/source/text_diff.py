@@ -21,6 +21,7 @@ from ..structure.entry import Entry
 from ..wiring import MANY, Wire
 from .capture import SECRET, source_of_node
 from .definitions import Definition, GlobalName, NodeSource, file_text
+from .hidden import HIDDEN, NOTHING_HIDDEN, Hidden
 from .literals import Literals
 from .node_call import node_call
 
@@ -51,6 +52,7 @@ class Differ:
         is_owners: Whether the owner has given a parameter its value, which is then masked if it is a secret.
         earlier: Finds the functions of nodes that earlier releases have stored.
         by_owner: Whether the change is the owner's. Somebody else could hide code in a text that is masked.
+        hidden: What the reader may not see. The diff only says that such a node differs.
     """
 
     def __init__(
@@ -60,8 +62,9 @@ class Differ:
         earlier: FunctionText | None = None,
         *,
         by_owner: bool = True,
+        hidden: Hidden = NOTHING_HIDDEN,
     ) -> None:
-        self._by_owner = by_owner
+        self._by_owner, self._hidden = by_owner, hidden
         self._labels, self._is_owners, self._earlier = labels, is_owners, earlier
         self._shown: set[tuple[str | None, str | None]] = set()
         self._sections: list[str] = []
@@ -92,11 +95,19 @@ class Differ:
             old = dag.entries.get(name)
             spec = change.nodes[name].new if name in change.nodes else None if old is None else old.spec
             wires = {**{wire.up: wire for wire in (old.wires if old else ())}, **edges.get(name, {})}
-            self._node(name, old, None if spec is None else Entry(spec, tuple(sorted(filter(None, wires.values())))))
+            new = None if spec is None else Entry(spec, tuple(sorted(filter(None, wires.values()))))
+            if any(self._hidden.covers(entry.spec) for entry in (old, new) if entry is not None):
+                self.section(name, "", f"# This change is {HIDDEN}.", whole=False)
+            else:
+                self._node(name, old, new)
+
+    def _source(self, spec: NodeSpec) -> NodeSource:
+        source = source_or_note(spec, self._earlier)
+        return source._replace(definitions=tuple(self._hidden.definitions(source.definitions)))
 
     def _node(self, name: str, old: Entry | None, new: Entry | None) -> None:
         """Add the diff of a node, and of the other modules that it reaches."""
-        one, two = (None if entry is None else source_or_note(entry.spec, self._earlier) for entry in (old, new))
+        one, two = (None if entry is None else self._source(entry.spec) for entry in (old, new))
         if old and new and old.spec.code.digest == new.spec.code.digest and not is_text(new.spec):
             one, two = (one, two) if old.spec.source and new.spec.source else (two, two)
         elif (

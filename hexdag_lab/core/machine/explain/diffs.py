@@ -12,6 +12,7 @@ from ...base.frozen import FrozenDict
 from ...dag.changeset import Changeset
 from ...dag.code.secrets import masked
 from ...dag.dag import Dag
+from ...dag.source.hidden import NOTHING_HIDDEN, Hidden
 from ...dag.source.literals import literal, quoted
 from ...dag.source.text_diff import Differ, FunctionText, TextDiff
 from ...runs.run import Outcome
@@ -23,7 +24,12 @@ from .conversation import previous
 
 
 def proposal_diff(
-    state: RunState, proposal: Proposal, *, values: bool = True, earlier: FunctionText | None = None
+    state: RunState,
+    proposal: Proposal,
+    *,
+    values: bool = True,
+    earlier: FunctionText | None = None,
+    hidden: Hidden = NOTHING_HIDDEN,
 ) -> TextDiff:
     """Return the diff of a proposal as it was made, against the version that it was made on.
 
@@ -32,13 +38,14 @@ def proposal_diff(
         proposal: The proposal.
         values: Whether values that are set by hand, and inputs, are shown. Otherwise only their sizes are.
         earlier: Finds the functions of nodes that earlier releases have stored.
+        hidden: The code and parameters that are left out.
     """
     base, change = state.versions[proposal.base - 1], proposal.first or proposal.changeset
     original = proposal
     while original.renews:  # a renewal has the diff of the expired proposal, with its name
         original = state.proposals[original.renews]
     labels = f"v{base.number}", original.id.rpartition("/")[2]
-    differ = Differ(labels, partial(_is_owners, state), earlier, by_owner=proposal.by == state.owner)
+    differ = Differ(labels, partial(_is_owners, state), earlier, by_owner=proposal.by == state.owner, hidden=hidden)
     differ.graph(base.dag, change)
     _add_inputs(differ, base.inputs, change.inputs, values)
     for name, outcome in sorted(change.results.items()):
@@ -47,14 +54,16 @@ def proposal_diff(
     return differ.result()
 
 
-def revision_diff(state: RunState, proposal: Proposal, *, values: bool = True) -> TextDiff:
+def revision_diff(
+    state: RunState, proposal: Proposal, *, values: bool = True, hidden: Hidden = NOTHING_HIDDEN
+) -> TextDiff:
     """Return what a revision changes against the proposal that it answers; empty for a first proposal."""
     old = previous(state, proposal)
     if old is None:
         return TextDiff()
     one, two = old.first or old.changeset, proposal.first or proposal.changeset
     labels = old.id.rpartition("/")[2], proposal.id.rpartition("/")[2]
-    differ = Differ(labels, partial(_is_owners, state), by_owner=proposal.by == state.owner)
+    differ = Differ(labels, partial(_is_owners, state), by_owner=proposal.by == state.owner, hidden=hidden)
     base = state.version_of(two.base) or state.versions[proposal.base - 1]
     before = _applied(one, base.dag, (state.version_of(one.base) or state.versions[old.base - 1]).dag)
     after = _applied(two, base.dag)
@@ -77,11 +86,17 @@ def _applied(change: Changeset, *graphs: Dag) -> Dag | None:
 
 
 def versions_diff(
-    state: RunState, old: int, new: int, *, values: bool = True, earlier: FunctionText | None = None
+    state: RunState,
+    old: int,
+    new: int,
+    *,
+    values: bool = True,
+    earlier: FunctionText | None = None,
+    hidden: Hidden = NOTHING_HIDDEN,
 ) -> TextDiff:
     """Return the diff between the versions with two numbers. The options are those of `proposal_diff`."""
     one, two = state.versions[old - 1], state.versions[new - 1]
-    differ = Differ((f"v{old}", f"v{new}"), partial(_is_owners, state), earlier)
+    differ = Differ((f"v{old}", f"v{new}"), partial(_is_owners, state), earlier, hidden=hidden)
     differ.graph(one.dag, Changeset.between(one.dag, two.dag))
     _add_inputs(differ, one.inputs, {name: two.inputs.get(name) for name in {*one.inputs, *two.inputs}}, values)
     before, after = set_by_hand(state, old), set_by_hand(state, new)
@@ -90,13 +105,20 @@ def versions_diff(
     return differ.result()
 
 
-def experiment_diff(state: RunState, id_: str, *, against: str = "", earlier: FunctionText | None = None) -> TextDiff:
+def experiment_diff(
+    state: RunState,
+    id_: str,
+    *,
+    against: str = "",
+    earlier: FunctionText | None = None,
+    hidden: Hidden = NOTHING_HIDDEN,
+) -> TextDiff:
     """Return the diff of an experiment against another, by default its parent. `state` is that of its study."""
     experiments = study_of(state).experiments
     new = experiments[id_]
     old = experiments[against or new.parent or id_]
     one, two = state.dag.apply(old.change), state.dag.apply(new.change)
-    differ = Differ((old.id, new.id), partial(_is_baselines, state), earlier, by_owner=False)
+    differ = Differ((old.id, new.id), partial(_is_baselines, state), earlier, by_owner=False, hidden=hidden)
     differ.graph(one, Changeset.between(one, two))
     return differ.result()
 

@@ -19,6 +19,7 @@ from ..execution.attempts import task_of
 from ..execution.readiness import lacks
 from ..state import RunState
 from .evolve_studies import study_of
+from .withheld import holdout_only
 
 SHORTEST = 0.1  #: seconds that a node gets even if those above it have used up the experiment's time
 
@@ -109,13 +110,14 @@ def task_for(
     task = task_of(state._replace(dag=found.dag, nodes=nodes, ranks=Overlay({name: 0})), name)
     spent = sum(done.seconds for up, done in found.done.items() if up in found.dag.above(name))
     left = max(SHORTEST, terms.timeout - spent)
+    is_holdouts = name in holdout_only(state.dag, terms.objective, terms.holdout_node)
     confined = Confined(
         study=terms.id,
         sandbox=terms.sandbox,
         directory=terms.directory,
         files=_own_files(state, found, name),
         preload=terms.preload,
-        modules=terms.modules,
+        modules=(terms.holdout_modules if is_holdouts else None) or terms.modules,
         plain=name in terms.plain,
         metric={terms.objective: terms.metric, terms.holdout_node: terms.holdout_metric}.get(name),
         paired=name == terms.holdout_node,
