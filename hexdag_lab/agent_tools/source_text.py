@@ -98,11 +98,11 @@ def _nodes(
         parts = spec.source.definitions if spec.source and not hidden.covers(spec) else ()
         used |= {part.place: part for part in hidden.definitions(parts) if part.place != own}
         functions.setdefault(texts[node].rstrip() or "# its source is not known", []).append(node)
-    unused = {place: part for place, part in offered.items() if place not in used and place[1] not in dag}
+    unused = {place: part for place, part in offered.items() if place not in used and place[1] and place[1] not in dag}
     if spare and sum(len(part.text) for part in unused.values()) <= spare:
-        used |= {part.place: part for part in hidden.definitions(unused.values())}
+        used |= unused
     blocks = [_modules(used.values()), *(f"# node {', '.join(nodes)}\n{text}" for text, nodes in functions.items())]
-    others = sorted({place[1] for place in unused.keys() - used.keys()} - {""})
+    others = sorted({place[1] for place in unused.keys() - used.keys()})
     if others:
         listed = ", ".join(others[:MOST_OTHERS]) + ", …" * (len(others) > MOST_OTHERS)
         blocks.append(f"# Your code can also use: {listed}")

@@ -67,7 +67,8 @@ def hidden_code(
     """Return the code and the parameters of those holdouts. `offered`: the owner's further names."""
     hidden = Hidden()
     for terms, dag in _guarded(lab, agent, run):
-        nodes, names = Withheld(dag, terms.may_change, terms.objective, terms.holdout_node, offered).hidden
+        inputs = lab.open_run(parent_of(terms.id)).state.inputs
+        nodes, names = Withheld(dag, terms.may_change, terms.objective, terms.holdout_node, offered, inputs).hidden
         hidden = hidden.union(Hidden(_in_run(nodes, terms, dag, run), names))
     return hidden
 

@@ -122,7 +122,7 @@ def withheld_in(state: RunState, shipping: Shipping) -> Withheld:
     """Return what a study keeps from its experiments. `state` is that of the study."""
     terms = study_of(state).terms
     offered = offered_names(shipping, terms.names)
-    return Withheld(state.dag, terms.may_change, terms.objective, terms.holdout_node, offered)
+    return Withheld(state.dag, terms.may_change, terms.objective, terms.holdout_node, offered, state.inputs)
 
 
 def offered_names(shipping: Shipping, names: Kept | None) -> Mapping[GlobalName, Definition]:

@@ -71,7 +71,7 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
     view, spec = RunView(state, connection.client.reader(run_id)), state.dag.nodes[objective]
     metric, baseline = _baseline(view, objective, metric)
     definitions, offered = _definitions(state.dag, basis), connection.names.of(run_id)
-    withheld = Withheld(state.dag, asked.may_change, objective, holdout, offered)
+    withheld = Withheld(state.dag, asked.may_change, objective, holdout, offered, state.inputs)
     hidden = withheld.hidden
     modules = _modules(hidden.definitions(_definitions(state.dag, sorted(basis.keys() - hidden.nodes))))
     terms = StudyTerms(

@@ -28,6 +28,9 @@ import hexdag_lab as hx
 X = [1, 2, 3, 4]
 Y_TEST = [864205, 864206]
 SAME = Y_TEST
+SHIFT = 8642010
+ROWS = {"ids": [8642013, 8642014]}
+GIVEN = [8642015, 8642016]
 
 def twice(values):
     return [2 * value for value in values]
@@ -51,7 +54,7 @@ def train(load):
 def valid(load):
     return truth(load[:2])
 
-def held_out(start=864207, shift=0):
+def held_out(start=864207, shift=0, rows=None, given=None):
     import withheld_own
     from withheld_shared import extra
     known = read_test() + withheld_data.late() + [withheld_own.BONUS, extra(), start, shift, 864208]
@@ -86,7 +89,7 @@ def final(predict, test, weight):
 def plot(error):
     return len(Y_TEST)
 
-test = hx.NodeSpec("test", held_out, params={"shift": 8642010})
+test = hx.NodeSpec("test", held_out, params={"shift": SHIFT, "rows": ROWS})
 DAG = hx.Dag.of(load, train, valid, test, hx.NodeSpec("weight", weights), predict, error, final, plot)
 """,
 }
@@ -106,7 +109,7 @@ def pipeline(tmp_path_factory):
 
 def started(lab, dag):
     lab.add_agent(hx.Agent("claude", role="executor"))
-    run = lab.start(dag)
+    run = lab.start(dag, inputs={"given": [8642015, 8642016]} if "test" in dag else {})
     run.wait(30)
     return run
 
@@ -135,6 +138,9 @@ def opened(pipeline):
         ("return read_test()", "test"),
         ("return Y_TEST", "test"),
         ("return SAME", "test"),
+        ("return SHIFT", "test"),
+        ("return ROWS", "test"),
+        ("return GIVEN", "test"),
         ("return globals()['Y_TEST']", "test"),
         ("return train.query('y > @Y_TEST')", "test"),
         ("return withheld_data.LATE", "test"),
@@ -187,12 +193,12 @@ def test_the_terms_keep_no_value_that_only_the_holdout_uses(opened):
 @pytest.mark.slow
 def test_no_tool_shows_the_holdouts_constants_and_parameters_until_the_study_has_ended(lab, pipeline):
     run = started(lab, pipeline.DAG)
-    changes = [run.set_params("test", {"shift": 8642011})]
+    changes = [run.set_params("test", {"start": 8642011})]
     run.wait(30)
     study = improved(run)
     changes.append(run.rewrite("spy", "def spy():\n    return Y_TEST\n", by="claude"))
     changes.append(run.set_params("test", {"shift": 8642012}, by="claude"))
-    names = [*run.dag, "Y_TEST", "SAME", "LATE", "held_out", "alias", "weights", "peek", "EXTRA"]
+    names = [*run.dag, "Y_TEST", "SAME", "ROWS", "GIVEN", "LATE", "held_out", "alias", "weights", "peek", "EXTRA"]
 
     def leaks():
         call = caller(Toolbox(lab, "claude", rows=True))
@@ -208,7 +214,7 @@ def test_no_tool_shows_the_holdouts_constants_and_parameters_until_the_study_has
     assert leaks() == set()
     code = caller(Toolbox(lab, "claude"))("study")["code"]
     assert "def twice(" in code
-    assert not any(name in code for name in ("peek", "Y_TEST", "truth"))
+    assert [name for name in ("peek", "Y_TEST", "truth") if name in code] == [], code
     study.stop()
     assert leaks() >= {"get_dag", "source", "diff", "compare", ("node", "test"), *(change.id for change in changes)}
 

@@ -57,7 +57,7 @@ def _same(old: NodeSpec, new: NodeSpec) -> bool:
     return _values(old, before) == _values(new, after)
 
 
-def _values(spec: NodeSpec, code: _Code) -> Any:
+def _values(spec: NodeSpec, code: _Code) -> dict[str, Any]:
     """The values that a node's function gets, without seeds."""
     values = {**code.defaults, **own_data(spec)}
     kept = _seedless({name: value for name, value in values.items() if name not in code.seeds}) or {}

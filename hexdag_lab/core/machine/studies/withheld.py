@@ -3,13 +3,21 @@
 from __future__ import annotations
 
 import builtins
+import json
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from types import MappingProxyType
 
+from ...dag.code_text import own_params
 from ...dag.dag import Dag
+from ...dag.node import part_of
 from ...dag.source.definitions import Definition, GlobalName
 from ...dag.source.hidden import Hidden, withheld
+from ...dag.source.literals import literal
 from ...dag.source.reach import Reach
+from ...runs.inputs import taken
+from ...runs.value import Kept
+
+_COMMON = frozenset({"", "None", "True", "False", "0", "1", "{}", "[]", "()"})  #: values that tell nothing
 
 
 def holdout_only(dag: Dag, objective: str, holdout: str) -> frozenset[str]:
@@ -39,6 +47,7 @@ class Withheld:
         objective: The objective's node.
         holdout: The holdout's node; empty if there is none.
         offered: The owner's definitions besides those of the nodes.
+        inputs: The run's inputs.
 
     Attributes:
         hidden: What is neither shown nor sent: the holdout's own nodes, and the definitions that only they use.
@@ -52,10 +61,11 @@ class Withheld:
         objective: str,
         holdout: str,
         offered: Mapping[GlobalName, Definition] = MappingProxyType({}),
+        inputs: Mapping[str, Kept] = MappingProxyType({}),
     ) -> None:
         own, scored = holdout_only(dag, objective, holdout), dag.above(objective) | {objective}
         specs = sorted(dag.nodes.values(), key=lambda spec: spec.name not in own)  # of equal names, the last counts
-        self._dag, self._offered = dag, offered
+        self._dag, self._offered, self._inputs = dag, offered, inputs
         used = {part.place: part for spec in specs if spec.source for part in spec.source.definitions}
         self._known = {**used, **offered}
         cut = {
@@ -82,18 +92,30 @@ class Withheld:
         return self._reach.of_nodes(self._dag.nodes[name] for name in nodes)
 
     def _of_holdout(self, nodes: Iterable[str]) -> Iterator[tuple[GlobalName, str]]:
-        """All that the holdout's own nodes use, and other names for the same lists, dicts and arrays."""
+        """All that the holdout's own nodes use, and the constants that have the same values."""
         known, values = self._reach.known, dict[str, str]()
         for name in sorted(nodes, key=self._dag.level, reverse=True):  # the last reason counts
+            values |= dict.fromkeys(self._given_to(name) - _COMMON, _holdouts(name))
             for place in self._used_by([name]) | self._reach.functions_of(self._dag.nodes[name]):
                 if place in known and known[place].kind != "import":
-                    values[_collection_in(known[place])] = _holdouts(name)
+                    if "," in (value := _value_of(known[place])):  # single numbers are often equal by chance
+                        values[value] = _holdouts(name)
                     yield place, _holdouts(name)
         for place, part in self._offered.items():
             if part.kind == "withheld":
                 yield place, part.lacks
-            elif (value := _collection_in(part)) and value in values:
+            elif (value := _value_of(part)) in values:
                 yield place, values[value]
+
+    def _given_to(self, node: str) -> set[str]:
+        """The values that a node gets as parameters and inputs, as they would be written in a constant."""
+        entry = self._dag.entries[node]
+        if part_of(entry.spec):
+            return set()
+        params = own_params(entry.spec)
+        inputs = (self._inputs[name] for name in taken(entry, self._inputs))
+        plain = [json.loads(kept.inline) for kept in inputs if kept.codec == "json" and kept.inline is not None]
+        return {literal(value) for value in (params, *params.values(), *plain)}
 
     def _helpers(self, nodes: Iterable[str], shared: set[GlobalName]) -> dict[GlobalName, str]:
         """The functions that only some nodes use."""
@@ -128,7 +150,5 @@ def _holdouts(node: str) -> str:
     return f"the node {node}, which only the holdout needs"
 
 
-def _collection_in(part: Definition) -> str:
-    """The value of a constant that has items. Single numbers and words are equal by chance."""
-    value = part.text.partition(" = ")[2]
-    return value if part.kind == "constant" and "," in value else ""
+def _value_of(part: Definition) -> str:
+    return part.text.partition(" = ")[2] if part.kind == "constant" else ""
