@@ -10,7 +10,7 @@ import hexdag_lab as hx
 from hexdag_lab.agent_tools.pages import as_text
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.core.machine.explain.review import objective_note
-from hexdag_lab.core.machine.studies.scope import overstep
+from hexdag_lab.core.machine.studies.scope import leak
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.source_change import TextEditor
 from tests.agent_tools.test_tools import caller
@@ -38,12 +38,15 @@ def twice(values):
 def truth(rows):
     return [3 * row for row in rows]
 
+def read(part):
+    return twice(X)
+
 def read_test():
     return Y_TEST
 
 @hx.node
 def load():
-    return twice(X)
+    return read("all")
 
 @hx.node
 def train(load):
@@ -154,7 +157,7 @@ def opened(pipeline):
         ("return final(X, X, X)", "final"),
         ("return valid(X)", "valid"),
         ("return peek_at_valid()", "valid"),
-        ("return truth(X)", "valid"),
+        ("return read('all')", "load"),
         ("return load()", "load"),
     ],
 )
@@ -172,7 +175,7 @@ def test_the_controller_refuses_such_code_whoever_has_prepared_it(opened):
     state = study.feed.state
     editor = TextEditor(state, connection_of(lab).shipping, {}, by_owner=False)
     change = editor.edited({"predict": "def predict(train):\n    return held_out()\n"}, params={})
-    assert "the node test" in overstep(study.terms, state.dag, state.inputs, change, "").message
+    assert "the node test" in leak(study.terms, state.dag, change).message
 
 
 def test_a_mistyped_name_is_not_corrected_to_a_hidden_one(opened):
@@ -214,7 +217,7 @@ def test_no_tool_shows_the_holdouts_constants_and_parameters_until_the_study_has
     assert leaks() == set()
     code = caller(Toolbox(lab, "claude"))("study")["code"]
     assert "def twice(" in code
-    assert [name for name in ("peek", "Y_TEST", "truth") if name in code] == [], code
+    assert [name for name in ("peek", "Y_TEST", "read(") if name in code] == [], code
     study.stop()
     assert leaks() >= {"get_dag", "source", "diff", "compare", ("node", "test"), *(change.id for change in changes)}
 
@@ -224,7 +227,7 @@ def test_what_changeable_code_shares_with_the_holdout_still_works_and_the_holdou
     with hx.Lab(pool=pool, store="memory://", owner="dana") as lab:
         study = improved(started(lab, pipeline.DAG))
         text = "def predict():\n    assert error(X, X) == [0, 0]\n"
-        text += "    return [3 * withheld_data.OFFSET * x for x in twice(X)]\n"
+        text += "    return [withheld_data.OFFSET * y for y in truth(twice(X))]\n"
         assert study.submit(code={"predict": text}, by="claude").wait(60).score == 0
         evidence = study.propose().evidence
         assert (evidence.holdout_before, evidence.holdout_after, evidence.cuts) == (14, 0, ())

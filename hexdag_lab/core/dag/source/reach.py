@@ -74,6 +74,15 @@ class Reach:
             places.update(place for place, part in self.known.items() if part.text == f"{part.name} = {source.call}")
         return {place for place in places if place in self.known and self.known[place].kind != "import"}
 
+    def wrapped_by(self, spec: NodeSpec) -> set[GlobalName]:
+        """Return the helper that gives a node's result without any of its inputs, as in `return read("test")`."""
+        if (source := spec.source) is None:
+            return set()
+        function = self.known.get((source.module, source.call))
+        places = self.of_text(_only_call(source.call if function is None else function.text), source.module)
+        homes = (self.known[place].origin or place for place in places if place in self.known)
+        return {place for place in homes if place in self.known and self.known[place].kind == "function"}
+
     def _uses(self, place: GlobalName) -> list[GlobalName]:
         part = self.known.get(place)
         if part is None:
@@ -116,6 +125,23 @@ def _paths(text: str, module: str) -> tuple[_Path, ...]:
     # To import a module from a package uses its file, "", and none of its names yet.
     paths += [(name, (*target.path, "")) for target in members for name in _modules_meant(target, module)]
     return tuple(paths)
+
+
+def _only_call(function: str) -> str:
+    """What a function or a lambda calls, if all it does is to return that call, with literal numbers and strings."""
+    try:
+        definition = ast.parse(function).body[0]
+    except (SyntaxError, ValueError, RecursionError, IndexError):
+        return ""
+    match definition:
+        case ast.Expr(ast.Lambda(body=ast.Call() as call)):
+            pass
+        case ast.FunctionDef(body=[ast.Return(ast.Call() as call)] | [ast.Expr(), ast.Return(ast.Call() as call)]):
+            pass
+        case _:
+            return ""
+    arguments = [*call.args, *(keyword.value for keyword in call.keywords)]
+    return ast.unparse(call.func) if all(isinstance(part, ast.Constant) for part in arguments) else ""
 
 
 def _modules_meant(target: Import, module: str) -> list[str]:

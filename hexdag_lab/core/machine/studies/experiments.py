@@ -20,7 +20,7 @@ from ..state import RunState
 from ..step import Step
 from .evolve_studies import study_of
 from .progress import Progress, measure_of, progress, task_for
-from .scope import overstep
+from .scope import leak, overstep
 
 MOST_LOST = 2  #: attempts of one evaluation that may end without an answer before it fails
 LOOKS_EACH = 10  #: looks at the data for each experiment that a study may make
@@ -81,7 +81,9 @@ def _unfit(state: RunState, m: ms.SubmitExperiment) -> Refused | None:
     if m.change.base != state.dag.digest or (m.look and m.look not in m.change.added):
         return Refused("this change is not based on the study's baseline", rule="stale-base", fix="submit it again")
     try:
-        return overstep(study.terms, state.dag, state.inputs, m.change, m.look)
+        return overstep(study.terms, state.dag, state.inputs, m.change, m.look) or leak(
+            study.terms, state.dag, m.change
+        )
     except DagError as error:
         return Refused(str(error), rule="may-change", fix="submit a change that gives a valid graph")
 

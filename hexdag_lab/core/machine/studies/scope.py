@@ -97,18 +97,20 @@ def _oversteps(
         if entry.spec.effects or not (same_code or is_text(entry.spec)):
             yield "may-change", f"the new code of {name} is not text", "give it as code={…}"
     yield from _strays(terms, dag, change, look)
-    yield from _leaks(terms, base, change)
 
 
-def _leaks(terms: StudyTerms, base: Dag, change: Changeset) -> Iterator[tuple[str, str, str]]:
-    """Texts that come with code or constants which the study withholds."""
+def leak(terms: StudyTerms, base: Dag, change: Changeset) -> Refused | None:
+    """Return why the texts of a change come with code that the study withholds; None if they do not.
+
+    It is no part of `overstep`, by which an audit also judges the experiments of earlier releases."""
     texts = [node.new for node in change.nodes.values() if node.new is not None and is_text(node.new)]
     barred = Withheld(base, terms.may_change, terms.objective, terms.holdout_node).barred if texts else {}
     for spec in texts:
         for part in spec.source.definitions if spec.source else ():
             if part.place in barred:
                 text = f"{spec.name} may not use {part.name or part.module}, because that leads to {barred[part.place]}"
-                yield "may-take", text, f"get data through the parameters of {spec.name}"
+                return NotAllowed(text, rule="may-take", fix=f"get data through the parameters of {spec.name}")
+    return None
 
 
 def _outside(name: str, change: Changeset, only: str) -> tuple[str, str, str]:

@@ -77,8 +77,8 @@ class Withheld:
         labels = label_nodes(dag, may_change, *filter(None, (objective, holdout)))
         self._why = {name: f"the node {name}, which gives the labels that are scored" for name in sorted(labels - own)}
         self._why |= {name: _holdouts(name) for name in sorted(own)}
-        apart = (labels - dag.above(*may_change)) | own
-        code = self._helpers(apart, shared=self._used_by(scored - apart)) | self._functions(self._why)
+        code = self._functions(self._why)
+        code |= {place: why for name, why in self._why.items() for place in self._reach.wrapped_by(dag.nodes[name])}
         scorers = self._functions(dict.fromkeys(scored & dag.below(*may_change), ""))  # the holdout may share one
         code = {place: why for place, why in code.items() if place not in scorers}
         self.barred = {**self._reach.with_users(code, exempt=self._used_by(may_change)), **self.hidden.names}
@@ -116,16 +116,6 @@ class Withheld:
         inputs = (self._inputs[name] for name in taken(entry, self._inputs))
         plain = [json.loads(kept.inline) for kept in inputs if kept.codec == "json" and kept.inline is not None]
         return {literal(value) for value in (params, *params.values(), *plain)}
-
-    def _helpers(self, nodes: Iterable[str], shared: set[GlobalName]) -> dict[GlobalName, str]:
-        """The functions that only some nodes use."""
-        known = self._reach.known
-        return {
-            place: self._why[name]
-            for name in sorted(nodes)
-            for place in self._used_by([name]) - shared
-            if place in known and known[place].kind == "function"
-        }
 
     def names(self) -> dict[GlobalName, Definition]:
         """Return the owner's definitions for changed code. Those that it may not use only say why."""
