@@ -13,8 +13,11 @@ from ..core.dag.code.secrets import masked
 from ..core.dag.code_text import SOURCE, own_params
 from ..core.dag.dag import Dag
 from ..core.machine.explain.diffs import experiment_diff
+from ..core.machine.studies.control import describe_control
 from ..core.machine.studies.evolve_studies import study_of
 from ..core.machine.studies.scope import chain, readable
+from ..core.machine.studies.state import StudyState
+from ..core.runs.experiment import CONTROL
 from ..core.runs.run import NodeState
 from ..core.votes.study import listed, span
 from ..lab.source_change import stored_functions
@@ -31,6 +34,11 @@ ERROR, LINE, PRINTS = 200, 100, 120  #: characters of each in the short answer a
 REASON, VALUE = 120, 40  #: characters of each in a list of experiments
 LATEST = 3  #: experiments whose short answers `study` repeats
 INPUT = 600  #: tokens of the description of one input
+METRICS = 6  #: other numbers in the short answer about an experiment
+_ADVICE = {
+    "random": "A gain below twice its `noise` is luck.",
+    "changed": "Only the owner can fix that: report it, and do not work around it.",
+}
 
 
 def overview(study: Study) -> dict[str, Any]:
@@ -44,6 +52,8 @@ def overview(study: Study) -> dict[str, Any]:
         "baseline": _rounded(terms.baseline.mean),
         "best": {"id": record.best, "score": _rounded(record.experiments[record.best].score)},
     }
+    found |= {f"baseline_{key}": value for key, value in _beside_the_score(study.baseline).items()}
+    found["control"] = control_text(record)
     if not study.open:
         return found
     left = f"{terms.experiments - record.tried} experiments, {span(max(0.0, record.deadline - time.time()))}"
@@ -59,6 +69,16 @@ def overview(study: Study) -> dict[str, Any]:
     if terms.holdout:
         rules.append(f"The holdout {terms.holdout} is hidden until the end.")
     return found | {"left": f"{left}; {span(terms.timeout)} for each", "rules": " ".join(rules)}
+
+
+def control_text(study: StudyState) -> str:
+    """Return what the control has found, and what follows from that for an agent."""
+    if study.control is None:
+        return "not known yet"
+    if study.control.outcome == "faithful":
+        return "the unchanged code gives the run's results"
+    finding = framed_lines(describe_control(study).removeprefix("Control: "), CONTROL, INPUT)
+    return f"{finding} {_ADVICE[study.control.outcome]}"
 
 
 def changeable(study: Study, dag: Dag) -> list[str]:
@@ -118,6 +138,7 @@ def summary(study: Study, experiment: Experiment) -> dict[str, Any]:
         return found | {"state": "RUNNING"}
     if experiment.error is None:
         found |= {"score": _rounded(experiment.score), "gain": _rounded(experiment.gain, 4)}
+        found |= _beside_the_score(experiment)
         found["best"] = study.best == experiment
     else:
         found |= {"state": "FAILED", "error": error_text(experiment)}
@@ -129,6 +150,20 @@ def summary(study: Study, experiment: Experiment) -> dict[str, Any]:
     if count := len(figures_of(experiment)):
         found["figures"] = count
     return found
+
+
+def _beside_the_score(experiment: Experiment) -> dict[str, Any]:
+    """Return the noise of an experiment's gain, its run time, and the first of its other numbers."""
+    figures: dict[str, Any] = {"seconds": _rounded(round(experiment.seconds, 2), 2)}
+    if experiment.noise is not None:
+        figures["noise"] = _rounded(experiment.noise, 2)
+    if experiment.metrics:
+        figures["metrics"] = _metrics(experiment, METRICS)
+    return figures
+
+
+def _metrics(experiment: Experiment, most: int | None = None) -> dict[str, float | None]:
+    return {_cut(name, VALUE): _rounded(value, 4) for name, value in list(experiment.metrics.items())[:most]}
 
 
 def error_text(experiment: Experiment) -> str:
@@ -156,6 +191,8 @@ def details(study: Study, experiment: Experiment, shipping: Shipping) -> dict[st
     found |= {"by": record.by, "base": record.parent, "seconds": round(record.seconds, 1)}
     state = study.feed.state
     hidden = withheld_in(state, shipping).hidden
+    if record.metrics:
+        found["metrics"] = _metrics(experiment)
     texts = {
         "reason": record.reason,
         "error": f"{experiment.error or ''}\n{shortened(experiment.traceback)}",

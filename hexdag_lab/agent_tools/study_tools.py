@@ -92,7 +92,12 @@ def experiment(
             return problems(made[0])
         told = [{"refused": one} if isinstance(one, str) else study_text.summary(found, one) for one in made]
         state = study_of(found.feed.state)
-        said = {"experiments": told, "left": 0 if state.ended else state.terms.experiments - state.tried}
+        said: dict[str, Any] = {
+            "experiments": told,
+            "left": 0 if state.ended else state.terms.experiments - state.tried,
+        }
+        if state.control is not None and state.control.outcome != "faithful":
+            said["control"] = study_text.control_text(state)
         if running := [one["id"] for one in told if one.get("state") == "RUNNING"]:
             return said | {"next": f"call `experiment` with wait={running}; do not send them again"}
         return said | ({"next": _ENDED} if state.ended else {})

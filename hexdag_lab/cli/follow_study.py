@@ -33,7 +33,10 @@ def follow_opening(lab: Lab, run: Run, study: Study, console: Console, *, wait: 
             follow(run, console, lab.owner.id, gone=lambda: opening.terminal or not lab.led, after=run.seq)
         if study.state is not None:
             follow_to_the_end(lab, run, study, console)
-    elif lab.leads:
+        return
+    if study.state is not None:
+        console.print(terminal_study.control(study.state), soft_wrap=True)
+    if lab.leads:
         console.print(f"no other process leads the lab; to continue: hexdag-lab attach {run.id}", soft_wrap=True)
     else:
         console.print(f"another process leads it; to watch: hexdag-lab experiments {run.id} --follow", soft_wrap=True)
@@ -88,20 +91,24 @@ def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], b
     columns = (BarColumn(), MofNCompleteColumn(), TextColumn("{task.description}", markup=False))
     bar = Progress(*columns, console=console, transient=True, redirect_stdout=False, redirect_stderr=False)
     task, running, known = bar.add_task("", total=study.terms.experiments), list[str](), 0
+    told_control = False
 
     def drawn() -> bool:
-        nonlocal known
+        nonlocal known, told_control
         over = until() or (study.opening.terminal and not _is_active(study))
         if (state := study.state) is None:
             bar.update(task, description=study.status)
             return over
+        if state.control is not None and not told_control:
+            told_control = True
+            console.print(terminal_study.control(state), soft_wrap=True)
         running.extend(f"e{number}" for number in range(known + 1, state.tried + 1))
         known = state.tried
         for id_ in [id_ for id_ in running if state.experiments[id_].state is not NodeState.RUNNING]:
             running.remove(id_)
             console.print(terminal_study.line(study.experiment(id_)), soft_wrap=True)
         left = f"{len(running)} running, {span(max(0, round(state.deadline - time.time())))} left"
-        text = f"{terminal_study.scores(study)} · {'computing the holdout' if state.proposing else left}"
+        text = f"{terminal_study.scores(study)} · {'checking the holdout' if state.proposing else left}"
         bar.update(task, completed=known - len(running), description=text)
         return over
 

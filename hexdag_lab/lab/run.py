@@ -609,17 +609,20 @@ class Run:
         seconds: float = 8 * 3600,
         timeout: float = 600,
         sandbox: Sandbox | bool = True,
+        repeats: int = 5,
         by: Agent | str | None = None,
     ) -> Study:
         """Propose a study: agents try code and parameters beside the run, in a sandbox and without a vote.
 
         The run's policy decides on the opening, once. At its end the study makes one proposal, with its evidence. This
-        prints what is not isolated or does not count, and how to restructure the graph to fix it.
+        prints what weakens the evidence, with the fix, and waits up to ten seconds for the study's `control`.
 
         Args:
-            objective: The node that returns the score, or "node.key". A sequence is scored by its mean.
+            objective: The node that returns the score, or "node.key": an `hx.score`, a number, or a sequence, which
+                is scored by its mean.
             may_change: The nodes that experiments may change. They may also add nodes between them.
-            best: Whether "min" or "max" is better. Defaults to the node's `best=`; else "min" for the name of a loss.
+            best: Whether "min" or "max" is better. Defaults to the `best=` of the node or of its `hx.score`; else "min"
+                for the name of a loss.
             holdout: A node like the objective, on other data, or "node.key" for another key than the objective's. The
                 study computes it only when it has ended.
             agents: Who may experiment besides you. Defaults to the agents that have an `experiment` function, and the
@@ -629,6 +632,7 @@ class Run:
             seconds: How long the study stays open.
             timeout: The time limit for one experiment, in seconds of work.
             sandbox: What the code may access. With False it runs unconfined, and every card says so.
+            repeats: How often each side is fitted afresh for the verdict, if the code is random.
             by: The person who proposes it. Defaults to the lab's owner.
 
         Returns:
@@ -656,6 +660,7 @@ class Run:
             seconds=seconds,
             timeout=timeout,
             sandbox=Sandbox() if sandbox is True else sandbox or None,
+            repeats=repeats,
         )
         return open_study(self._connection, self.id, asked, name_of(by or self._connection.owner))
 

@@ -1,6 +1,7 @@
 """The pool of a simulated study, whose attempts fail, get lost, report late, and end although they were recalled.
 
-Nothing is computed. A result is a note of what it was made from, and a score follows from that note.
+Nothing is computed. A result is a note of what it was made from, and a score follows from that note. In some studies
+the code is random, so that no two notes are equal, and in some the sandbox changes it.
 """
 
 from __future__ import annotations
@@ -9,16 +10,21 @@ import json
 from collections.abc import Callable, Iterable
 from hashlib import sha256
 from random import Random
+from statistics import mean
 from typing import Any, Protocol
 
+from ..core.dag.dag import Dag
 from ..core.machine import messages as ms
+from ..core.machine.execution.attempts import NOTHING
 from ..core.runs.attempt import Task
 from ..core.runs.run import Failure
-from ..core.runs.sandbox import Measure
+from ..core.runs.sandbox import Comparison, Measure
 from ..core.runs.value import Kept
 from .simpool import Broken
 
 ROWS = 10  #: of the sequence that an objective or a holdout gives
+BASELINE_SCORE = 0.5
+TEMPERS = ("faithful", "faithful", "random", "changed")
 
 
 class ConfinedHome(Protocol):
@@ -34,12 +40,14 @@ class ConfinedPool:
     """The attempts of one study, under all its controllers.
 
     Attributes:
+        temper: What its control has to find, if it does not fail.
         tasks: All that were submitted, by fence.
         discarded: The digests of the results that were deleted, and not made again.
     """
 
-    def __init__(self, world: ConfinedHome, rng: Random, report: Callable[[ms.Message], None]) -> None:
-        self._world, self._rng, self._report = world, rng, report
+    def __init__(self, world: ConfinedHome, rng: Random, report: Callable[[ms.Message], None], baseline: Dag) -> None:
+        self._world, self._rng, self._report, self._baseline = world, rng, report, baseline
+        self.temper = rng.choice(TEMPERS)
         self._slots = rng.randrange(1, 4)
         self._waiting: list[int] = []
         self._running: list[int] = []
@@ -95,6 +103,10 @@ class ConfinedPool:
         now, luck = self._world.now, self._rng.random()
         if luck < 0.05:
             return ms.Lost(now, task.node, task.fence, "its worker died")
+        if task.confined is not None and task.confined.compare is not None:
+            return ms.Succeeded(now, task.node, task.fence, 0.0, NOTHING, measure=self._change(task.confined.compare))
+        if self._is_unchanged(task) and self._rng.random() < 0.8:  # most controls succeed
+            luck = 1.0
         if luck < 0.12:
             kind = self._rng.choice(("ValueError", "Timeout", "OSError"))
             return ms.Failed(now, task.node, task.fence, seconds, Failure(kind, f"{task.node} did not work"))
@@ -105,23 +117,36 @@ class ConfinedPool:
 
     def _keep(self, task: Task) -> Kept:
         inputs = sorted([given.up, given.kept.sha256] for given in task.inputs if given.up and given.kept is not None)
-        note = {"study": task.run, "node": task.node, "code": task.code, "params": dict(task.params), "inputs": inputs}
+        note: dict[str, Any] = {"study": task.run, "node": task.node, "code": task.code, "inputs": inputs}
+        note["params"] = dict(task.params)
+        note |= {"unchanged": self._is_unchanged(task), "draw": task.fence if self.temper == "random" else 0}
         data = json.dumps(note, sort_keys=True).encode()
         digest = sha256(data).hexdigest()
         self._world.notes[digest] = note
         self.discarded.discard(digest)
         return Kept("pickle", len(data), digest, where="blob")
 
+    def _is_unchanged(self, task: Task) -> bool:
+        """Return whether a task has the baseline's code, on results of the run or of such tasks."""
+        spec = self._baseline.nodes.get(task.node)
+        if spec is None or (task.code, task.params) != (spec.blob or "", spec.data):
+            return False
+        notes = (self._world.notes.get(given.kept.sha256, {}) for given in task.inputs if given.kept is not None)
+        return all(note.get("unchanged", True) for note in notes)
+
     def _measure(self, task: Task, result: Kept) -> Measure | None:
         if task.confined is None or task.confined.metric is None:
             return None
-        mean = score_of(result.sha256)
-        against, rows = task.confined.against, ROWS - (self._rng.random() < 0.05)
-        change = None if against is None else mean - score_of(against.sha256)
-        interval = None if change is None else (change - 0.1, change + 0.1)
-        return Measure(mean, rows, values=result if task.confined.paired else None, interval=interval)
+        rows = ROWS - (not self._is_unchanged(task) and self._rng.random() < 0.05)
+        return Measure(self.score_of(result.sha256), rows, values=result if task.confined.paired else None)
 
+    def _change(self, comparison: Comparison) -> Measure:
+        before = mean(self.score_of(values.sha256) for values in comparison.before)
+        after = mean(self.score_of(values.sha256) for values in comparison.after)
+        return Measure(after - before, interval=(after - before - 0.1, after - before + 0.1), differing=ROWS)
 
-def score_of(digest: str) -> float:
-    """Return the score of a result, from 0 to 1."""
-    return int(digest[:4], 16) / 0x10000
+    def score_of(self, digest: str) -> float:
+        """Return the score of a result, from 0 to 1."""
+        if self.temper == "faithful" and self._world.notes[digest]["unchanged"]:
+            return BASELINE_SCORE
+        return int(digest[:4], 16) / 0x10000

@@ -25,7 +25,7 @@ from ..core.runs.sandbox import Measure, Sandbox
 from ..core.votes.agent import Role, Seat
 from ..core.votes.ballot import Choice
 from ..core.votes.study import Basis, StudyTerms, study_id
-from .confined_pool import ROWS, ConfinedPool
+from .confined_pool import BASELINE_SCORE, ROWS, ConfinedPool
 from .crowd import CHOICES, OWNER
 
 TEXT = "hexdag_lab.worker.source"  #: the module of code that was given as text
@@ -135,7 +135,7 @@ class StudyActors:
             metric="",
             best=rng.choice(("min", "max")),
             may_change=may_change,
-            baseline=Measure(0.5, ROWS),
+            baseline=Measure(BASELINE_SCORE, ROWS),
             version=state.version,
             basis=FrozenDict({name: _saved(state, name, one) for name, one in basis.items()}),
             holdout=holdout,
@@ -144,6 +144,7 @@ class StudyActors:
             seconds=rng.choice((15.0, 40.0, 600.0)),
             timeout=30.0,
             sandbox=Sandbox(),
+            repeats=2,
         )
 
     # -- experiments

@@ -4,6 +4,7 @@
 - Only its agents experiment, within its limits. Every experiment ends once, and keeps its score.
 - Only code within the terms runs, and all of it is confined. Nothing of the holdout runs before the end.
 - A score is that of the experiment's own code on its own inputs, and the evidence has these scores.
+- Every proposal follows a control. A verdict needs a faithful control, or else fresh fits of random code.
 - No result is signed or used in the run before a person has approved the proposal, and none that is needed is deleted.
 """
 
@@ -17,14 +18,15 @@ from ..core.dag.node import NodeSpec
 from ..core.machine import events as ev
 from ..core.machine.state import RunState
 from ..core.machine.studies.progress import NEVER
+from ..core.machine.studies.state import CONTROL_WAIT
 from ..core.runs.attempt import Task
-from ..core.runs.experiment import BASELINE, ExperimentRecord
+from ..core.runs.experiment import BASELINE, CONTROL, Control, ExperimentRecord
 from ..core.runs.run import NodeState
 from ..core.votes.agent import Role
 from ..core.votes.ballot import BY_DEFAULT, Choice
 from ..core.votes.proposal import ProposalState
 from .audit import ResultNotes
-from .confined_pool import ConfinedPool, score_of
+from .confined_pool import ConfinedPool
 
 
 class StudyAudit:
@@ -35,6 +37,7 @@ class StudyAudit:
         self._run, self._state, self._pool, self._notes = run, state, pool, notes
         self._study, self._terms, self._dag = state.study, state.study.terms, state.dag
         self._submitted = {BASELINE: state.study.experiments[BASELINE]}
+        self._end_of_time = state.study.opened_at + CONTROL_WAIT + self._terms.seconds
         self._scores: dict[str, float | None] = {}
         self._results: list[str] = []
         self._skipped: list[Task] = []
@@ -58,7 +61,7 @@ class StudyAudit:
             case ev.ExperimentSubmitted():
                 yield from self._accepted(event.experiment)
             case ev.EvaluationChanged() if event.evaluation.state is NodeState.RUNNING:
-                yield from self._started(event, self._submitted[event.experiment])
+                yield from self._started(event, self._submitted[event.experiment.replace(CONTROL, BASELINE)])
             case ev.EvaluationChanged() if event.evaluation.state is NodeState.SKIPPED:
                 self._skipped.append(self._pool.tasks[event.evaluation.fence])
             case ev.EvaluationChanged() if (result := event.evaluation.result) is not None:
@@ -67,6 +70,9 @@ class StudyAudit:
                     yield f"a result of {event.evaluation.node} is signed, though nobody has approved its code"
             case ev.ExperimentEnded():
                 yield from self._scored(event)
+            case ev.ControlEnded():
+                self._end_of_time = min(self._end_of_time, event.at + self._terms.seconds)
+                yield from self._controlled(event.control)
             case ev.StudyEnded():
                 self._ended = True
 
@@ -75,7 +81,7 @@ class StudyAudit:
         self._submitted[new.id] = new
         if new.by in self._barred or new.by not in (*terms.agents, self._study.opener, self._state.owner):
             yield f"{new.by} may not experiment, and submitted {new.id}"
-        if self._ended or new.at >= self._study.opened_at + terms.seconds:
+        if self._ended or new.at >= self._end_of_time:
             yield f"{new.id} was accepted after the end"
         if sum(not one.look for one in self._submitted.values()) - 1 > terms.experiments:
             yield f"{new.id} is one experiment too many"
@@ -93,10 +99,12 @@ class StudyAudit:
 
     def _started(self, event: ev.EvaluationChanged, experiment: ExperimentRecord) -> Iterator[str]:
         terms, node, dag = self._terms, event.evaluation.node, self._dag.apply(experiment.change)
-        target = terms.holdout_node if self._ended else experiment.look or terms.objective
-        if not target or node not in dag.above(target) | {target}:
+        targets = [experiment.look or terms.objective]
+        if self._ended and terms.holdout_node:
+            targets.append(terms.holdout_node)
+        if node not in dag.above(*targets) | {*targets}:
             yield f"{node} runs for {experiment.id} {'after' if self._ended else 'before'} the end, and is not needed"
-        if not self._ended and event.at >= self._study.opened_at + terms.seconds:
+        if not self._ended and event.experiment != CONTROL and event.at >= self._end_of_time:
             yield f"{node} starts for {experiment.id} after the study's time"
         if (task := self._pool.tasks.get(event.evaluation.fence)) is None:  # the controller crashed before it submitted
             return
@@ -113,18 +121,22 @@ class StudyAudit:
         self._scores[event.experiment] = event.score
         if self._submitted[event.experiment].look:
             return
-        score = self._score(event.experiment, self._terms.objective)
-        if event.score not in (None, score):
+        scores = self._scores_of(event.experiment, self._terms.objective)
+        if event.score not in (None, *scores):
             yield f"the score of {event.experiment} is not that of its own code and inputs"
-        if score is not None and event.failure is not None and event.failure.kind == "Stopped":
+        if scores and event.failure is not None and event.failure.kind == "Stopped":
             yield f"{event.experiment} was stopped, though its score had been computed"
 
-    def _score(self, experiment: str, judge: str) -> float | None:
+    def _controlled(self, control: Control) -> Iterator[str]:
+        if control.record.failure is None and control.outcome != self._pool.temper:
+            yield f"the control of {self._pool.temper} code says {control.outcome}"
+
+    def _scores_of(self, experiment: str, judge: str) -> list[float]:
+        """Return the scores that an experiment's own code and inputs have given."""
         dag = self._dag.apply(self._submitted[experiment].change)
         if judge == self._terms.objective and self._is_as_before(dag, judge):
-            return self._terms.baseline.mean
-        made = [digest for digest in self._results if self._is_result(digest, dag, judge)]
-        return score_of(made[-1]) if made else None
+            return [self._terms.baseline.mean]
+        return [self._pool.score_of(digest) for digest in self._results if self._is_result(digest, dag, judge)]
 
     def _is_as_before(self, dag: Dag, node: str) -> bool:
         names = dag.above(node) | {node}
@@ -177,8 +189,13 @@ class StudyAudit:
             if (evidence.before, evidence.after) != (terms.baseline.mean, self._scores[experiment]):
                 yield f"the evidence of {id_} has other scores than the baseline and {experiment}"
             for one, score in ((BASELINE, evidence.holdout_before), (experiment, evidence.holdout_after)):
-                if score is not None and score != self._score(one, terms.holdout_node):
+                scores = [] if score is None else self._scores_of(one, terms.holdout_node)
+                if score is not None and not (scores and min(scores) <= score <= max(scores)):
                     yield f"the evidence of {id_} has another holdout than {one}"
+            if evidence.control is None or (evidence.control == "changed" and (evidence.interval or proposal.made)):
+                yield f"{id_} has a verdict or results without a control that allows them"
+            if evidence.interval and evidence.repeats != (terms.repeats if self._pool.temper == "random" else 1):
+                yield f"the verdict of {id_} rests on {evidence.repeats} fits of {self._pool.temper} code"
             if any(one.result is not None and one.result.sha256 in discarded for one in proposal.made):
                 yield f"a result that {id_} needs was deleted"
         if any("study" not in self._notes[digest] for digest in discarded):

@@ -277,7 +277,8 @@ class World:
         for run, event in batch.events:
             if run not in self.journals:
                 self.journals[run] = []
-                self.confined[run] = ConfinedPool(self, Random(f"{self.seed}/{run}"), partial(self.post, run=run))
+                rng, report = Random(f"{self.seed}/{run}"), partial(self.post, run=run)
+                self.confined[run] = ConfinedPool(self, rng, report, self.states[run].dag)
                 self.inbox.append((run, self.confined[run].offer(), None))
             self.journals[run].append(dumps(event))
         self.events += [event for run, event in batch.events if run == RUN]

@@ -1,4 +1,4 @@
-"""The score of a study: the numbers in the objective's result, their mean, and their interval against earlier ones.
+"""The score of a study: the numbers in the objective's result, their mean, and the other numbers beside them.
 
 `numbers_of` runs beside the node, inside the sandbox. `measured` runs outside, and trusts nothing that it is given.
 """
@@ -9,9 +9,11 @@ import re
 import sys
 from collections.abc import Mapping
 from contextlib import suppress
+from dataclasses import is_dataclass, replace
 from hashlib import sha256
 from itertools import islice
-from math import isfinite, sqrt
+from math import isfinite
+from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -19,15 +21,19 @@ from numpy.typing import NDArray
 
 from ..core.base.errors import SchemaError
 from ..core.base.field_types import brief
+from ..core.base.frozen import FrozenDict
+from ..core.base.safe_text import safe_line
+from ..core.runs.metrics import Direction
 from ..core.runs.sandbox import Measure
-from .metrics import LONGEST_NAME, VALUE, as_number
+from .comparison import Values, noise_of, scale_of
+from .metrics import LONGEST_NAME, VALUE, as_number, metrics_of
+from .score import Score
 
-CONFIDENCE = 0.95
-ROUNDING = 1e-12  #: a difference up to this share of the values is rounding noise
-ROUNDING_32 = 5e-7  #: the same for values that were computed as float32
+MOST_METRICS = 30  #: other numbers that are kept beside a score
+LONGEST_WHY = 500  #: characters
 _LISTED = 20  # names in an error
 _DIGEST = re.compile(r"([0-9a-f]{64})?")
-_FIX = "return a number, or a sequence with one number for each row, fold or seed"
+_FIX = "return hx.score(metric, labels, predictions), a number, or a sequence with a number for each row"
 _MISSING = object()
 
 
@@ -35,12 +41,14 @@ class Numbers(NamedTuple):
     """The numbers of a score. `tuple(numbers)` is plain data.
 
     Attributes:
-        values: A number, or a float64 array with one dimension.
+        values: A number, a `Score`, or a float64 array with one dimension.
         digest: A digest of the sequence's index, or "" if it has none.
+        others: The name and value of the result's other numbers, and the direction of each that is a `Score`.
     """
 
     values: float | NDArray[np.float64]
     digest: str = ""
+    others: tuple[tuple[str, float, Direction | None], ...] = ()
 
 
 def numbers_of(value: Any, metric: str) -> Numbers:
@@ -54,38 +62,75 @@ def numbers_of(value: Any, metric: str) -> Numbers:
         SchemaError: If there is no such metric, or it is neither a finite number nor a sequence of them.
     """
     what = f"the metric {metric!r}" if metric else "the result"
+    others = _others(value, metric)
     if metric and not (metric == VALUE and as_number(value) is not None):
         found = _find(value, metric)
         if found is _MISSING:
             raise SchemaError(_no_such_metric(value, metric))
         value = found
-    number = as_number(value)
+    number = value if isinstance(value, Score) else as_number(value)
     if number is not None:
-        return Numbers(_finite(number, what))
-    return Numbers(_finite(_sequence(value, what), what), _digest(value.index) if _is(value, "Series") else "")
+        return Numbers(_finite(number, what), "", others)
+    sequence = _finite(_sequence(value, what), what)
+    return Numbers(sequence, _digest(value.index) if _is(value, "Series") else "", others)
 
 
-def measured(numbers: Numbers, *, against: Numbers | NDArray[np.float64] | None = None) -> Measure:
+def measured(numbers: Numbers, *, against: Values | None = None) -> Measure:
     """Compute the score.
 
     Args:
         numbers: What `numbers_of` returned, or a tuple of its fields. They are checked again.
-        against: An earlier sequence. If both have the same length of at least 2, the result has the paired 95 %
-            interval of `numbers` minus `against`.
+        against: The earlier values of the same rows, for the standard error of the change.
 
     Raises:
         SchemaError: If `numbers_of` cannot have returned these numbers.
     """
-    values, digest = _validated(numbers)
-    if isinstance(values, float):
-        return Measure(mean=values)
-    interval = None
-    if against is not None:
-        earlier = _validated(against if isinstance(against, tuple) else (against, "")).values
-        if not isinstance(earlier, float) and len(earlier) == len(values) > 1:
-            interval = _interval(values, earlier)
-    scale = _scale(values)
-    return Measure(mean=float(np.mean(values / scale)) * scale, count=len(values), index=digest, interval=interval)
+    values, digest, others = _validated(numbers)
+    if isinstance(values, Score):
+        why = safe_line(values.why[:LONGEST_WHY])
+        measure = Measure(float(values), None, values.digest, rows=values.rows, groups=values.groups, why=why)
+        measure = replace(measure, best=values.best)
+    elif isinstance(values, float):
+        measure = Measure(values)
+    else:
+        scale = scale_of(values)
+        measure = Measure(float(np.mean(values / scale)) * scale, len(values), digest)
+    if against is not None and isinstance(values, Score | np.ndarray):
+        measure = replace(measure, noise=noise_of(against, values))
+    metrics = FrozenDict({safe_line(name): number for name, number, _ in others})
+    directions = FrozenDict({safe_line(name): best for name, _, best in others if best is not None})
+    return replace(measure, metrics=metrics, directions=directions)
+
+
+def with_reported(measure: Measure, reported: Mapping[str, Any], metric: str) -> Measure:
+    """Add the numbers that the node has reported with `ctx.metric` to those beside its score."""
+    metrics = dict(measure.metrics)
+    for name, number in reported.items():
+        if len(metrics) < MOST_METRICS and name != (metric or VALUE) and type(number) is float and isfinite(number):
+            metrics.setdefault(safe_line(name[:LONGEST_NAME]), number)
+    return replace(measure, metrics=FrozenDict(metrics))
+
+
+def _others(value: Any, metric: str) -> tuple[tuple[str, float, Direction | None], ...]:
+    """Return the numbers that a result has beside its score."""
+    if not metric or as_number(value) is not None:
+        return ()
+    others: list[tuple[str, float, Direction | None]] = []
+    for name, number in metrics_of(_as_mapping(value)).items():
+        if name != metric and isfinite(number) and len(others) < MOST_METRICS:
+            item = _find(value, name)
+            others.append((name, float(number), item.best if isinstance(item, Score) else None))
+    return tuple(others)
+
+
+def _as_mapping(value: Any) -> Any:
+    if _is(value, "Series") and len(value) <= MOST_METRICS:
+        return value.to_dict()
+    if hasattr(value, "_asdict"):
+        return value._asdict()
+    if is_dataclass(value) or isinstance(value, SimpleNamespace):
+        return getattr(value, "__dict__", {})
+    return value
 
 
 def _is(value: Any, name: str, library: str = "pandas") -> bool:
@@ -213,36 +258,21 @@ def _digest(index: Any) -> str:
 
 
 def _validated(numbers: Any) -> Numbers:
-    if isinstance(numbers, tuple) and len(numbers) == 2:
-        values, digest = numbers
+    if isinstance(numbers, tuple) and len(numbers) == len(Numbers._fields):
+        values, digest, others = numbers
         is_sequence = type(values) is np.ndarray and values.dtype == np.float64 and values.ndim == 1
-        if (is_sequence or type(values) is float) and type(digest) is str and _DIGEST.fullmatch(digest):
-            return Numbers(_finite(values, "the score"), digest)
+        is_score = is_sequence or type(values) in (float, Score)
+        if is_score and type(digest) is str and _DIGEST.fullmatch(digest) and _are_others(others):
+            return Numbers(_finite(values, "the score"), digest, others)
     raise SchemaError(f"the score is malformed; {_FIX}")
 
 
-def _scale(*arrays: NDArray[np.float64]) -> float:
-    """A power of 2 near the largest value. Dividing by it is exact, and keeps sums and squares from overflowing."""
-    return float(np.ldexp(0.5, np.frexp(max(np.abs(array).max() for array in arrays))[1]))
+def _are_others(others: Any) -> bool:
+    return type(others) is tuple and len(others) <= MOST_METRICS and all(map(_is_other, others))
 
 
-def _interval(after: NDArray[np.float64], before: NDArray[np.float64]) -> tuple[float, float]:
-    from scipy.special import stdtrit  # slow to load, though much quicker than scipy.stats
-
-    scale, count = _scale(after, before), len(after)
-    differences = after / scale - before / scale
-    mean = float(differences.mean())
-    margin = float(stdtrit(count - 1, (1 + CONFIDENCE) / 2) * differences.std(ddof=1)) / sqrt(count)
-    low, high = mean - margin, mean + margin
-    rounding = ROUNDING_32 if _is_float32(after) or _is_float32(before) else ROUNDING
-    if abs(mean) <= rounding * np.abs(before / scale).mean():  # noise that is the same in each row looks certain
-        low, high = min(low, 0.0), max(high, 0.0)
-    if not (isfinite(low * scale) and isfinite(high * scale)):
-        raise SchemaError("the score's values are too large to compare; scale them down")
-    return low * scale, high * scale
-
-
-def _is_float32(values: NDArray[np.float64]) -> bool:
-    """Whether fractions have only the digits of a float32."""
-    with np.errstate(all="ignore"):
-        return bool((values.astype(np.float32) == values).all() and (values % 1).any())
+def _is_other(other: Any) -> bool:
+    match other:
+        case (str(name), float(number), None | str("min") | str("max")):
+            return len(name) <= LONGEST_NAME and type(number) is float and isfinite(number)
+    return False

@@ -101,7 +101,7 @@ def test_improve_has_a_flag_for_each_term_and_stays_only_because_it_leads(at):
     data = json.loads(done.stdout)
     assert data["status"] == "ended: its 0.2 s are over"
     assert data["terms"][:3] == [
-        "a and b may run code in place of features and predict without a vote, to lower mean of loss (now 7.66667).",
+        "a and b may run code in place of features and predict without a vote, to lower mean of loss (now 7.667).",
         "Limits: 7 experiments, 0.2 s in all, 9 s for each.",
         "The code runs in a sandbox: reads data; sees the variable SEED; uses the network; uses the GPU; "
         "1 GB of memory.",
@@ -141,14 +141,14 @@ def test_the_card_the_notice_and_the_commit_message_have_the_evidence(at):
     shell = at("proposed")
     shell.environment["COLUMNS"] = "200"
     card = " ".join(shell("inbox").replace("│", "").split())
-    assert card.index("7.66667 -> 3.83333") < card.index("Verdict: better") < card.index("slope=2")
+    assert card.index("7.7 -> 3.8") < card.index("Verdict: better") < card.index("slope=2")
     assert "takes over the study's results of predict, final and loss. report will run" in card
     with hx.Lab(pool="inline", store=store_in(shell.home)) as lab:
         run = lab.attach("fit")
         (study,) = run.studies
         (notice,) = (one for state in (run.view.state, study.feed.state) for one in notices(state, 0, since=0))
         assert (notice.body["evidence"]["verdict"], notice.body["proposal"]) == ("better", "fit/s1")
-        assert "7.66667 -> 3.83333" in as_message(json.loads(json.dumps(notice.body)))[1]
+        assert "7.7 -> 3.8" in as_message(json.loads(json.dumps(notice.body)))[1]
         seen = run.seq
         study.proposal.vote(lab.owner, "approve")
         run.wait(30)

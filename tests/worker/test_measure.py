@@ -1,5 +1,6 @@
 """The score of a study: which numbers a result gives, and their interval against earlier ones."""
 
+from collections import namedtuple
 from decimal import Decimal
 from fractions import Fraction
 from types import SimpleNamespace
@@ -8,17 +9,19 @@ import numpy as np
 import pandas as pd
 import polars as pl
 import pytest
-from scipy.stats import ttest_rel
+from scipy.stats import sem, ttest_rel
 
+import hexdag_lab as hx
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.runs.sandbox import Measure
+from hexdag_lab.worker.comparison import compared
 from hexdag_lab.worker.measure import Numbers, measured, numbers_of
 from hexdag_lab.worker.metrics import metrics_of
 from hexdag_lab.worker.results import plain
 
 
 def interval(after, before):
-    return measured(numbers_of(after, ""), against=numbers_of(before, "")).interval
+    return compared([numbers_of(before, "").values], [numbers_of(after, "").values], 0.95).interval
 
 
 @pytest.mark.parametrize(
@@ -32,7 +35,8 @@ def interval(after, before):
     ],
 )
 def test_a_number_is_its_own_score(value, metric):
-    assert measured(numbers_of(value, metric)) == Measure(mean=2.0)
+    score = measured(numbers_of(value, metric))
+    assert score == Measure(mean=2.0, metrics=score.metrics)
 
 
 @pytest.mark.parametrize("value", [0.5, {"value": 1, "a": {"b": 2, 7: 3, "c.d": {0.5: 4}}, "a.b": 5}])
@@ -63,7 +67,7 @@ def test_a_sequence_counts_by_its_mean_also_after_it_left_a_sandbox(value, metri
 @pytest.mark.parametrize(
     ("value", "metric", "words"),
     [
-        ("0.5", "", "the result is '0.5', not a number; return a number"),
+        ("0.5", "", "the result is '0.5', not a number; return hx.score("),
         (None, "", "is None, not a number"),
         (True, "", "is True, not a number"),
         ({"ok": np.True_}, "ok", "the metric 'ok' is np.True_, not a number"),
@@ -113,12 +117,12 @@ def test_the_interval_is_that_of_a_paired_t_test(count):
     after, before = np.random.default_rng(count).normal(size=(2, count))
     expected = tuple(ttest_rel(after, before).confidence_interval(0.95))
     assert interval(after, before) == pytest.approx(expected, rel=1e-12)
-    assert measured(Numbers(after), against=before).interval == interval(after, before)
+    assert measured(Numbers(after), against=before).noise == pytest.approx(sem(after - before), rel=1e-12)
 
 
 @pytest.mark.parametrize(("after", "before"), [([1, 2], [1, 2, 3]), ([1], [2]), (1, 2), ([1, 2], 1), (1, [1, 2])])
-def test_there_is_no_interval_without_two_pairs(after, before):
-    assert interval(after, before) is None
+def test_there_is_no_noise_without_two_pairs(after, before):
+    assert measured(numbers_of(after, ""), against=np.atleast_1d(before) * 1.0).noise is None
 
 
 def test_equal_sequences_differ_by_exactly_nothing():
@@ -143,17 +147,40 @@ def test_huge_values_do_not_overflow():
     [
         None,
         (1.0,),
-        ("1", ""),
-        (True, ""),
-        (float("inf"), ""),
-        (1.0, None),
-        (np.ones(2), "<script>"),
-        (np.ones((2, 2)), ""),
-        (np.ones(2, object), ""),
-        (np.ones(0), ""),
-        (np.array([1, np.nan]), ""),
+        ("1", "", ()),
+        (True, "", ()),
+        (float("inf"), "", ()),
+        (1.0, None, ()),
+        (np.ones(2), "<script>", ()),
+        (np.ones((2, 2)), "", ()),
+        (np.ones(2, object), "", ()),
+        (np.ones(0), "", ()),
+        (np.array([1, np.nan]), "", ()),
+        (1.0, "", None),
+        (1.0, "", (("recall", "high", None),)),
+        (1.0, "", (("recall", float("nan"), None),)),
+        (1.0, "", (("recall", 0.5, "up"),)),
+        (1.0, "", (("r" * 1000, 0.5, None),)),
+        (1.0, "", (("recall", 0.5, None),) * 1000),
     ],
 )
 def test_numbers_from_a_sandbox_are_checked_again(numbers):
     with pytest.raises(SchemaError, match="the score is"):
         measured(numbers)
+
+
+@pytest.mark.parametrize("kind", [dict, SimpleNamespace, namedtuple("Scores", "auc recall name"), pd.Series])
+def test_the_other_numbers_of_a_result_stand_beside_its_score(kind):
+    fields = {"auc": 0.9, "recall": 0.5, "name": "forest"}
+    score = measured(numbers_of(kind(fields) if kind is pd.Series else kind(**fields), "auc"))
+    assert (score.mean, score.metrics) == (0.9, {"recall": 0.5})
+
+
+def test_a_score_keeps_its_exact_value_and_the_directions_of_its_neighbours():
+    from sklearn.metrics import roc_auc_score, zero_one_loss
+
+    labels = np.arange(50) % 2
+    result = {"auc": hx.score(roc_auc_score, labels, np.arange(50)), "cost": hx.score(zero_one_loss, labels, labels)}
+    score = measured(plain.loads(plain.dumps(tuple(numbers_of(result, "auc")))))
+    assert (score.mean, score.count, score.rows, score.best) == (result["auc"], None, 50, "max")
+    assert (score.metrics, score.directions) == ({"cost": 0}, {"cost": "min"})

@@ -69,6 +69,8 @@ def _add_terms(improve: argparse.ArgumentParser) -> None:
     improve.add_argument("--seconds", type=float, default=8 * 3600, help="how long it stays open; default: 8 hours")
     text = "the time limit for one experiment; default: %(default)s"
     improve.add_argument("--timeout", type=float, default=600, metavar="SECONDS", help=text)
+    text = "the fresh fits of each side for the verdict, if the code is random; default: %(default)s"
+    improve.add_argument("--repeats", type=int, default=5, metavar="N", help=text)
     sandbox = improve.add_argument_group("what the code may access")
     sandbox.add_argument("--read", action="append", default=[], metavar="PATH", help="a file or folder; repeatable")
     sandbox.add_argument("--env", **names, default=[], help="environment variables")
@@ -114,6 +116,7 @@ def _improve(options: argparse.Namespace) -> int:
                     seconds=options.seconds,
                     timeout=options.timeout,
                     sandbox=sandbox,
+                    repeats=options.repeats,
                     by=options.by,
                 )
             follow_opening(lab, run, study, screen(), wait=options.wait)
@@ -231,6 +234,8 @@ def _as_data(lab: Lab, study: Study) -> dict[str, Any]:
         "baseline": study.terms.baseline.mean,
         "best": None if state is None else state.best,
         "experiments": [one.to_dict() | {"params": one.params} for one in study.experiments],
+        "control": None if state is None else study.control.to_dict(),
+        "warnings": study.warnings,
         "errors": study.errors,
         "proposal": None if proposal is None else proposal.id,
         "evidence": None if evidence is None else evidence.to_dict(),

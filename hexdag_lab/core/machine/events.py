@@ -67,6 +67,7 @@ from .proposals.events import _Moved as _Moved
 from .questions.events import AnswerMissing as AnswerMissing
 from .questions.events import QuestionAnswered as QuestionAnswered
 from .questions.events import QuestionAsked as QuestionAsked
+from .studies.events import ControlEnded as ControlEnded
 from .studies.events import EvaluationChanged as EvaluationChanged
 from .studies.events import EvaluationsDropped as EvaluationsDropped
 from .studies.events import ExperimentChosen as ExperimentChosen
@@ -313,7 +314,7 @@ AnyEvent = (
     | ProposalWithdrawn | VersionCommitted | AnswerMissing | QuestionAnswered | QuestionAsked | NodeTried | TrialStarted
     | FilesMarked | NodePreviewed | StudyOpened | StudyAttached | ExperimentSubmitted | EvaluationChanged
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
-    | EvaluationsDropped | ResultsPruned
+    | EvaluationsDropped | ResultsPruned | ControlEnded
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these

@@ -15,6 +15,7 @@ from ..dag.changeset import Changeset
 from ..dag.dag import Dag
 from ..runs.experiment import Evaluation
 from ..runs.files import Files, Stamp
+from ..runs.fingerprint import Fingerprint
 from ..runs.region import Reach
 from ..runs.reuse import Found
 from ..runs.run import Bookmark, Failure, Outcome
@@ -345,6 +346,7 @@ class Succeeded:
     measure: Measure | None = None
     denied: tuple[Denial, ...] = ()
     wrote: tuple[str, ...] = ()
+    fingerprint: Fingerprint | None = None
 
 
 @record

@@ -2,14 +2,22 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from ..base.codec import record
+from ..base.frozen import FrozenDict
 from ..dag.changeset import Changeset
 from .files import Files
+from .fingerprint import Fingerprint
 from .run import Failure, NodeState
 from .sandbox import Denial, Measure
 from .value import Kept
 
 BASELINE = "baseline"  #: the id of the experiment that changes nothing
+CONTROL = "control"  #: the id of the baseline when it runs afresh in the sandbox
+NO_METRICS: FrozenDict[float] = FrozenDict()
+
+ControlOutcome = Literal["faithful", "random", "changed"]
 
 
 @record
@@ -22,6 +30,7 @@ class Evaluation:
     result  not signed, so that a pickle is only ever loaded in a sandbox
     denied  what its code asked for in vain, also if it succeeded
     wrote   the first files that it left in its working directory, which were discarded
+    fingerprint  of its result, or of its score if it is the objective or the holdout
     """
 
     key: str
@@ -38,6 +47,7 @@ class Evaluation:
     failure: Failure | None = None
     denied: tuple[Denial, ...] = ()
     wrote: tuple[str, ...] = ()
+    fingerprint: Fingerprint | None = None
 
 
 @record
@@ -48,6 +58,7 @@ class ExperimentRecord:
     look     the node whose preview is wanted instead of a score
     seconds  of the evaluations that were started for it
     node     the one that failed;  outputs  what each of its nodes printed and displayed
+    metrics  the objective's other numbers;  noise  the standard error of its gain over the rows
     """
 
     id: str
@@ -64,3 +75,21 @@ class ExperimentRecord:
     failure: Failure | None = None
     preview: Kept | None = None
     outputs: tuple[tuple[str, Kept], ...] = ()
+    metrics: FrozenDict[float] = NO_METRICS
+    noise: float | None = None
+
+
+@record
+class Control:
+    """What the unchanged baseline has done in the sandbox.
+
+    outcome  "faithful": it gave the run's results. "random": its two runs differ. "changed": the sandbox changes it
+    scores   of each of its runs;  node  the first one whose result differed
+    denied   what the sandbox denied it, even if that had no effect
+    """
+
+    outcome: ControlOutcome
+    record: ExperimentRecord
+    scores: tuple[float, ...] = ()
+    node: str = ""
+    denied: tuple[Denial, ...] = ()

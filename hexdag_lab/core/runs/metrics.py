@@ -28,6 +28,11 @@ _LOSS = re.compile(
     r"\w*(?:loss|losses|crossentropy)|m?errors?|err|n?r?msl?e|w?mae|medae|[sw]?mape|mase|perplexity|ppl|nll|nloglik"
     r"|wer|cer|brier|deviance|fid|w?aicc?|bic"
 )
+_GAIN = re.compile(
+    r"acc|accuracy|(?:roc|pr)?auc|auroc|auprc|precision|recall|sensitivity|specificity|fbeta|mcc|kappa|dice"
+    r"|m?iou|jaccard|ndcg|bleu|rouge|correct"
+)
+_NUMBERED_GAIN = re.compile(r"(?:^|[^a-z])(?:f1|r2)(?![a-z\d])")
 _NEGATED = re.compile(r"(?:^|[^a-z])(?:neg|d2)_")  # scikit-learn's scores that are made of a loss
 
 
@@ -59,9 +64,19 @@ class Ranking(NamedTuple):
 
 def direction_of(metric: str) -> Direction:
     """Return "min" if the name is that of a loss or an error, such as "val/loss" or "test-rmse", and else "max"."""
+    return named_direction(metric) or "max"
+
+
+def named_direction(metric: str) -> Direction | None:
+    """Return "min" for a name such as "test_loss", "max" for one such as "val/auc", and None for one like "score"."""
+    if _NEGATED.search(metric.lower()):
+        return "max"
     words = [word.lower() for word in _WORD.findall(metric)]
-    is_loss = any(map(_LOSS.fullmatch, words)) or "crossentropy" in "".join(words)
-    return "min" if is_loss and not _NEGATED.search(metric.lower()) else "max"
+    if any(map(_LOSS.fullmatch, words)) or "crossentropy" in "".join(words):
+        return "min"
+    if any(map(_GAIN.fullmatch, words)) or _NUMBERED_GAIN.search(metric.lower()):
+        return "max"
+    return None
 
 
 @last_answer

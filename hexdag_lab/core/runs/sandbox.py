@@ -6,17 +6,20 @@ import json
 import re
 import shlex
 from collections.abc import Iterable, Iterator
-from typing import NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from ..base.codec import record
 from ..base.errors import SchemaError
 from ..base.field_types import brief, builtin
+from ..base.frozen import FrozenDict
+from .metrics import Direction
 from .value import Kept
 
 MB, GB = 10**6, 10**9
 LEAST_MEMORY = 50 * MB  #: Python itself needs that much
 _UNITS = {"": 1, "k": 1000, "m": MB, "g": GB, "t": 1000 * GB, "ki": 2**10, "mi": 2**20, "gi": 2**30, "ti": 2**40}
 _SIZE = re.compile(r"\s*(\d{1,18}(?:\.\d+)?)\s*([kmgt]i?)?b?\s*", re.IGNORECASE)
+_NONE: FrozenDict[Any] = FrozenDict()
 
 
 class _PathLike(Protocol):
@@ -205,13 +208,16 @@ def _size(given: object) -> int:
 
 @record
 class Measure:
-    """The score that a node's result gives.
+    """The score that a node's result gives, or the outcome of a `Comparison`.
 
-    mean      the number, or the mean of a sequence
-    count     the length of the sequence; None for a number
-    index     a digest of the sequence's index; empty if it has none
-    values    the sequence as plain data, if it was asked for
-    interval  the paired 95 % interval of this sequence minus an earlier one, if one was given
+    mean       the number, or the mean of a sequence
+    count      the length of the sequence; None for a number
+    index      a digest of the sequence's index, or of the rows of an `hx.score`; empty if there is none
+    values     the sequence or the `hx.score` as plain data, if it was asked for
+    rows, groups, best   those of an `hx.score`;  why  the reason that it has no interval
+    metrics    the result's other numbers;  directions  of those that are an `hx.score`
+    noise      the standard error of the change from the earlier values whose SHA-256 is `against`
+    interval   of a comparison's change;  differing  the number of its rows or groups that differ
     """
 
     mean: float
@@ -219,6 +225,35 @@ class Measure:
     index: str = ""
     values: Kept | None = None
     interval: tuple[float, float] | None = None
+    differing: int = 0
+    rows: int | None = None
+    groups: int | None = None
+    best: Direction | None = None
+    why: str = ""
+    metrics: FrozenDict[float] = _NONE
+    directions: FrozenDict[Direction] = _NONE
+    noise: float | None = None
+    against: str = ""
+
+    @property
+    def units(self) -> int:
+        """The number of groups, rows or values that count as independent; 1 for a plain number."""
+        return self.groups or self.rows or self.count or 1
+
+    @property
+    def unit(self) -> str:
+        """What `units` counts."""
+        if self.groups:
+            return "groups"
+        return "rows" if self.rows else "values"
+
+
+class Comparison(NamedTuple):
+    """The stored scores of some fits of the baseline and of a change, and the level of their interval."""
+
+    before: tuple[Kept, ...]
+    after: tuple[Kept, ...]
+    confidence: float
 
 
 class Confined(NamedTuple):
@@ -232,7 +267,8 @@ class Confined(NamedTuple):
     modules    the owner's own modules as JSON: relative path -> text
     plain      the attempt fails unless its result is plain data;  try_plain  it is plain data if it can be
     metric     measure the result: "" the value itself, or else this key or attribute of it; None: do not
-    paired     keep the measured sequence;  against  an earlier one, for `Measure.interval`
+    paired     keep the measured values;  against  earlier ones, for `Measure.noise`
+    compare    run no code, and only compare these scores
     look       only the preview and the output are wanted, not the result
     outputs    the files that the nodes above have written in this experiment; the project has other versions of them
     """
@@ -250,3 +286,4 @@ class Confined(NamedTuple):
     look: bool = False
     try_plain: bool = False
     outputs: tuple[str, ...] = ()
+    compare: Comparison | None = None

@@ -2,15 +2,26 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import asdict
 from typing import Any, Literal
 
 from ..base.codec import record
+from ..base.frozen import FrozenDict
 from ..base.safe_text import safe_line
+from ..runs.experiment import ControlOutcome
 from ..runs.metrics import Direction
-from .study import UNCONFINED, number
+from .digits import duration, margin_of, rounded, rounded_interval, rounded_pair, rounded_share
+from .study import UNCONFINED, better
 
 HoldoutVerdict = Literal["better", "worse", "unclear", "unchecked"]
+
+_NO_METRICS: FrozenDict[tuple[float, float]] = FrozenDict()
+_CONTROL = {
+    "faithful": "Control: the unchanged code gave the run's results again in an experiment.",
+    "random": "Control: the unchanged code gave other results each time, so the search's best score is partly luck.",
+    "changed": "Control: the unchanged code did not give the run's results in an experiment, so approval adopts none.",
+}
 
 
 @record
@@ -24,6 +35,7 @@ class Gain:
         score: Its score.
         gain: The improvement over the previous score; negative if it is worse. Both are None for an
             experiment without a score.
+        noise: The standard error of the gain; None if it is not known.
     """
 
     experiment: str
@@ -31,6 +43,7 @@ class Gain:
     reason: str
     score: float | None
     gain: float | None
+    noise: float | None = None
 
 
 @record
@@ -49,15 +62,29 @@ class Evidence:
         is_best: Whether no other experiment has a better score.
         holdout: The holdout node, or "node.key" if its key is not the objective's; empty if there is none.
         holdout_before: The baseline's score on the holdout; None if there is none.
-        holdout_after: The proposed experiment's score on the holdout.
-        holdout_uses: How often the holdout has been computed, also by the run itself and by earlier studies.
-        interval: The paired 95 % interval of the change in the holdout's score; None without a verdict.
+        holdout_after: The proposed experiment's score on the holdout. For random code, both are means of fresh fits.
+        holdout_uses: For how many versions the holdout has been computed, also by the run and by earlier studies.
+        interval: The interval of the change in the holdout's score, over its rows and the fits; None without a verdict.
         verdict: "better", "worse" or "unclear" by that interval, or else "unchecked".
-        why: Why the verdict is "unchecked", or "unclear" although the interval excludes 0.
+        why: Why the verdict is "unchecked", or "unclear" whatever the interval says.
         isolated: Whether the objective got only plain data from changed code. This says nothing about leaks.
         confined: Whether the experiments ran in a sandbox.
         cuts: How changed code could reach the score or its labels, each with the fix.
         outdated: How the run has changed since the study was opened, if that touches what was measured.
+        holdout_best: Whether lower or higher is better on the holdout.
+        confidence: The level of the interval: 0.95, and stricter for each further proposal of the study.
+        looks: The number of proposals that the study has made, with this one.
+        rows: The number of the holdout's rows or values; 0 for a single number.
+        groups: The number of their groups; None without `groups=`.
+        is_sequence: Whether the holdout is a plain sequence, whose values count as independent rows.
+        control: What the unchanged code did in the sandbox: "faithful", "random" or "changed". None in a proposal of
+            release 0.2.
+        random: Whether the baseline or the experiment gave other results when it ran again.
+        repeats: The fits of each side behind the verdict: 1 for code that always gives the same.
+        noise: The largest standard error of a step's gain on the objective; None if none is known.
+        metrics: The objective node's other numbers, each as (before, after).
+        much_worse: The names of those that got worse by more than a fifth.
+        seconds: The run time of the nodes from the changeable ones to the objective, as (before, after).
     """
 
     study: str
@@ -80,6 +107,19 @@ class Evidence:
     confined: bool = True
     cuts: tuple[str, ...] = ()
     outdated: str = ""
+    holdout_best: Direction | None = None
+    confidence: float = 0.95
+    looks: int = 1
+    rows: int = 0
+    groups: int | None = None
+    is_sequence: bool = False
+    control: ControlOutcome | None = None
+    random: bool = False
+    repeats: int = 1
+    noise: float | None = None
+    metrics: FrozenDict[tuple[float, float]] = _NO_METRICS
+    much_worse: tuple[str, ...] = ()
+    seconds: tuple[float, float] = (0.0, 0.0)
 
     @property
     def good(self) -> bool:
@@ -92,47 +132,109 @@ class Evidence:
         """The authors of the steps."""
         return tuple(dict.fromkeys(step.by for step in self.steps))
 
+    @property
+    def margin(self) -> float | None:
+        """Half the width of the interval, which limits the digits of the holdout's scores.
+
+        :meta private:"""
+        return None if self.interval is None else self.interval[1] / 2 - self.interval[0] / 2
+
+    @property
+    def much_slower(self) -> bool:
+        """Whether the change takes at least three times as long, and at least a second longer."""
+        before, after = self.seconds
+        return after >= 3 * before and after >= before + 1
+
     def lines(self, *, steps: bool = True) -> tuple[str, ...]:
         """Return the evidence as lines of text.
 
         Args:
             steps: Whether to include the steps, which contain text written by agents.
         """
-        chosen = "best" if self.is_best else "one"
         said = [f"Outdated: {self.outdated}."] if self.outdated else []
-        said.append(f"{self.objective}: {_change(self.before, self.after)}, {chosen} of {self.tried}")
-        if self.holdout_before is not None and self.holdout_after is not None:
-            times = "once" if self.holdout_uses == 1 else f"{self.holdout_uses} times"
-            change = _change(self.holdout_before, self.holdout_after)
-            said.append(f"Holdout {self.holdout}: {change}; computed {times} so far, by the run and its studies")
-        if self.interval is None:
-            said.append(f"Verdict: {self.verdict}. {self.why}")
-        else:
-            low, high = (number(end, signed=True) for end in self.interval)
-            interval = f"The 95 % interval of the holdout's change is {low} to {high}."
-            said.append(f"Verdict: {self.verdict}. {interval} {self.why}".rstrip())
+        said += [*self._scores(), self._verdict(), *self.basis(), *self._side_effects(), *self.setbacks()]
         if self.isolated:
             said.append("Isolated: the objective got only plain data from changed code. Check the diff for leaks.")
         said += [*self.cuts, *(() if self.confined else (UNCONFINED,))]
         said += [_step(step) for step in self.steps] if steps else []
         return tuple(map(safe_line, said))
 
+    def basis(self) -> Iterator[str]:
+        """Yield sentences that say what the verdict rests on: the rows, the fits and the control.
+
+        :meta private:"""
+        if self.interval is not None and self.control is not None:
+            yield f"{self._rows()} {self._fits()}"
+        if self.interval is not None and self.looks > 1:
+            yield f"This is proposal {self.looks} of its study, so the holdout was seen and the interval is stricter."
+        if self.control is not None:
+            yield _CONTROL[self.control]
+
+    def setbacks(self) -> Iterator[str]:
+        """Yield a sentence for each other number that got much worse, and for a much longer run time.
+
+        :meta private:"""
+        for name in self.much_worse:
+            before, after = rounded_pair(*self.metrics[name], None)
+            yield f"Much worse: {name} went from {before} to {after}."
+        if self.much_slower:
+            before, after = map(duration, self.seconds)
+            yield f"Much slower: the run time went from {before} to {after}."
+
+    def _scores(self) -> Iterator[str]:
+        change = _change(self.before, self.after, margin_of(self.noise))
+        chosen = "best" if self.is_best else "one"
+        yield f"{self.objective}: {change}, {chosen} of {self.tried}; {better(self.best)} is better"
+        if self.holdout_before is not None and self.holdout_after is not None:
+            change = _change(self.holdout_before, self.holdout_after, self.margin)
+            times = "once" if self.holdout_uses == 1 else f"{self.holdout_uses} times"
+            uses = f"used {times} so far, by the run and its studies"
+            yield f"Holdout {self.holdout}: {change}; {better(self.holdout_best or self.best)} is better; {uses}"
+
+    def _verdict(self) -> str:
+        if self.interval is None:
+            return f"Verdict: {self.verdict}. {self.why}"
+        low, high = rounded_interval(*self.interval)
+        interval = f"The {100 * self.confidence:.10g} % interval of the holdout's change is {low} to {high}."
+        return f"Verdict: {self.verdict}. {interval} {self.why}".rstrip()
+
+    def _rows(self) -> str:
+        if self.is_sequence:
+            return f"The interval counts the holdout's {self.rows:,} values as independent rows, not as resamples."
+        if self.groups is not None:
+            return f"The interval covers {self.rows:,} rows in {self.groups:,} groups."
+        return f"The interval covers {self.rows:,} independent rows."
+
+    def _fits(self) -> str:
+        if self.repeats > 1:
+            return f"The code is random, so each side was fitted {self.repeats} times afresh, and it covers these fits."
+        return "The code gave the same again, so the verdict is about this one fit, not about other seeds."
+
+    def _side_effects(self) -> Iterator[str]:
+        changes = [f"{name} {' -> '.join(rounded_pair(*values, None))}" for name, values in self.metrics.items()]
+        if any(self.seconds):
+            changes.append(f"run time {' -> '.join(map(duration, self.seconds))}")
+        if changes:
+            yield f"Beside the score: {', '.join(changes)}"
+
     def to_dict(self) -> dict[str, Any]:
         """Return the evidence as plain data, for JSON."""
-        return asdict(self)
+        return asdict(self) | {"metrics": dict(self.metrics)}
 
     def __str__(self) -> str:
         return "\n".join(self.lines())
 
 
-def _change(before: float, after: float) -> str:
-    share = f" ({100 * (after - before) / abs(before):+.1f} %)" if before else ""
-    return f"{number(before)} -> {number(after)}{share}"
+def _change(before: float, after: float, margin: float | None) -> str:
+    share = rounded_share(before, after, margin)
+    return " -> ".join(rounded_pair(before, after, margin)) + (f" ({share})" if share else "")
 
 
 def _step(step: Gain) -> str:
     if step.score is None or step.gain is None:
         outcome = "no score"
     else:
-        outcome = f"{number(step.score)}, {'gains' if step.gain >= 0 else 'loses'} {number(abs(step.gain))}"
+        margin = margin_of(step.noise)
+        way = "gains" if step.gain >= 0 else "loses"
+        outcome = f"{rounded(step.score, margin)}, {way} {rounded(abs(step.gain), margin)}"
     return f"  {step.experiment} by {step.by}: {outcome}" + (f"  {step.reason}" if step.reason else "")

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from ..base.codec import record
 from ..base.frozen import FrozenDict
+from ..runs.fingerprint import Fingerprint
 from ..runs.metrics import Direction
 from ..runs.sandbox import Measure, Sandbox
 from ..runs.value import Kept
+from .digits import rounded
 
 MARK = "~"  #: between the id of a run and the number of its study; no run's own id has it
 PAUSES = (
@@ -39,12 +41,14 @@ class Basis:
     sha256   that of its result; empty if it had none
     attempt  the fence and version of the attempt that made the result
     saved    a copy of the result, if only workers had it
+    fingerprint  of the result, if the control computes it again
     """
 
     spec: str
     sha256: str = ""
     attempt: tuple[int, int] = (0, 0)
     saved: Kept | None = None
+    fingerprint: Fingerprint | None = None
 
 
 @record
@@ -58,7 +62,11 @@ class StudyTerms:
     sandbox    None: experiments are not confined
     plain      the nodes that must hand over plain data, because they do so in the baseline
     cuts       how changed code can reach the score or its labels, each with the fix
-    warnings   what else the approver should know
+    warnings   what else the approver should know;  doubts  those of them that weaken the evidence
+    repeats    how often each side is fitted afresh for the verdict, if the code is random
+    best_stated   whether the owner passed `best`;  holdout_best  the holdout's direction, as known at the opening
+    holdout_whole  the holdout's result is its score, although the objective's is under a key
+    baseline_seconds  how long the nodes of an experiment took in the run
     names      the owner's functions, imports and constants at the opening;  modules  her modules, for `Confined`
                holdout_modules  the same with what only the holdout uses, for the holdout's own nodes
     """
@@ -87,6 +95,12 @@ class StudyTerms:
     names: Kept | None = None
     modules: Kept | None = None
     holdout_modules: Kept | None = None
+    repeats: int = 5
+    best_stated: bool = True
+    holdout_best: Direction | None = None
+    holdout_whole: bool = False
+    baseline_seconds: float = 0.0
+    doubts: tuple[str, ...] | None = None
 
     @property
     def label(self) -> str:
@@ -102,7 +116,13 @@ class StudyTerms:
     @property
     def holdout_metric(self) -> str:
         """The key in the holdout's result: its own, or else the objective's."""
-        return self.holdout.partition(".")[2] or self.metric
+        return "" if self.holdout_whole else self.holdout.partition(".")[2] or self.metric
+
+    @property
+    def weaknesses(self) -> tuple[str, ...]:
+        """What is known at the opening to weaken the evidence. The terms of 0.2 do not tell doubts from warnings."""
+        doubts = tuple(text for text in self.warnings if text != PAUSES) if self.doubts is None else self.doubts
+        return (*self.cuts, *([UNCONFINED] if self.sandbox is None else []), *doubts)
 
     def gain(self, before: float, after: float) -> float:
         """Return by how much one score is better than an earlier one; negative if it is worse."""
@@ -114,7 +134,7 @@ class StudyTerms:
         way = "lower" if self.best == "min" else "raise"
         said = [
             f"{who} may run code in place of {listed(self.may_change)} without a vote, "
-            f"to {way} {self.label} (now {number(self.baseline.mean)}).",
+            f"to {way} {self.label} (now {rounded(self.baseline.mean, None)}).",
             f"Limits: {self.experiments:,} experiments, {span(self.seconds)} in all, {span(self.timeout)} for each.",
         ]
         if self.sandbox is None:
@@ -124,9 +144,8 @@ class StudyTerms:
         if self.agents:
             said.append("These agents will see the rows that the code can read.")
         if self.holdout:
-            better = "lower" if self.best == "min" else "higher"
-            alike = "" if self.holdout_metric == self.metric else f"; {better} counts as better there, too"
-            said.append(f"The holdout {self.holdout} is computed when the study has ended{alike}.")
+            way = better(self.holdout_best or self.best)
+            said.append(f"The holdout {self.holdout} is computed when the study has ended; {way} is better there.")
         said.append("The run changes only if a person approves the study's proposal.")
         return (*said, *self.cuts, *self.warnings)
 
@@ -135,6 +154,11 @@ class StudyTerms:
 
 
 UNCONFINED = "No sandbox: the code runs with the owner's permissions, and can read their files, secrets and keys."
+
+
+def better(best: Direction) -> str:
+    """Return "lower" or "higher"."""
+    return "lower" if best == "min" else "higher"
 
 
 def listed(names: tuple[str, ...] | list[str]) -> str:

@@ -15,11 +15,13 @@ from ...core.dag.source.text_diff import TextDiff
 from ...core.machine.execution.attempts import NOTHING
 from ...core.machine.explain.diffs import experiment_diff
 from ...core.machine.state import RunState
+from ...core.machine.studies.control import control_record
 from ...core.machine.studies.evolve_studies import study_of
+from ...core.machine.studies.finding import noise_of
 from ...core.machine.studies.progress import progress
-from ...core.runs.experiment import ExperimentRecord
+from ...core.runs.experiment import CONTROL, ExperimentRecord
 from ...core.runs.run import NodeRecord, NodeState
-from ...core.votes.study import number
+from ...core.votes.digits import margin_of, rounded
 from ...runtime.publish.run_view import RunView, preview_in
 from ...worker.cell.recording import OutputItem
 from ...worker.results.preview import Preview
@@ -33,7 +35,7 @@ class Experiment:
     """One change that a study has tried. Its figures are fixed when it ends. It is equal to its id.
 
     Attributes:
-        id: "baseline", "e1", "e2" and so on.
+        id: "baseline", "control", "e1", "e2" and so on.
 
     Example:
         >>> e = study.submit(params={"model": {"depth": 6}}, reason="deeper trees").wait()
@@ -53,7 +55,10 @@ class Experiment:
         """What the journal has of it.
 
         :meta private:"""
-        return study_of(self._state).experiments[self.id]
+        return self._record_in(self._state)
+
+    def _record_in(self, state: RunState) -> ExperimentRecord:
+        return control_record(state) if self.id == CONTROL else study_of(state).experiments[self.id]
 
     @property
     def state(self) -> NodeState:
@@ -71,6 +76,18 @@ class Experiment:
         study, record = study_of(self._state), self.record
         before = study.experiments[record.parent].score if record.parent else None
         return None if before is None or record.score is None else study.terms.gain(before, record.score)
+
+    @property
+    def noise(self) -> float | None:
+        """The standard error of its gain, over the rows and, for random code, the fits.
+
+        None if there is none: for seeded code whose objective is a plain number, or if its parent had no score yet."""
+        return noise_of(study_of(self._state), self.record)
+
+    @property
+    def metrics(self) -> dict[str, float]:
+        """The other numbers that the objective's node returns or reports, such as the recall beside the AUC."""
+        return dict(self.record.metrics)
 
     @property
     def error(self) -> str | None:
@@ -179,6 +196,8 @@ class Experiment:
             "state": record.state.value,
             "score": record.score,
             "gain": self.gain,
+            "noise": self.noise,
+            "metrics": self.metrics,
             "seconds": record.seconds,
             "changed": ", ".join(self.changed),
             "reason": record.reason,
@@ -208,7 +227,7 @@ class Experiment:
         return self
 
     def _has_ended(self, state: RunState) -> bool:
-        return study_of(state).experiments[self.id].state is not NodeState.RUNNING
+        return self._record_in(state).state is not NodeState.RUNNING
 
     def __dir__(self) -> list[str]:
         return public_names(self)
@@ -223,5 +242,8 @@ class Experiment:
 
     def __repr__(self) -> str:
         score = self.score
-        outcome = number(score) if score is not None else f"{self.state}" + f", {self.error}" * bool(self.error)
+        if score is not None:
+            outcome = rounded(score, margin_of(self.noise))
+        else:
+            outcome = f"{self.state}, {self.error}" if self.error else str(self.state)
         return safe_line(f"<Experiment {self.id} by {self.by}: {outcome[:200]}>")

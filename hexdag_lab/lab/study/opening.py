@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable
+from contextlib import suppress
 
 from ...agents import Agent, name_of
 from ...core.base.errors import NotAllowed, Refused
-from ...core.base.safe_text import safe
+from ...core.base.safe_text import safe, safe_line
 from ...core.dag.changeset import Changeset
 from ...core.machine import messages as ms
+from ...core.machine.studies.control import describe_control
+from ...core.machine.studies.evolve_studies import study_of
+from ...core.machine.studies.state import CONTROL_WAIT
 from ...core.votes.agent import Role
 from ..agents.invitation import seat_guests
 from ..agents.seats import seated
@@ -40,7 +44,7 @@ def agents_for(
 
 
 def open_study(connection: Connection, run_id: str, asked: StudyRequest, by: str) -> Study:
-    """Propose a study, and print what the graph is not cut for. Raises `Refused` if a check speaks against it."""
+    """Propose a study, and print what weakens its evidence. Raises `Refused` if a check speaks against it."""
     state = connection.feed(run_id).state
     if by in state.seats and not state.seats[by].human:
         raise NotAllowed(
@@ -60,4 +64,13 @@ def open_study(connection: Connection, run_id: str, asked: StudyRequest, by: str
     keep_experimenting(connection)
     for remark in (*terms.cuts, *terms.warnings):
         print(safe(remark))
+    if study.state is not None:
+        _report_control(study)
     return study
+
+
+def _report_control(study: Study) -> None:
+    """Print what the control finds, if it is quick. Its owner can then still fix the sandbox."""
+    with suppress(TimeoutError):
+        study.control.wait(CONTROL_WAIT)
+    print(safe_line(describe_control(study_of(study.feed.state))))

@@ -13,6 +13,7 @@ from ...agents import Agent, name_of
 from ...core.base import screens
 from ...core.base.encoding import composed
 from ...core.base.errors import AlreadyDecided, DagError, HexdagError, Refused, RunFailed
+from ...core.base.safe_text import safe_line
 from ...core.dag.node import NodeRef, names_of
 from ...core.dag.node import name_of as node_name
 from ...core.dag.source.names import new_packages
@@ -20,11 +21,13 @@ from ...core.machine import messages as ms
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.experiments import barred, closed
+from ...core.machine.studies.finding import noise_of, warnings_of
 from ...core.machine.studies.opening import openings
 from ...core.machine.studies.state import StudyState
-from ...core.runs.experiment import BASELINE
+from ...core.runs.experiment import BASELINE, CONTROL
+from ...core.votes.digits import margin_of, rounded_pair
 from ...core.votes.proposal import Proposal, ProposalState
-from ...core.votes.study import StudyTerms, number, parent_of
+from ...core.votes.study import StudyTerms, parent_of
 from ...runtime.journal import store_schema
 from ...runtime.publish.feed import Feed
 from ...worker.results.preview import Preview
@@ -125,6 +128,21 @@ class Study:
         return self.experiment(BASELINE)
 
     @property
+    def control(self) -> Experiment:
+        """The unchanged baseline, run afresh in the sandbox. It is not among `experiments`, and is not counted.
+
+        If it gives other results each time, the code is random. If it fails, or gives the same other results, the
+        sandbox changes the code, and the verdict is "unchecked". `warnings` then says so."""
+        self._started()
+        return Experiment(self._connection, self.id, CONTROL)
+
+    @property
+    def warnings(self) -> list[str]:
+        """Everything that weakens its evidence, as far as that is known now, each with the fix."""
+        state = self.state
+        return list(map(safe_line, self.terms.weaknesses if state is None else warnings_of(state)))
+
+    @property
     def best(self) -> Experiment:
         """The experiment with the best score so far; the baseline until one beats it."""
         return self.experiment("best")
@@ -174,7 +192,9 @@ class Study:
         return found
 
     def table(self) -> Any:
-        """Return a pandas DataFrame with a row for each experiment: author, parent, score, gain, parameters and error.
+        """Return a pandas DataFrame with a row for each experiment.
+
+        It has the author, parent, score, gain, noise, run time and error, the parameters, and the other metrics.
 
         Raises:
             HexdagError: If pandas is not installed.
@@ -183,14 +203,11 @@ class Study:
             pd: Any = import_module("pandas")
         except ImportError as error:
             raise HexdagError("study.table() needs pandas: pip install pandas") from error
-        rows = [
-            one.to_dict()
-            | {f"{node}.{key}": value for node, given in one.params.items() for key, value in given.items()}
-            for one in self.experiments
-        ]
-        columns = ["id", "by", "parent", "state", "score", "gain", "seconds", "changed", "reason", "error"]
+        rows = [_table_row(experiment) for experiment in self.experiments]
+        figures = ["score", "gain", "noise"]
+        columns = ["id", "by", "parent", "state", *figures, "seconds", "changed", "reason", "error"]
         columns += sorted({key for row in rows for key in row} - {*columns})
-        return pd.DataFrame(rows, columns=columns).astype({"score": float, "gain": float}).set_index("id")
+        return pd.DataFrame(rows, columns=columns).astype(dict.fromkeys(figures, float)).set_index("id")
 
     # -- experiments
 
@@ -383,12 +400,14 @@ class Study:
     ) -> ProposalHandle:
         """End the study, compute the holdout, and put an experiment to the vote with its evidence.
 
+        The experiment runs once more. If the code is random, both sides are fitted `repeats` times afresh.
+
         The study's agents are the proposers. It needs a person's ballot under every policy, and has no deadline.
 
         Args:
             experiment: An experiment or its id. Defaults to the best.
             by: Who asks for it. Defaults to the lab's owner.
-            timeout: The maximum number of seconds to wait for the holdout.
+            timeout: The maximum number of seconds to wait for the fits and the holdout.
 
         Returns:
             The proposal; the same one again if that experiment was already proposed.
@@ -461,9 +480,9 @@ class Study:
         state, terms = self.state, self.terms
         if state is None:
             return f"<Study {self.id}: {self.status}>"
-        scores = " -> ".join(
-            number(state.experiments[id_].score or 0.0) for id_ in dict.fromkeys((BASELINE, state.best))
-        )
+        best = state.experiments[state.best]
+        before, after = rounded_pair(terms.baseline.mean, best.score or 0.0, margin_of(noise_of(state, best)))
+        scores = before if best.id == BASELINE else f"{before} -> {after}"
         count = f"{state.tried} of {terms.experiments} experiments"
         return f"<Study {self.id}: {self.status}, {count}, {terms.label} {scores}>"
 
@@ -472,6 +491,14 @@ class Study:
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
         return screens.bundle(self, repr(self))
+
+
+def _table_row(experiment: Experiment) -> dict[str, Any]:
+    row = experiment.to_dict()
+    metrics = row.pop("metrics")
+    for node, params in experiment.params.items():
+        row |= {f"{node}.{key}": value for key, value in params.items()}
+    return row | {f"metrics.{name}" if name in row else name: value for name, value in metrics.items()}
 
 
 def _by_node(given: object, what: str) -> dict[str, Any]:

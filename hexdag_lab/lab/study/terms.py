@@ -1,4 +1,4 @@
-"""Makes the terms of a study from a run: measures its baseline, saves its inputs, and says what is not cut for it."""
+"""Makes the terms of a study from a run: saves its inputs, and says what is not cut for it."""
 
 from __future__ import annotations
 
@@ -11,33 +11,34 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ...core.base.errors import HexdagError, Refused, SchemaError
+from ...core.base.errors import HexdagError, Refused
 from ...core.base.frozen import FrozenDict
 from ...core.dag.code_text import full_source
 from ...core.dag.dag import Dag
-from ...core.dag.node import part_of
+from ...core.dag.node import NodeSpec, part_of
 from ...core.dag.source.capture import SECRET
 from ...core.dag.source.definitions import Definition, NodeSource, SourceTable
 from ...core.machine.execution.attempts import capable
 from ...core.machine.state import RunState
-from ...core.machine.studies.ending import unchecked
 from ...core.machine.studies.opening import basis_of, openings, unready
 from ...core.machine.studies.progress import NEVER
 from ...core.machine.studies.scope import chain, unfit_graph
 from ...core.machine.studies.withheld import Withheld
 from ...core.runs.files import Files
-from ...core.runs.metrics import Direction, direction_of
-from ...core.runs.sandbox import Measure, Sandbox
+from ...core.runs.metrics import Direction, direction_of, named_direction
+from ...core.runs.sandbox import Sandbox
 from ...core.runs.value import Kept
-from ...core.votes.study import PAUSES, Basis, StudyTerms, listed, study_id
+from ...core.votes.study import PAUSES, Basis, StudyTerms, better, listed, study_id
 from ...runtime.publish.run_view import RunView
 from ...worker.results import values
 from ..connection.connection import Connection
 from ..file_check import checked_state
 from ..results import remake_lost
+from .baseline import fingerprint, holdout_doubts, objective_score, with_holdout
 
 STORED_WITHIN = 2.0  #: seconds to wait for a large result to be stored, before the study makes its own copy
 LONGEST_GOAL = 4000  #: characters
+MOST_REPEATS = 100
 
 
 class StudyRequest(NamedTuple):
@@ -53,6 +54,7 @@ class StudyRequest(NamedTuple):
     seconds: float
     timeout: float
     sandbox: Sandbox | None
+    repeats: int
 
 
 def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> StudyTerms:
@@ -68,17 +70,20 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
     if asked.sandbox is not None and (obstacle := connection.cannot_confine()):
         fix = "open the study where code can be confined, or pass sandbox=False to run it with your own permissions"
         raise Refused(f"experiments cannot be confined here: {obstacle}", rule="sandbox", fix=fix)
-    view, spec = RunView(state, connection.client.reader(run_id)), state.dag.nodes[objective]
-    metric, baseline = _baseline(view, objective, metric)
     definitions, offered = _definitions(state.dag, basis), connection.names.of(run_id)
     withheld = Withheld(state.dag, asked.may_change, objective, holdout, offered, state.inputs)
     hidden = withheld.hidden
     modules = _modules(hidden.definitions(_definitions(state.dag, sorted(basis.keys() - hidden.nodes))))
+    view = RunView(state, connection.client.reader(run_id))
+    metric, baseline = objective_score(view, objective, metric, connection.shipping)
+    rerun = chain(state.dag, asked.may_change, objective)
+    basis |= {name: replace(basis[name], fingerprint=fingerprint(view, name, objective, metric)) for name in rerun}
+    stated = asked.best or _best_of_node(state.dag.nodes[objective], metric) or baseline.best
     terms = StudyTerms(
         id=study_id(run_id, len(openings(state)) + 1),
         objective=objective,
         metric=metric,
-        best=asked.best or (spec.best if spec.metric in (metric, None) else None) or direction_of(metric or objective),
+        best=stated or direction_of(metric or objective),
         may_change=asked.may_change,
         baseline=baseline,
         version=state.version,
@@ -95,17 +100,43 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
         names=_stored(connection, _names(hidden.definitions(offered.values()))),
         modules=_stored(connection, modules),
         holdout_modules=_stored(connection, _modules(definitions)) if holdout else None,
+        repeats=asked.repeats,
+        best_stated=asked.best is not None,
+        baseline_seconds=sum((state.nodes[name].seconds for name in rerun), 0.0),
     )
     terms = _with_cuts(view, terms)
     terms = replace(terms, cuts=(*terms.cuts, *_open_modules(withheld, terms)))
-    known = holdout and state.nodes[holdout].result is not None
-    remarks = [unchecked(state, terms, _holdout_score(view, terms) if known else None)]
-    if asked.best is None and not (spec.metric == metric and spec.metric):
-        way, other = ("Lower", "max") if terms.best == "min" else ("Higher", "min")
-        remarks.append(
-            f'{way} is assumed to be better, based on the name {metric or objective}. If not, pass best="{other}".'
+    return _with_warnings(connection, view, terms, is_assumed=stated is None)
+
+
+def _with_warnings(connection: Connection, view: RunView, terms: StudyTerms, *, is_assumed: bool) -> StudyTerms:
+    """Add what the approver should know. `is_assumed`: only the objective's name says which way is better."""
+    dag, baseline = view.dag, terms.baseline
+    terms, held_out = with_holdout(view, terms)
+    lacking = [
+        text for name in sorted(chain(dag, terms.may_change, terms.objective)) for text in _lacking(view, terms, name)
+    ]
+    doubts = [*holdout_doubts(dag, terms, held_out), *lacking]
+    remarks = list(_warnings(connection, view, terms))
+    if baseline.best is not None and baseline.best != terms.best:
+        doubts.append(
+            f"The hx.score of {terms.objective} says that {better(baseline.best)} is better, but the study has "
+            f'best="{terms.best}". If that is a mistake, leave out best=.'
         )
-    return replace(terms, warnings=(*filter(None, remarks), *_warnings(connection, view, terms)))
+    if is_assumed and not (terms.metric and dag.nodes[terms.objective].metric == terms.metric):
+        is_guess = named_direction(terms.metric or terms.objective) is None
+        (doubts if is_guess else remarks).insert(0, _assumed(terms))
+    return replace(terms, doubts=tuple(doubts), warnings=(*doubts, *remarks))
+
+
+def _best_of_node(spec: NodeSpec, metric: str) -> Direction | None:
+    return spec.best if spec.metric in (metric, None) else None
+
+
+def _assumed(terms: StudyTerms) -> str:
+    name, other = terms.metric or terms.objective, "max" if terms.best == "min" else "min"
+    way = better(terms.best).capitalize()
+    return f'{way} is assumed to be better, based on the name {name}. If not, pass best="{other}".'
 
 
 def _check_limits(asked: StudyRequest) -> None:
@@ -117,6 +148,8 @@ def _check_limits(asked: StudyRequest) -> None:
     for name, value in times.items():
         if isinstance(value, bool) or not isinstance(value, int | float) or not 0 < value < 1e9:
             raise ValueError(f"{name} must be a number of seconds above 0, not {value!r}")
+    if type(asked.repeats) is not int or not 0 < asked.repeats <= MOST_REPEATS:
+        raise ValueError(f"repeats must be a whole number from 1 to {MOST_REPEATS}, such as 5, not {asked.repeats!r}")
     if asked.holdout.startswith("."):
         raise ValueError(f'holdout is "node" or "node.key", not {asked.holdout!r}')
     if type(asked.goal) is not str or len(asked.goal) > LONGEST_GOAL:
@@ -158,34 +191,6 @@ def _saved(
     for name in in_pool(state):
         basis[name] = replace(basis[name], saved=connection.shipping.keep(view.result(name)))
     return state, basis
-
-
-def _baseline(view: RunView, node: str, metric: str) -> tuple[str, Measure]:
-    """Return the metric of the objective, and the baseline's score. Without a name, it is the node's own `metric=`."""
-    own = view.dag.nodes[node].metric
-    if own and not metric:
-        with suppress(Refused):
-            return own, _score(view, node, own)
-    return metric, _score(view, node, metric)
-
-
-def _score(view: RunView, node: str, metric: str) -> Measure:
-    from ...worker.measure import measured, numbers_of  # numpy is slow to load
-
-    try:
-        return measured(numbers_of(view.result(node), metric))
-    except SchemaError as error:
-        fix = f'a study reads the score from what the node returns: "{node}", or "{node}.KEY"'
-        raise Refused(f"{node} gives no score: {error}", rule="objective", fix=fix) from error
-
-
-def _holdout_score(view: RunView, terms: StudyTerms) -> Measure:
-    node = terms.holdout_node
-    try:
-        return _score(view, node, terms.holdout_metric)
-    except Refused as error:
-        fix = f'a holdout is read like the objective, unless you name a key of its own: holdout="{node}.KEY"'
-        raise Refused(error.message, rule=error.rule, fix=fix) from error
 
 
 def _with_cuts(view: RunView, terms: StudyTerms) -> StudyTerms:
@@ -249,8 +254,6 @@ def _warnings(connection: Connection, view: RunView, terms: StudyTerms) -> Itera
     nodes = sorted(chain(state.dag, terms.may_change, terms.objective))
     if cost := sum(state.dag.nodes[name].cost for name in nodes):
         yield f"Each experiment may cost {float(cost):g}, which the run's budget does not count."
-    for name in nodes:
-        yield from _lacking(view, terms, name)
     if terms.sandbox is not None:
         yield from (f"There is no {path}." for path in terms.sandbox.read if not Path(path).expanduser().exists())
         if terms.sandbox.gpu and not (capable(state, {"gpu"}) or shutil.which("nvidia-smi")):

@@ -14,28 +14,32 @@ from ...core.base.safe_text import safe_line
 from ...core.machine.explain.review import new_code, set_by_hand
 from ...core.machine.questions.questions import may_answer, unanswered
 from ...core.machine.state import RunState
+from ...core.machine.studies.control import describe_control
+from ...core.machine.studies.finding import noise_of
 from ...core.machine.studies.opening import evidence_now
 from ...core.machine.studies.state import StudyState
-from ...core.runs.experiment import BASELINE
+from ...core.runs.experiment import BASELINE, ControlOutcome
 from ...core.runs.run import NodeState, RunStatus
 from ...core.votes.agent import Seat
+from ...core.votes.digits import margin_of, rounded_pair
 from ...core.votes.policies.people import deadline_of
 from ...core.votes.policy import Electorate
 from ...core.votes.proposal import Proposal, ProposalState
 from ...core.votes.question import Question
-from ...core.votes.study import number, parent_of
+from ...core.votes.study import parent_of
 
 WORDS = 500  #: characters of the proposer's reason that go along
 MOST_NAMES = 20  #: nodes with new code, or with values set by hand, that are named
 
 
 class NoticeKind(StrEnum):
-    """Which notice it is: the first, the one before the deadline, or how a run rests."""
+    """Which notice it is: the first, the one before the deadline, how a run rests, or a warning about a study."""
 
     NEEDED = "needed"
     REMINDER = "reminder"
     FAILED = "failed"
     RESTS = "rests"
+    WARNING = "warning"
 
 
 DECISIONS = (NoticeKind.NEEDED, NoticeKind.REMINDER)  #: notices that want something of a person
@@ -61,9 +65,12 @@ class Notice(NamedTuple):
 def notices(state: RunState, now: float, since: float = inf) -> Iterator[Notice]:
     """All notices for the people of a run at a time, in unix seconds, including earlier ones.
 
-    For a resting run there is a notice if it came to rest after `since`. A study has one only if it ends without
-    a proposal, because its run tells of that."""
+    For a resting run there is a notice if it came to rest after `since`. A study has one if its control finds
+    something, and one if it ends without a proposal, because its run tells of a proposal."""
     if state.study is not None:
+        control = state.study.control
+        if control is not None and control.outcome != "faithful" and state.study.control_at >= since:
+            yield _control_found(state, state.study, control.outcome)
         if state.resting and state.at >= since and not state.study.proposed:
             yield _study_ended(state, state.study)
         return
@@ -159,20 +166,34 @@ def _at_rest(state: RunState) -> Notice:
     return Notice(id_, body)
 
 
+def _control_found(state: RunState, study: StudyState, outcome: ControlOutcome) -> Notice:
+    if outcome == "random":
+        kind, summary = NoticeKind.WARNING, f"the code of study {state.run} is random"
+    else:
+        kind, summary = NoticeKind.FAILED, f"the sandbox changes the code of study {state.run}"
+    return _of_study(state, study, kind, summary, describe_control(study))
+
+
 def _study_ended(state: RunState, study: StudyState) -> Notice:
-    terms, id_ = study.terms, f"{state.run}/{NoticeKind.RESTS}"
-    before, best = number(terms.baseline.mean), number(study.experiments[study.best].score or 0.0)
-    outcome = f"none beats {before}" if study.best == BASELINE else f"the best, {study.best}, has {before} -> {best}"
+    terms, best = study.terms, study.experiments[study.best]
+    before, after = rounded_pair(terms.baseline.mean, best.score or 0.0, margin_of(noise_of(study, best)))
+    outcome = f"none beats {before}" if best.id == BASELINE else f"the best, {best.id}, has {before} -> {after}"
+    reason = f"{study.ended}; {terms.label} in {study.tried:,} experiments: {outcome}"[:WORDS]
+    return _of_study(state, study, NoticeKind.RESTS, f"study {state.run} has ended without a proposal", reason)
+
+
+def _of_study(state: RunState, study: StudyState, kind: NoticeKind, summary: str, reason: str) -> Notice:
+    id_ = f"{state.run}/{kind}"
     body = {
         "schema": 1,
         "id": id_,
-        "type": NoticeKind.RESTS.value,
+        "type": kind.value,
         "person": state.owner,
         "run": parent_of(state.run),
         "kind": "study",
-        "summary": f"study {state.run} has ended without a proposal",
+        "summary": summary,
         "by": study.opener,
-        "reason": f"{study.ended}; {terms.label} in {study.tried:,} experiments: {outcome}"[:WORDS],
+        "reason": reason[: 4 * WORDS],
     }
     return Notice(id_, body)
 

@@ -17,17 +17,18 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import Refused, SchemaError
 from ...core.base.serial import loads
-from ...core.machine import effects as ef
 from ...core.machine import events as ev
 from ...core.machine import messages as ms
 from ...core.machine.budget.budget_requests import ASKER
-from ...core.machine.decide import decide
 from ...core.machine.evolve import evolve
 from ...core.machine.proposals.renewal import is_copy
 from ...core.machine.proposals.signatures import Signable, refused
 from ...core.machine.state import RunState
+from ...core.machine.studies.ending import finding_for
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.experiments import barred, closed
+from ...core.machine.studies.fits import first_fits, fits_of
+from ...core.machine.studies.holdout import verdict_of
 from ...core.machine.studies.opening import opened, openings
 from ...core.machine.studies.scope import overstep
 from ...core.votes.agent import Seat
@@ -395,9 +396,13 @@ class _Audit:
 
     def _proposed(self, event: ev.ExperimentProposed) -> None:
         """Work out again what a study had to propose at this point."""
-        for effect in decide(self.state, ms.Dispatch(event.at))[1]:
-            if isinstance(effect, ef.Send) and isinstance(effect.message, ms.ProposeFinding):
-                self.sent[effect.message.id] = effect.message
+        study = study_of(self.state)
+        if (chosen := study.experiments.get(study.proposing)) is None:
+            return
+        fits = first_fits(self.state, chosen) if study.control is None else fits_of(self.state, chosen)
+        if not (fits.missing or fits.comparison):
+            finding = finding_for(self.state, chosen, fits, event.at)
+            self.sent[finding.id] = finding
 
     def against(self, study: _Audit) -> Iterator[Finding]:
         """Check this run's journal against that of one of its studies."""
@@ -416,7 +421,7 @@ class _Audit:
                 continue
             if replace(p.sent or p.changeset, base=sent.changeset.base).digest != sent.changeset.digest:
                 yield Finding(seq, f"the change of {p.id} is not that of {sent.evidence.experiment} in {study.run}")
-            if _figures(p.evidence) != _figures(sent.evidence) or any(one not in sent.made for one in p.made):
+            if not _agrees(p.evidence, sent.evidence) or any(one not in sent.made for one in p.made):
                 yield Finding(seq, f"the evidence or the results of {p.id} differ from the journal of {study.run}")
 
     def _renewal(self, seq: int, p: Proposal) -> None:
@@ -509,9 +514,22 @@ def _vote(id_: str, who: str, said: str, at: float, via: str, words: str, proof:
     return Vote(id_, who, said, at, via, words, proof.key if proof else "", proof.counter if proof else 0)
 
 
-def _figures(evidence: Evidence) -> Evidence:
-    """Evidence without its wording, which releases change, and without what the run adds."""
-    return replace(evidence, why="", holdout_uses=0, outdated="")
+def _agrees(stated: Evidence, derived: Evidence) -> bool:
+    """Return whether a proposal's evidence is what its study's journal gives, apart from what the run adds."""
+    if derived.control is not None:
+        return replace(stated, why=derived.why, holdout_uses=derived.holdout_uses, outdated="") == derived
+    # Release 0.2 had no control, fewer figures, and other rules for a verdict, all of which followed the interval.
+    verdicts = {verdict_of(stated.best, stated.interval), "unclear" if stated.interval else "unchecked"}
+    same_interval = stated.interval in (None, derived.interval)
+    return stated.verdict in verdicts and same_interval and _released(stated) == _released(derived)
+
+
+def _released(evidence: Evidence) -> tuple[object, ...]:
+    """Return the figures that release 0.2 has recorded."""
+    steps = [replace(step, noise=None) for step in evidence.steps]
+    search = evidence.experiment, evidence.objective, evidence.best, evidence.before, evidence.after, evidence.tried
+    holdout = evidence.holdout, evidence.holdout_before, evidence.holdout_after
+    return search, holdout, steps, evidence.is_best, evidence.isolated, evidence.confined, evidence.cuts
 
 
 def _net(sent: Any, state: RunState) -> bytes | None:

@@ -7,6 +7,8 @@ from rich.table import Table
 from rich.text import Text
 
 from ...core.base.safe_text import safe, safe_line
+from ...core.machine.studies.control import describe_control
+from ...core.machine.studies.state import StudyState
 from ...core.votes.study import UNCONFINED, number
 from ...lab import Experiment, Study
 from ..model import wording
@@ -65,6 +67,12 @@ def _quoted(title: str, text: str) -> list[Text]:
     """Text with a mark before each line, so that it cannot pass for the command's own."""
     lines = [Text(f"│ {row}") for row in safe(text).splitlines()]
     return [Text(f"{title}:", "bold"), *lines] if lines else []
+
+
+def control(study: StudyState) -> Text:
+    """What the control has found."""
+    is_doubtful = study.control is not None and study.control.outcome != "faithful"
+    return Text(safe_line(describe_control(study)), "yellow" if is_doubtful else "")
 
 
 def scores(study: Study) -> str:

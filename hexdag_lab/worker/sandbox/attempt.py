@@ -7,14 +7,13 @@ import os
 import pickle
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from hashlib import sha256
 from itertools import compress
 from pathlib import Path
 from typing import Any
 
-import numpy as np
 from pydantic_core import from_json
 
 from ...core.base.errors import HexdagError, SchemaError
@@ -22,13 +21,15 @@ from ...core.dag.code_text import SOURCE
 from ...core.machine import messages as ms
 from ...core.runs.attempt import Task
 from ...core.runs.files import NO_FILES, Files, Stamp
-from ...core.runs.sandbox import Measure
+from ...core.runs.fingerprint import Fingerprint
+from ...core.runs.sandbox import Comparison, Measure
 from ...core.runs.surroundings import Surroundings
 from ...core.runs.value import Kept
+from ..comparison import Values, compared
 from ..context import CodeBlob, Say
 from ..execute import NOTHING, AttemptOutcome, Services
 from ..failures import MAX_MESSAGE, failure_of
-from ..measure import Numbers, measured
+from ..measure import measured, with_reported
 from ..results import plain, stored, values
 from ..surroundings import settings
 from ..thread_limits import ALL
@@ -88,6 +89,8 @@ class _ConfinedAttempt:
 
     def run(self, code: bytes, wanted: Callable[[], bool]) -> ms.Message:
         """Return the report that ends the attempt."""
+        if self._confined.compare is not None:
+            return self._compare(self._confined.compare)
         if self._sandbox is not None and obstacle():
             raise HexdagError(f"worker {self._world.worker} cannot confine code: {obstacle()}")
         task, worker = self._task, self._world.worker
@@ -105,11 +108,24 @@ class _ConfinedAttempt:
         if reply.report.end == "failed":
             failure = replace(reply.report.failure(self._sandbox), output=self._output(reply.output))
             return ms.Failed(time.time(), task.node, task.fence, seconds, failure, worker)
-        measure, result = self._measure(reply), self._result(reply)
-        preview, output = self._display(checked_preview(reply.preview)), self._output(reply.output)
+        shown = checked_preview(reply.preview)
+        measure, result = self._measure(reply, shown.get("metrics", {})), self._result(reply)
+        preview, output = self._display(shown), self._output(reply.output)
+        fingerprint = None if reply.report.fingerprint is None else Fingerprint(*reply.report.fingerprint)
         files = self._files(reply)
         return ms.Succeeded(
-            time.time(), task.node, task.fence, seconds, result, worker, preview, False, files, output, measure
+            time.time(),
+            task.node,
+            task.fence,
+            seconds,
+            result,
+            worker,
+            preview,
+            False,
+            files,
+            output,
+            measure,
+            fingerprint=fingerprint,
         )
 
     def _exchange(self, job: bytes, wanted: Callable[[], bool]) -> Exchanged:
@@ -178,17 +194,33 @@ class _ConfinedAttempt:
         kept = tuple(Stamp(*stamp) for stamp in compress(stamps, allowed))
         return Files(kept, folder, site.host, site.home) if kept else NO_FILES
 
-    def _measure(self, reply: ChildReply) -> Measure | None:
+    def _measure(self, reply: ChildReply, reported: Mapping[str, Any]) -> Measure | None:
         confined = self._confined
         if confined.metric is None:
             return None
-        against = self._inline(confined.against, "the earlier score")
-        number = reply.report.number
-        found = Numbers(np.frombuffer(reply.numbers) if number is None else number, reply.report.index)
-        measure = measured(found, against=None if against is None else plain.loads(against.inline or b""))
-        if confined.paired and measure.count is not None:
-            return replace(measure, values=self._stored("plain", plain.dumps(found.values)))
+        numbers = plain.loads(reply.numbers)
+        against = None if confined.against is None else self._values(confined.against)
+        measure = with_reported(measured(numbers, against=against), reported, confined.metric)
+        if confined.against is not None:
+            measure = replace(measure, against=confined.against.sha256)
+        if confined.paired and measure.units > 1:
+            measure = replace(measure, values=self._stored("plain", plain.dumps(numbers[0])))
         return measure
+
+    def _values(self, kept: Kept) -> Values:
+        """Read values that `_measure` has checked and stored."""
+        inline = self._inline(kept, "an earlier score")
+        assert inline is not None
+        earlier: Values = plain.loads(inline.inline or b"")
+        return earlier
+
+    def _compare(self, comparison: Comparison) -> ms.Message:
+        """Return the report of a comparison. It reads only plain data, so it needs no process of its own."""
+        before = [self._values(kept) for kept in comparison.before]
+        after = [self._values(kept) for kept in comparison.after]
+        change, task = compared(before, after, comparison.confidence), self._task
+        result = values.kept("json", b"null")
+        return ms.Succeeded(time.time(), task.node, task.fence, 0.0, result, self._world.worker, measure=change)
 
     def _output(self, data: bytes) -> Kept | None:
         items = checked_output(data)

@@ -28,6 +28,7 @@ from ...core.runs.value import Kept
 from .. import importlib_bootstrap
 from ..execute import Services, execute
 from ..failures import failure_of
+from ..fingerprint import fingerprint_of
 from ..measure import numbers_of
 from ..results import plain, preview, values
 from ..results.original import Handle
@@ -167,12 +168,12 @@ class _Reply:
 
     def _hold(self, value: Any) -> Handle:
         """Measure and encode the result, before a preview can change it."""
+        compared = value
         if self._confined.metric is not None:
-            numbers, self._report["index"] = numbers_of(value, self._confined.metric)
-            if isinstance(numbers, float):
-                self._report["number"] = numbers
-            else:
-                self._numbers = numbers.tobytes()
+            numbers = numbers_of(value, self._confined.metric)
+            self._numbers, compared = plain.dumps(tuple(numbers)), numbers.values
+        if not self._confined.look:
+            self._report["fingerprint"] = astuple(fingerprint_of(compared))
         self._report["codec"], self._result = _encoded(None if self._confined.look else value, self._confined)
         if len(self._result) > MOST_RESULT:
             text = f"its result has {len(self._result) / GB:.1f} GB, and a study takes at most {MOST_RESULT // GB} GB"

@@ -8,8 +8,8 @@ from typing import NamedTuple
 from ...core.runs.attempt import Task
 
 SMALL = 2048  #: bytes; a larger result, preview or output goes to the blob store
-#: A reply begins with the sizes of its parts: the `ChildReport` as JSON, the preview, the output, a measured sequence
-#: as float64, and the result.
+#: A reply begins with the sizes of its parts: the `ChildReport` as JSON, the preview, the output, the `Numbers` of
+#: a score as plain data, and the result.
 SIZES = "!5Q"
 
 

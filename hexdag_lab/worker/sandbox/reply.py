@@ -10,7 +10,7 @@ from dataclasses import replace
 from itertools import accumulate, pairwise, zip_longest
 from typing import Annotated, Literal, NamedTuple
 
-from pydantic import Field
+from pydantic import Field, FiniteFloat
 
 from ...core.runs.files import StampKind
 from ...core.runs.run import Failure
@@ -39,15 +39,14 @@ _HINTS = {
 class ChildReport(Checked):
     """How a child says that its attempt has ended.
 
-    `message` is the reason of a failure or of a skip. `number` is the score, unless that is a sequence with `index`.
+    `message` is the reason of a failure or of a skip. `fingerprint` is that of its result, or of its score.
     `stamps` are those of the files that it has read; None if they were not watched.
     """
 
     end: Literal["succeeded", "failed", "skipped"]
     seconds: float = Field(ge=0)
     codec: Literal["json", "plain", "pickle"] = "pickle"
-    number: float | None = None
-    index: str = ""
+    fingerprint: tuple[Annotated[str, Field(pattern="^[0-9a-f]{64}$")], FiniteFloat] | None = None
     kind: Annotated[SafeText, Field(max_length=MAX_DETAIL)] = ""
     message: SafeText = ""
     trace: SafeText = ""

@@ -12,7 +12,7 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.explain.story import sentence, story
 from hexdag_lab.core.machine.explain.why import why
-from hexdag_lab.core.runs.experiment import Evaluation, ExperimentRecord
+from hexdag_lab.core.runs.experiment import Control, Evaluation, ExperimentRecord
 from hexdag_lab.core.runs.reuse import Made
 from hexdag_lab.core.runs.run import Failure, NodeState, RunStatus
 from hexdag_lab.core.runs.sandbox import Measure
@@ -169,6 +169,10 @@ SENTENCES = [
     (ev.ExperimentChosen(1, 0.0, "e2"), "e2 is chosen"),
     (ev.ExperimentProposed(1, 0.0, "e2", "r/s1"), "e2 is proposed as r/s1"),
     (ev.EvaluationsDropped(1, 0.0, ("ab12",)), "the results of the other experiments are deleted"),
+    (
+        ev.ControlEnded(1, 0.0, Control("random", ExperimentRecord("control", "ada", Changeset(b"")))),
+        "the control shows that the code is random",
+    ),
 ]
 
 

@@ -87,9 +87,9 @@ def test_the_holdout_is_read_by_its_own_key_or_else_by_the_objectives(lab):
     same, own = found
     assert (same.holdout, same.holdout_before, same.holdout_after, same.verdict) == ("held", 101, 100, "unchecked")
     assert (own.holdout_before, own.holdout_after, own.verdict) == (pytest.approx(1003.9666666), 1000, "better")
-    assert "Holdout held.by.row: 1,003.97 -> 1,000" in str(own)
+    assert "Holdout held.by.row: 1,004.0 -> 1,000.0 (-0.4 %); lower is better" in str(own)
     assert own.holdout_uses == same.holdout_uses + 2
-    assert "lower counts as better there, too" in " ".join(study.terms.lines())
+    assert "lower is better there" in " ".join(study.terms.lines())
 
 
 def test_a_key_that_the_holdout_lacks_is_refused(lab):
@@ -227,7 +227,7 @@ def test_objects_stay_in_quarantine_until_they_are_approved_and_losers_are_delet
         assert not study.isolated
         study.submit(code={"model": MODEL.format(mark=str(mark))}).wait(30)
         study.submit(params={"model": {"slope": 3}}).wait(30)
-        made = [one.result for one in study.state.evaluations.values() if one.node == "model"]
+        made = [one.result for one in study.state.evaluations.values() if one.node == "model" and one.result.blobs]
         connection = connection_of(lab)
         with pytest.raises(hx.NotAllowed, match="not signed"):
             connection.shipping.read(made[0])
@@ -287,12 +287,12 @@ def test_a_study_names_the_objective_of_a_run_that_has_none(lab):
 def noisy(scale: float = 1.0, seed: int = 1):
     """Close to the truth."""
     noise = Random(seed).random() * scale
-    return [noise] * 4
+    return [noise] * 8
 
 
 @hx.node
 def zeros():
-    return [0.0] * 4
+    return [0.0] * 8
 
 
 @hx.node
@@ -300,7 +300,7 @@ def off(noisy, zeros):
     return [abs(a - b) for a, b in zip(noisy, zeros, strict=True)]
 
 
-NOISY = "def noisy(scale=1.0):\n    noise = Random({}).random() * scale\n    return [noise] * 4\n"
+NOISY = "def noisy(scale=1.0):\n    noise = Random({}).random() * scale\n    return [noise] * 8\n"
 
 
 @pytest.mark.parametrize(
@@ -342,7 +342,7 @@ def test_the_evidence_says_when_the_file_of_the_labels_is_readable_or_has_change
 
     @hx.node(files=[str(file)])
     def zeros():
-        return [0.0] * 4
+        return [0.0] * 8
 
     run = lab.start(hx.Dag.of(noisy, zeros, off))
     run.wait(30)

@@ -36,12 +36,15 @@ def test_an_experiment_builds_on_the_best_the_baseline_or_another_one(study):
 
 
 def test_equal_code_on_equal_inputs_is_answered_from_the_record(study):
+    study.control.wait(30)
+    control = set(study.state.evaluations)
     code = {"features": "def features(rows):\n    print('once')\n    return doubled(rows)\n"}
     first = study.submit(code=code).wait(30)
     again = study.submit(code=code)
     assert (again.state, again.score, again.seconds, again.output) == ("SUCCEEDED", first.score, 0, "once\n")
     study.submit(code={"features": "def features(rows):\n    return [x + x for x in rows]\n"}).wait(30)
-    assert sorted(one.node for one in study.state.evaluations.values()) == ["features", "features", "loss", "predict"]
+    evaluated = [evaluation.node for key, evaluation in study.state.evaluations.items() if key not in control]
+    assert sorted(evaluated) == ["features", "features", "loss", "predict"]
 
 
 def test_new_nodes_go_between_the_changeable_ones_and_leave_when_nothing_takes_them(study):

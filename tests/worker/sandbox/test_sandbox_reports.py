@@ -17,6 +17,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.files import NO_FILES
 from hexdag_lab.worker.failures import with_sources
+from hexdag_lab.worker.results import plain
 from hexdag_lab.worker.sandbox.child import CHANNEL
 from hexdag_lab.worker.sandbox.job import SIZES
 from hexdag_lab.worker.sandbox.libraries import well_known
@@ -102,8 +103,8 @@ def test_the_score_is_measured_and_compared() -> None:
     before = confined(lambda: {"loss": [1.0, 2.0, 3.0]}, metric="loss", paired=True)
     measure = before.succeeded.measure
     assert (measure.mean, measure.count, list(before.read(measure.values))) == (2.0, 3, [1.0, 2.0, 3.0])
-    after = confined(lambda: [2.0, 3.0, 4.0], metric="", against=measure.values).succeeded.measure
-    assert (after.interval, after.values) == ((1.0, 1.0), None)
+    after = confined(lambda: [2.0, 2.0, 5.0], metric="", against=measure.values).succeeded.measure
+    assert (after.noise, after.against, after.values) == (pytest.approx(3**-0.5), measure.values.sha256, None)
     assert confined(lambda: 0.25, metric="").succeeded.measure.mean == 0.25
     assert "not a finite number" in confined(lambda: float("nan"), metric="").failure.message
 
@@ -131,7 +132,10 @@ def test_a_forged_reply_decides_nothing_but_its_own_result() -> None:
     assert "not valid" in forged({"end": "suspended"}).failure.message
     assert "not valid" in forged({}, b"{").failure.message
     assert "not plain data" in forged({"codec": "pickle"}, plain=True).failure.message
-    assert "NaN or infinite" in forged({}, numbers=np.array([1, np.nan]).tobytes(), metric="").failure.message
+    with_nan = plain.dumps((np.array([1, np.nan]), "", ()))
+    assert "NaN or infinite" in forged({}, numbers=with_nan, metric="").failure.message
+    assert "not valid plain data" in forged({}, numbers=b"0.5", metric="").failure.message
+    assert "not valid" in forged({"fingerprint": ["<script>", 0.0]}).failure.message
 
 
 def test_a_forged_traceback_does_not_make_the_lab_read_a_file(tmp_path: Path) -> None:

@@ -15,6 +15,7 @@ from ...dag.dag import Dag
 from ...dag.source.hidden import NOTHING_HIDDEN, Hidden
 from ...dag.source.literals import literal, quoted
 from ...dag.source.text_diff import Differ, FunctionText, TextDiff
+from ...runs.experiment import BASELINE, CONTROL
 from ...runs.run import Outcome
 from ...runs.value import Kept
 from ...votes.proposal import Proposal
@@ -115,8 +116,8 @@ def experiment_diff(
 ) -> TextDiff:
     """Return the diff of an experiment against another, by default its parent. `state` is that of its study."""
     experiments = study_of(state).experiments
-    new = experiments[id_]
-    old = experiments[against or new.parent or id_]
+    new = experiments[BASELINE if id_ == CONTROL else id_]
+    old = experiments[against or new.parent or new.id]
     one, two = state.dag.apply(old.change), state.dag.apply(new.change)
     differ = Differ((old.id, new.id), partial(_is_baselines, state), earlier, by_owner=False, hidden=hidden)
     differ.graph(one, Changeset.between(one, two))

@@ -13,6 +13,12 @@ SHORT = 8  #: hexadecimal digits of a code hash in a sentence
 LONGEST_TEXT = 200  #: characters of a question or an answer in a sentence
 MOST_NAMES = 3  #: a sentence names so many nodes and counts more
 
+_CONTROL = {
+    "faithful": "the control gives the run's results",
+    "random": "the control shows that the code is random",
+    "changed": "the control shows that the sandbox changes the code",
+}
+
 
 def story(events: Iterable[ev.AnyEvent], node: str) -> list[str]:
     """One line for each event that concerns a node, in order. If its code has changed, attempts name the version of
@@ -107,6 +113,8 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:
         case ev.ExperimentEnded():
             outcome = "has ended" if event.score is None else f"scores {event.score:g}"
             return f"{event.experiment} {outcome if event.failure is None else f'failed: {event.failure}'}"
+        case ev.ControlEnded():
+            return _CONTROL[event.control.outcome]
         case ev.ExperimenterFailed():
             return f"{event.agent} made no experiment: {event.why}"
         case ev.ExperimenterFinished():

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from ...base.codec import record
-from ...runs.experiment import Evaluation, ExperimentRecord
+from ...base.frozen import FrozenDict
+from ...runs.experiment import NO_METRICS, Control, Evaluation, ExperimentRecord
 from ...runs.run import Failure
 from ...runs.value import Kept
 from ...votes.signed import Proof
@@ -53,6 +54,15 @@ class ExperimentEnded(Event):
     failure: Failure | None = None
     preview: Kept | None = None
     outputs: tuple[tuple[str, Kept], ...] = ()
+    metrics: FrozenDict[float] = NO_METRICS
+    noise: float | None = None
+
+
+@record
+class ControlEnded(Event):
+    """The unchanged baseline has run in the sandbox, and was compared with the run."""
+
+    control: Control
 
 
 @record

@@ -18,7 +18,14 @@ from .state import StudyState
 
 def _opened(state: RunState, e: ev.StudyOpened) -> RunState:
     baseline = ExperimentRecord(
-        BASELINE, e.by, Changeset(state.dag.digest), at=e.at, state=NodeState.SUCCEEDED, score=e.terms.baseline.mean
+        BASELINE,
+        e.by,
+        Changeset(state.dag.digest),
+        at=e.at,
+        state=NodeState.SUCCEEDED,
+        score=e.terms.baseline.mean,
+        seconds=e.terms.baseline_seconds,
+        metrics=e.terms.baseline.metrics,
     )
     return state._replace(study=StudyState(e.terms, e.opening, e.by, e.at, Overlay({BASELINE: baseline})))
 
@@ -53,7 +60,6 @@ def _evaluation_changed(study: StudyState, e: ev.EvaluationChanged) -> StudyStat
         evaluations=study.evaluations.set(new.key, new),
         running=FrozenDict(running),
         payers=FrozenDict(payers),
-        holdouts=study.holdouts + (new.node == study.terms.holdout_node and new.state is NodeState.SUCCEEDED),
     )
 
 
@@ -66,6 +72,8 @@ def _experiment_ended(study: StudyState, e: ev.ExperimentEnded) -> StudyState:
         failure=e.failure,
         preview=e.preview,
         outputs=e.outputs,
+        metrics=e.metrics,
+        noise=e.noise,
     )
     top = study.experiments[study.best].score
     leads = e.score is not None and top is not None and study.terms.gain(top, e.score) > 0
@@ -75,6 +83,10 @@ def _experiment_ended(study: StudyState, e: ev.ExperimentEnded) -> StudyState:
         queue=study.queue[:place] + study.queue[place + 1 :],
         best=ended.id if leads else study.best,
     )
+
+
+def _control_ended(study: StudyState, e: ev.ControlEnded) -> StudyState:
+    return study._replace(control=e.control, control_at=e.at)
 
 
 def _experimenter_failed(study: StudyState, e: ev.ExperimenterFailed) -> StudyState:
@@ -124,6 +136,7 @@ STUDIES: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.ExperimentSubmitted: _submitted,
     ev.EvaluationChanged: _of_study(_evaluation_changed),
     ev.ExperimentEnded: _of_study(_experiment_ended),
+    ev.ControlEnded: _of_study(_control_ended),
     ev.ExperimenterFailed: _of_study(_experimenter_failed),
     ev.ExperimenterFinished: _of_study(_experimenter_finished),
     ev.StudyEnded: _of_study(_ended),

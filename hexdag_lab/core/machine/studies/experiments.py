@@ -19,7 +19,7 @@ from ..proposals import signatures
 from ..state import RunState
 from ..step import Step
 from .evolve_studies import study_of
-from .progress import Progress, measure_of, progress, task_for
+from .progress import Progress, measure_of, mismatch, parents_values, progress, start
 from .scope import leak, overstep
 
 MOST_LOST = 2  #: attempts of one evaluation that may end without an answer before it fails
@@ -112,47 +112,34 @@ def end_finished(step: Step) -> None:
         _end_if_done(step, experiment, progress(step.state, experiment, _target(step.state, experiment)))
 
 
-def start(step: Step, experiment: ExperimentRecord, found: Progress, against: Kept | None = None) -> None:
-    """Start the evaluations of an experiment that have their inputs."""
-    tasks = []
-    for name, key in found.ready.items():
-        earlier, fence = study_of(step.state).evaluations.get(key), -(step.state.seq + 1)
-        running = Evaluation(key, name, NodeState.RUNNING, fence, earlier.lost if earlier else 0)
-        step.emit(ev.EvaluationChanged, evaluation=running, experiment=experiment.id)
-        tasks.append(task_for(step.state, experiment, found, name, fence, against))
-    if tasks:
-        step.act(ef.Submit(tuple(tasks)))
-
-
 def _end_if_done(step: Step, experiment: ExperimentRecord, found: Progress) -> bool:
-    target, failed = _target(step.state, experiment), found.failed
-    if failed is None and target not in found.records:
+    if not found.ended:
         return False
-    evaluations = [*found.done.values(), *([failed] if failed else [])]
-    outputs = tuple((one.node, one.output) for one in evaluations if one.output is not None)
-    ended: dict[str, object] = {"experiment": experiment.id, "outputs": outputs}
+    target, failed, measure = found.target, found.failed, measure_of(step.state, found)
+    ended: dict[str, object] = {"experiment": experiment.id, "outputs": found.outputs}
     if failed is not None:
         step.emit(ev.ExperimentEnded, **ended, failed=failed.node, failure=failed.failure)
     elif experiment.look:
         step.emit(ev.ExperimentEnded, **ended, preview=found.done[target].preview)
-    elif why := mismatch(target, study_of(step.state).terms.baseline, measure := measure_of(step.state, found, target)):
+    elif why := mismatch(target, study_of(step.state).terms.baseline, measure):
         step.emit(ev.ExperimentEnded, **ended, failed=target, failure=Failure("ScoreMismatch", why))
     else:
+        assert measure is not None
         preview = found.done[target].preview if target in found.done else None
-        step.emit(ev.ExperimentEnded, **ended, score=measure and measure.mean, preview=preview)
+        noise = _noise(measure, parents_values(step.state, experiment))
+        step.emit(
+            ev.ExperimentEnded, **ended, score=measure.mean, preview=preview, metrics=measure.metrics, noise=noise
+        )
     return True
 
 
-def mismatch(node: str, baseline: Measure, measure: Measure | None) -> str:
-    """Return why a score cannot be compared with the baseline's; empty if it can."""
-    if measure is None:
-        return f"{node} gave no score"
-    if measure.count != baseline.count:
-        new, old = ("one number" if one.count is None else f"{one.count:,} values" for one in (measure, baseline))
-        return f"{node} gave {new}, and the baseline {old}; keep all rows"
-    if measure.index != baseline.index:
-        return f"the values of {node} have a different index from the baseline's; keep the same rows in the same order"
-    return ""
+def _noise(measure: Measure, parent: Kept | None) -> float | None:
+    """Return the standard error of a gain. A shared evaluation may have been compared with another parent."""
+    if parent is None or measure.values is None:
+        return None
+    if measure.values.sha256 == parent.sha256:
+        return 0.0
+    return measure.noise if measure.against == parent.sha256 else None
 
 
 def report(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Lost | ms.Unbegun | ms.Suspended) -> None:
@@ -165,6 +152,7 @@ def report(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Lost | ms.U
         case ms.Succeeded():
             new = replace(old, state=NodeState.SUCCEEDED, seconds=m.seconds, result=m.result, measure=m.measure)
             new = replace(new, preview=m.preview, output=m.output, files=m.files, denied=m.denied, wrote=m.wrote)
+            new = replace(new, fingerprint=m.fingerprint)
             step.act(ef.Forget(((m.node, m.fence),)))
         case ms.Failed():
             failure = replace(m.failure, output=None)
@@ -181,10 +169,10 @@ def report(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Lost | ms.U
     step.emit(ev.EvaluationChanged, evaluation=new)
 
 
-def take_back(step: Step, *, from_pool: bool) -> None:
-    """Take back all running evaluations. Those that are still needed start again."""
+def take_back(step: Step, *, from_pool: bool, but: str = "") -> None:
+    """Take back all running evaluations, `but` those of one experiment. Those that are still needed start again."""
     study = study_of(step.state)
-    running = [study.evaluations[key] for key in study.running.values()]
+    running = [study.evaluations[key] for key in study.running.values() if study.payers[key] != but]
     if running and from_pool:
         step.act(ef.Recall(tuple((one.node, one.fence) for one in running)))
     for one in running:

@@ -1,8 +1,8 @@
-"""How far an experiment has come, from the evaluations that the study has, and the tasks for those that it lacks."""
+"""How far an experiment has come, from the evaluations that the study has, and how the missing ones start."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from ...base.persistent.overlay import Overlay
@@ -13,11 +13,14 @@ from ...runs.experiment import Evaluation, ExperimentRecord
 from ...runs.files import PATTERNS
 from ...runs.inputs import taken
 from ...runs.run import Failure, NodeRecord, NodeState
-from ...runs.sandbox import Confined, Measure
+from ...runs.sandbox import Comparison, Confined, Denial, Measure
 from ...runs.value import Kept
+from .. import effects as ef
+from .. import events as ev
 from ..execution.attempts import task_of
 from ..execution.readiness import lacks
 from ..state import RunState
+from ..step import Step
 from .evolve_studies import study_of
 from .withheld import holdout_only
 
@@ -25,7 +28,7 @@ SHORTEST = 0.1  #: seconds that a node gets even if those above it have used up 
 
 
 class Progress(NamedTuple):
-    """The nodes that one node of an experiment needs, and that node itself.
+    """The nodes that the node `target` of an experiment needs, and that node itself.
 
     records  those that have ended, also in the baseline;  done  the study's own evaluations among them
     ready    the key of each node that can start now
@@ -33,10 +36,41 @@ class Progress(NamedTuple):
     """
 
     dag: Dag
+    target: str
     records: dict[str, NodeRecord]
     done: dict[str, Evaluation]
     ready: dict[str, str]
     failed: Evaluation | None
+
+    @property
+    def succeeded(self) -> bool:
+        """Whether the target has its result."""
+        return self.failed is None and self.target in self.records
+
+    @property
+    def ended(self) -> bool:
+        """Whether the target has its result, or a node has failed."""
+        return self.failed is not None or self.target in self.records
+
+    @property
+    def evaluations(self) -> list[Evaluation]:
+        """The evaluations that have ended, upstreams first."""
+        return [*self.done.values(), *([self.failed] if self.failed else [])]
+
+    @property
+    def seconds(self) -> float:
+        """How long its evaluations ran."""
+        return sum((evaluation.seconds for evaluation in self.evaluations), 0.0)
+
+    @property
+    def outputs(self) -> tuple[tuple[str, Kept], ...]:
+        """What each node has printed and displayed."""
+        return tuple((done.node, done.output) for done in self.evaluations if done.output is not None)
+
+    @property
+    def denied(self) -> list[Denial]:
+        """What the sandbox has denied its evaluations."""
+        return [denial for evaluation in self.evaluations for denial in evaluation.denied]
 
 
 def key_of(entry: Entry, results: Mapping[str, str], inputs: Mapping[str, Kept], role: str = "") -> str:
@@ -46,11 +80,14 @@ def key_of(entry: Entry, results: Mapping[str, str], inputs: Mapping[str, Kept],
     return action_key(spec_key(entry.spec) + f"{entry.spec.name}/{role}".encode(), parts)
 
 
-def progress(state: RunState, experiment: ExperimentRecord, target: str) -> Progress:
-    """Return how far a node of an experiment has come."""
+def progress(state: RunState, experiment: ExperimentRecord, target: str, fit: str = "") -> Progress:
+    """Return how far a node of an experiment has come.
+
+    A named `fit` runs the changeable nodes and all below them afresh. It shares results only with fits of its name."""
     study, dag = study_of(state), state.dag.apply(experiment.change)
-    found = Progress(dag, {}, {}, {}, None)
-    for name in _to_evaluate(state, dag, experiment, target, found.records):
+    found = Progress(dag, target, {}, {}, {}, None)
+    changed = (*experiment.change.touches, *(study.terms.may_change if fit else ()))
+    for name in _to_evaluate(state, dag, changed, target, found.records):
         entry = dag.entries[name]
         if any(wire.up not in found.records for wire in entry.wires):
             continue
@@ -58,7 +95,8 @@ def progress(state: RunState, experiment: ExperimentRecord, target: str) -> Prog
             found.records[name] = _SKIPPED
             continue
         results = {up: rec.result.sha256 for up, rec in found.records.items() if rec.result is not None}
-        known = study.evaluations.get(key := key_of(entry, results, state.inputs, "look" * (name == experiment.look)))
+        key = key_of(entry, results, state.inputs, "look" if name == experiment.look else fit)
+        known = study.evaluations.get(key)
         if known is None or known.state is NodeState.READY:
             found.ready[name] = key
         elif known.state is NodeState.FAILED:
@@ -75,10 +113,10 @@ _SKIPPED = NodeRecord(NodeState.SKIPPED)
 
 
 def _to_evaluate(
-    state: RunState, dag: Dag, experiment: ExperimentRecord, target: str, records: dict[str, NodeRecord]
+    state: RunState, dag: Dag, changed: Iterable[str], target: str, records: dict[str, NodeRecord]
 ) -> list[str]:
     """The nodes that the baseline has no result for, upstreams first. Those above them are added to `records`."""
-    touched = [name for name in experiment.change.touches if name in dag]
+    touched = [name for name in changed if name in dag]
     moved, basis = dag.below(*touched).union(touched), study_of(state).terms.basis
     found, stack = set[str](), [target]
     while stack:
@@ -94,17 +132,74 @@ def _to_evaluate(
 NEVER = (-1, -1)  #: the `Basis.attempt` of a node that only the holdout needs: its result is not taken from the run
 
 
-def measure_of(state: RunState, found: Progress, target: str) -> Measure | None:
+def measure_of(state: RunState, fit: Progress) -> Measure | None:
     """Return the score of the objective or the holdout; None until it has one."""
-    if target in found.done:
-        return found.done[target].measure
-    return study_of(state).terms.baseline if target in found.records else None
+    if fit.target in fit.done:
+        return fit.done[fit.target].measure
+    return study_of(state).terms.baseline if fit.succeeded else None
 
 
-def task_for(
-    state: RunState, experiment: ExperimentRecord, found: Progress, name: str, fence: int, against: Kept | None
-) -> Task:
-    """Return the task that evaluates a node. `against`: the baseline's sequence, for the holdout's interval."""
+def mismatch(node: str, baseline: Measure, measure: Measure | None) -> str:
+    """Return why a score cannot be compared with the baseline's; empty if it can."""
+    if measure is None:
+        return f"{node} gave no score"
+    if (measure.count, measure.rows) != (baseline.count, baseline.rows):
+        return f"{node} gave {_shape(measure)}, and the baseline {_shape(baseline)}; keep all rows"
+    if (measure.index, measure.groups) == (baseline.index, baseline.groups):
+        return ""
+    if baseline.rows is not None:
+        return f"{node} scored other labels or groups than the baseline; keep the same rows in the same order"
+    return f"the values of {node} have a different index from the baseline's; keep the same rows in the same order"
+
+
+def _shape(measure: Measure) -> str:
+    if measure.rows is not None:
+        return f"a score of {measure.rows:,} rows"
+    return "one number" if measure.count is None else f"{measure.count:,} values"
+
+
+def parents_values(state: RunState, experiment: ExperimentRecord) -> Kept | None:
+    """Return the values of the objective against which an experiment's gain is measured, if they are known."""
+    study = study_of(state)
+    if not experiment.parent or study.ended:
+        return None
+    measure = measure_of(state, progress(state, study.experiments[experiment.parent], study.terms.objective))
+    return None if measure is None else measure.values
+
+
+def start(step: Step, experiment: ExperimentRecord, fit: Progress) -> None:
+    """Start the evaluations of an experiment that have their inputs."""
+    tasks = []
+    for name, key in fit.ready.items():
+        if (fence := _begin(step, experiment, name, key)) is not None:
+            tasks.append(task_for(step.state, experiment, fit, name, fence))
+    if tasks:
+        step.act(ef.Submit(tuple(tasks)))
+
+
+def start_comparison(step: Step, chosen: ExperimentRecord, key: str, comparison: Comparison) -> None:
+    """Let a worker compare scores of the holdout, because their values are in the blob store."""
+    node = study_of(step.state).terms.holdout_node
+    if (fence := _begin(step, chosen, node, key)) is not None:
+        task = task_for(step.state, chosen, progress(step.state, chosen, node), node, fence)
+        assert task.confined is not None
+        task = task._replace(inputs=(), requires=frozenset(), confined=task.confined._replace(compare=comparison))
+        step.act(ef.Submit((task,)))
+
+
+def _begin(step: Step, experiment: ExperimentRecord, node: str, key: str) -> int | None:
+    """Record that an evaluation runs, and return its fence; None if another fit has just started it."""
+    earlier = study_of(step.state).evaluations.get(key)
+    if earlier is not None and earlier.state is not NodeState.READY:
+        return None
+    fence = -(step.state.seq + 1)
+    running = Evaluation(key, node, NodeState.RUNNING, fence, earlier.lost if earlier else 0)
+    step.emit(ev.EvaluationChanged, evaluation=running, experiment=experiment.id)
+    return fence
+
+
+def task_for(state: RunState, experiment: ExperimentRecord, found: Progress, name: str, fence: int) -> Task:
+    """Return the task that evaluates a node."""
     terms, spec = study_of(state).terms, found.dag.nodes[name]
     nodes = Overlay({**found.records, name: NodeRecord(fence=fence)})
     task = task_of(state._replace(dag=found.dag, nodes=nodes, ranks=Overlay({name: 0})), name)
@@ -120,8 +215,8 @@ def task_for(
         modules=(terms.holdout_modules if is_holdouts else None) or terms.modules,
         plain=name in terms.plain,
         metric={terms.objective: terms.metric, terms.holdout_node: terms.holdout_metric}.get(name),
-        paired=name == terms.holdout_node,
-        against=against if name == terms.holdout_node else None,
+        paired=name in (terms.objective, terms.holdout_node),
+        against=parents_values(state, experiment) if name == terms.objective else None,
         look=name == experiment.look,
         try_plain=any(_reads_files(state, down) for down in found.dag.dependents(name)),
     )

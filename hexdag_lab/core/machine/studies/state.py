@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from math import inf
 from typing import NamedTuple
 
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
-from ...runs.experiment import BASELINE, Evaluation, ExperimentRecord
+from ...runs.experiment import BASELINE, Control, Evaluation, ExperimentRecord
 from ...votes.study import StudyTerms
+
+CONTROL_WAIT = 10.0  #: seconds for which `Run.improve` waits for the control
 
 
 class StudyState(NamedTuple):
@@ -20,7 +23,7 @@ class StudyState(NamedTuple):
     payers       the experiment for which each running evaluation was started
     ended        why it takes no more experiments; empty while it is open;  ended_at  when, in unix seconds
     proposing    the experiment whose holdout is being computed;  proposed  (experiment, proposal), the latest last
-    holdouts     how often it has computed the holdout
+    control      what the unchanged baseline has done in the sandbox, once that is known;  control_at  since when
     errors       agent -> the last error of its `experiment` function;  gone  agents that have lost their seats
     finished     agents that have said that they make no more experiments
     """
@@ -40,7 +43,8 @@ class StudyState(NamedTuple):
     ended: str = ""
     proposing: str = ""
     proposed: tuple[tuple[str, str], ...] = ()
-    holdouts: int = 0
+    control: Control | None = None
+    control_at: float = inf
     errors: FrozenDict[str] = FrozenDict()
     gone: frozenset[str] = frozenset()
     finished: frozenset[str] = frozenset()
@@ -48,8 +52,8 @@ class StudyState(NamedTuple):
 
     @property
     def deadline(self) -> float:
-        """When its time is up, in unix seconds."""
-        return self.opened_at + self.terms.seconds
+        """When its time is up, in unix seconds. The time that its owner waits for the control does not count."""
+        return min(self.control_at, self.opened_at + CONTROL_WAIT) + self.terms.seconds
 
     @property
     def full(self) -> bool:

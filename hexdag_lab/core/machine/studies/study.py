@@ -12,6 +12,7 @@ from .. import messages as ms
 from ..execution.attempts import pool_changed
 from ..step import Step
 from . import ending, experiments
+from .control import advance_control
 from .evolve_studies import study_of
 
 LONGEST_ERROR = 2000  #: characters
@@ -53,6 +54,7 @@ def decide(step: Step, m: ms.Message) -> None:
         case ms.Succeeded() | ms.Failed() | ms.Skipped() | ms.Lost() | ms.Unbegun() | ms.Suspended():
             experiments.report(step, m)
         case ms.Dispatch() if not step.state.resting:
+            advance_control(step)
             experiments.advance(step)
             ending.watch_limits(step)
             if study_of(step.state).ended:

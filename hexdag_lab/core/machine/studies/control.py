@@ -1,0 +1,164 @@
+"""The control of a study: the unchanged baseline, run afresh in the sandbox and compared with the run."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from math import isclose
+from statistics import stdev
+
+from ...dag.changeset import Changeset
+from ...runs.experiment import BASELINE, CONTROL, Control, ControlOutcome, ExperimentRecord
+from ...runs.fingerprint import EXACT, ROUNDED, Fingerprint
+from ...runs.run import Failure, NodeState
+from ...runs.sandbox import explain_denials
+from ...votes.digits import rounded, rounded_pair
+from ...votes.study import StudyTerms, listed
+from .. import events as ev
+from ..state import RunState
+from ..step import Step
+from .evolve_studies import study_of
+from .progress import Progress, measure_of, mismatch, progress, start
+from .state import StudyState
+
+FIRST_RUN, SECOND_RUN = "control 1", "control 2"  #: the names of its fits
+
+
+def advance_control(step: Step) -> None:
+    """Start what the control lacks, or record what it has found."""
+    state, study = step.state, study_of(step.state)
+    if study.control is not None or (study.ended and not study.proposing):
+        return
+    record, objective = control_record(state), study.terms.objective
+    run = progress(state, study.experiments[BASELINE], objective)
+    fits = [progress(state, record, objective, FIRST_RUN)]
+    if fits[0].succeeded and differing_node(state, run, fits[0], EXACT):
+        fits.append(progress(state, record, objective, SECOND_RUN))
+    if fits[-1].succeeded or fits[-1].failed is not None:
+        step.emit(ev.ControlEnded, control=_finding(state, run, fits))
+    else:
+        start(step, record, fits[-1])
+
+
+def control_record(state: RunState) -> ExperimentRecord:
+    """Return a study's control as an experiment, also before it has ended."""
+    study = study_of(state)
+    if study.control is not None:
+        return study.control.record
+    record = ExperimentRecord(CONTROL, study.opener, Changeset(state.dag.digest), BASELINE, at=study.opened_at)
+    if study.ended and not study.proposing:
+        return replace(record, state=NodeState.FAILED, failure=Failure("Stopped", "the study ended first"))
+    return record
+
+
+def differing_node(state: RunState, one: Progress, other: Progress, tolerance: float) -> str:
+    """Return the first node whose result differs between two fits of the same code; "" if there is none."""
+    ours, theirs = _fingerprints(state, one), _fingerprints(state, other)
+    for name in sorted(ours.keys() & theirs.keys(), key=lambda name: (one.dag.level(name), name)):
+        if not ours[name].matches(theirs[name], tolerance):
+            return name
+    our_score, their_score = measure_of(state, one), measure_of(state, other)
+    if our_score is None or their_score is None or mismatch(one.target, our_score, their_score):
+        return one.target
+    if one.target in ours and one.target in theirs:
+        return ""
+    return "" if isclose(our_score.mean, their_score.mean, rel_tol=tolerance) else one.target  # stored by 0.2
+
+
+def _fingerprints(state: RunState, fit: Progress) -> Mapping[str, Fingerprint]:
+    basis = study_of(state).terms.basis
+    from_run = {name: basis[name].fingerprint for name in fit.records if name in basis}
+    own = {name: evaluation.fingerprint for name, evaluation in fit.done.items()}
+    return {name: fingerprint for name, fingerprint in (from_run | own).items() if fingerprint is not None}
+
+
+def _finding(state: RunState, run: Progress, fits: list[Progress]) -> Control:
+    """Return what the control has shown. Its last fit has ended."""
+    first, last = fits[0], fits[-1]
+    denied = tuple(dict.fromkeys(denial for fit in fits for denial in fit.denied))
+    record = replace(control_record(state), seconds=first.seconds, outputs=last.outputs)
+    if last.failed is not None:
+        record = replace(record, state=NodeState.FAILED, node=last.failed.node, failure=last.failed.failure)
+        return Control("changed", record, denied=denied)
+    measures = [measure for fit in fits if (measure := measure_of(state, fit)) is not None]
+    if len(measures) < len(fits):
+        failure = Failure("ScoreMismatch", f"{first.target} gave no score")
+        return Control("changed", replace(record, state=NodeState.FAILED, node=first.target, failure=failure))
+    record = replace(record, state=NodeState.SUCCEEDED, score=measures[0].mean, metrics=measures[0].metrics)
+    outcome, node = _outcome(state, run, first, last, was_denied=bool(denied))
+    return Control(outcome, record, tuple(measure.mean for measure in measures), node, denied)
+
+
+def _outcome(
+    state: RunState, run: Progress, first: Progress, last: Progress, *, was_denied: bool
+) -> tuple[ControlOutcome, str]:
+    """Return the outcome of a control that has succeeded, and the first node that shows it."""
+    from_itself = differing_node(state, first, last, EXACT)
+    from_run = differing_node(state, run, first, ROUNDED)
+    if was_denied and (from_run or from_itself):
+        return "changed", from_run or from_itself
+    if from_itself:
+        return "random", from_itself
+    if from_run:
+        return "changed", from_run
+    return "faithful", ""
+
+
+def spread_of(terms: StudyTerms, control: Control | None) -> float:
+    """Return the standard deviation of the baseline's score from fit to fit; 0 unless its code is random."""
+    if control is None or control.outcome != "random":
+        return 0.0
+    return stdev([terms.baseline.mean, *control.scores])
+
+
+def describe_control(study: StudyState) -> str:
+    """Return what a study's control has found so far, and what to do about it."""
+    terms, control = study.terms, study.control
+    if control is None and study.ended and not study.proposing:
+        return "Control: the study ended before the unchanged code had run in an experiment."
+    if control is None:
+        return "Control: the unchanged code is still running in an experiment. The board will show its finding."
+    if control.outcome == "random":
+        return _describe_random(terms, control)
+    if control.outcome == "changed":
+        return f"Control: {describe_change(terms, control)} The verdict of this study will be unchecked."
+    text = "Control: the unchanged code gives the run's results again in an experiment."
+    if control.denied:
+        explanation = sentence(explain_denials(control.denied, terms.sandbox))
+        text += f" A denial had no effect, but new code that names the same will be unchecked. {explanation}"
+    return text
+
+
+def describe_change(terms: StudyTerms, control: Control) -> str:
+    """Return how the sandbox changes the unchanged code, and the fix."""
+    failure, again = control.record.failure, "Open the study again once that is fixed."
+    if failure is not None:
+        seen = f"the unchanged code fails in an experiment, in {control.record.node}: {str(failure).rstrip('.')}."
+        if failure.kind == "TimeoutError":
+            return f"{seen} Open the study again with a timeout= that the baseline fits in."
+    else:
+        run, sandbox = rounded_pair(terms.baseline.mean, control.scores[0], None)
+        scores = f"{terms.label} is {run} in the run, and {sandbox} there"
+        seen = f"the unchanged {control.node} gives another result in an experiment; {scores}."
+    if control.denied:
+        explanation = explain_denials(control.denied, terms.sandbox)
+        return f"{seen} {again}" if explanation in seen else f"{seen} {sentence(explanation)} {again}"
+    if failure is not None:
+        return f"{seen} {again}"
+    causes = "a result that was set by hand, a file that has changed, the number of threads, or the order of a set"
+    return f"{seen} The lab saw no denial, so look for {causes}. {again}"
+
+
+def _describe_random(terms: StudyTerms, control: Control) -> str:
+    spread = spread_of(terms, control)
+    scores = listed([rounded(score, spread) for score in (terms.baseline.mean, *control.scores)])
+    text = f"Control: the code is random, as {control.node} differs from fit to fit. Unchanged, it scored {scores}"
+    text += f", so a score varies by about ±{rounded(spread, spread)}." if spread else "."
+    if terms.repeats == 1:
+        return f"{text} With repeats=1 the verdict is unchecked: seed the code, or pass repeats=5."
+    return f"{text} The verdict will rest on {terms.repeats} fresh fits of each side."
+
+
+def sentence(text: str) -> str:
+    """Return a clause as a sentence."""
+    return f"{text[:1].upper()}{text[1:].rstrip('.')}."

@@ -1,0 +1,135 @@
+"""What a study has found: the evidence of its proposal, and all that weakens it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from math import hypot, sqrt
+from statistics import mean
+
+from ...base.frozen import FrozenDict
+from ...runs.experiment import BASELINE, ExperimentRecord
+from ...runs.metrics import named_direction
+from ...runs.sandbox import Measure
+from ...votes.evidence import Evidence, Gain, HoldoutVerdict
+from ..state import RunState
+from .control import describe_control, spread_of
+from .evolve_studies import study_of
+from .fits import Fits
+from .holdout import confidence_of, few_differences, holdout_direction, verdict_of
+from .seeds import only_seeds
+from .state import StudyState
+
+REASON = 300  #: characters of an experiment's reason in the evidence
+MUCH_WORSE = 0.2  #: the share by which another number must get worse to be pointed out
+
+
+def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Evidence:
+    """Return the evidence for an experiment whose fits have ended."""
+    study = study_of(state)
+    terms, baseline = study.terms, fits.before[0] if fits.before else None
+    assert chosen.score is not None
+    verdict, why = _verdict(state, chosen, fits)
+    metrics = _metrics(study, chosen)
+    return Evidence(
+        study=terms.id,
+        experiment=chosen.id,
+        objective=terms.label,
+        best=terms.best,
+        before=terms.baseline.mean,
+        after=chosen.score,
+        tried=study.tried,
+        steps=_steps(study, chosen),
+        is_best=chosen.score == study.experiments[study.best].score,
+        holdout=terms.holdout,
+        holdout_before=_mean(fits.before),
+        holdout_after=_mean(fits.after),
+        holdout_uses=len({BASELINE, chosen.id, *(id_ for id_, _ in study.proposed)}) if terms.holdout else 0,
+        interval=fits.change.interval if fits.change else None,
+        verdict=verdict,
+        why=why,
+        isolated=terms.isolated,
+        confined=terms.sandbox is not None,
+        cuts=terms.cuts,
+        holdout_best=holdout_direction(state.dag, terms, baseline).best,
+        confidence=confidence_of(len(study.proposed)),
+        looks=len(study.proposed) + 1,
+        rows=(baseline.rows or baseline.count or 0) if baseline else 0,
+        groups=baseline.groups if baseline else None,
+        is_sequence=baseline is not None and baseline.count is not None,
+        control=study.control.outcome if study.control else None,
+        random=fits.random,
+        repeats=max(1, len(fits.before)),
+        noise=_noise_of_lineage(study, chosen),
+        metrics=FrozenDict(metrics),
+        much_worse=tuple(name for name, values in metrics.items() if _is_much_worse(study, name, *values)),
+        seconds=_seconds(study, chosen, fits),
+    )
+
+
+def _verdict(state: RunState, chosen: ExperimentRecord, fits: Fits) -> tuple[HoldoutVerdict, str]:
+    if fits.change is None:
+        return "unchecked", fits.why
+    baseline = fits.before[0]
+    if why := few_differences(baseline, fits.change.differing):
+        return "unclear", why
+    best = holdout_direction(state.dag, study_of(state).terms, baseline).best
+    verdict = verdict_of(best, fits.change.interval)
+    if verdict == "better" and only_seeds(state.dag, chosen.change):
+        return "unclear", "Only a seed differs, and a lucky seed is no better method."
+    return verdict, ""
+
+
+def _mean(measures: Sequence[Measure]) -> float | None:
+    return mean(measure.mean for measure in measures) if measures else None
+
+
+def _steps(study: StudyState, chosen: ExperimentRecord) -> tuple[Gain, ...]:
+    steps, last = [], study.terms.baseline.mean
+    for record in study.lineage(chosen.id):
+        gain = None if record.score is None else study.terms.gain(last, record.score)
+        steps.append(Gain(record.id, record.by, record.reason[:REASON], record.score, gain, noise_of(study, record)))
+        last = last if record.score is None else record.score
+    return tuple(steps)
+
+
+def _metrics(study: StudyState, chosen: ExperimentRecord) -> dict[str, tuple[float, float]]:
+    before = study.terms.baseline.metrics
+    if not before and study.control is not None:  # the terms of 0.2 have none
+        before = study.control.record.metrics
+    return {name: (value, chosen.metrics[name]) for name, value in before.items() if name in chosen.metrics}
+
+
+def _is_much_worse(study: StudyState, name: str, before: float, after: float) -> bool:
+    best = study.terms.baseline.directions.get(name) or named_direction(name)
+    if best is None:
+        return False
+    loss = after - before if best == "min" else before - after
+    return loss > MUCH_WORSE * abs(before)
+
+
+def _seconds(study: StudyState, chosen: ExperimentRecord, fits: Fits) -> tuple[float, float]:
+    """Return the run time of both sides. Both are those of the sandbox, unless a side has failed there."""
+    before = study.experiments[BASELINE].seconds
+    if study.control is not None and study.control.record.failure is None:
+        before = study.control.record.seconds
+    return before, chosen.seconds if fits.seconds is None else fits.seconds
+
+
+def noise_of(study: StudyState, record: ExperimentRecord) -> float | None:
+    """Return the standard error of an experiment's gain: that of the rows, and for random code that of both fits."""
+    spread = spread_of(study.terms, study.control)
+    if record.score is None or not record.parent or not spread:
+        return record.noise
+    return hypot(record.noise or 0.0, sqrt(2) * spread)
+
+
+def _noise_of_lineage(study: StudyState, chosen: ExperimentRecord) -> float | None:
+    noises = (noise_of(study, record) for record in study.lineage(chosen.id))
+    return max((noise for noise in noises if noise is not None), default=None)
+
+
+def warnings_of(study: StudyState) -> list[str]:
+    """Return all that weakens a study's evidence, as far as it is known."""
+    control = study.control
+    is_clean = control is None or (control.outcome == "faithful" and not control.denied)
+    return [*study.terms.weaknesses, *([] if is_clean else [describe_control(study)])]

@@ -1,0 +1,222 @@
+"""The fits behind a verdict: which are needed when an experiment is to be proposed, and what they have shown.
+
+Each side runs twice. If both give the same again, the verdict compares these fits. If not, the code is random, and the
+fit that won the search may have been lucky, so the verdict compares fresh fits of both sides.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from ...base.canon import hash_of
+from ...dag.code_text import SOURCE
+from ...runs.experiment import BASELINE, Evaluation, ExperimentRecord
+from ...runs.fingerprint import EXACT
+from ...runs.run import NodeState
+from ...runs.sandbox import Comparison, Denial, Measure, explain_denials
+from ..state import RunState
+from ..step import Step
+from .control import FIRST_RUN, describe_change, differing_node, sentence
+from .evolve_studies import study_of
+from .holdout import confidence_of, unchecked, without_interval
+from .progress import Progress, measure_of, mismatch, progress, start, start_comparison
+
+
+class Fit(NamedTuple):
+    """One run of an experiment's nodes, down to the objective or the holdout."""
+
+    experiment: ExperimentRecord
+    progress: Progress
+
+
+class Fits(NamedTuple):
+    """What is known of the chosen experiment.
+
+    missing        the fits that have not ended;  comparison  the comparison, if only that is missing
+    before, after  the holdout's score for each fit of the baseline and of the experiment that counts
+    change         their comparison;  why  the reason that there is none
+    random         whether a side gave other results when it ran again
+    adoptable      whether the results of the sandbox are those that the run would compute
+    seconds        how long the experiment's nodes ran again, down to the objective
+    """
+
+    missing: tuple[Fit, ...] = ()
+    comparison: Comparison | None = None
+    before: tuple[Measure, ...] = ()
+    after: tuple[Measure, ...] = ()
+    change: Measure | None = None
+    why: str = ""
+    random: bool = False
+    adoptable: bool = True
+    seconds: float | None = None
+
+
+def complete_fits(step: Step, chosen: ExperimentRecord) -> Fits | None:
+    """Start what a verdict lacks. Return the fits when all have ended, and else None."""
+    fits = fits_of(step.state, chosen)
+    for fit in fits.missing:
+        start(step, fit.experiment, fit.progress)
+    if fits.comparison is not None:
+        start_comparison(step, chosen, _key(fits.comparison), fits.comparison)
+    is_waiting = fits.missing or fits.comparison or study_of(step.state).control is None
+    return None if is_waiting else fits
+
+
+def fits_of(state: RunState, chosen: ExperimentRecord) -> Fits:
+    """Return what the evaluations of a study show of an experiment, and what is missing."""
+    terms = study_of(state).terms
+    pairs = _pairs(state, chosen)
+    first_fits = [fit for pair in pairs for fit in pair]
+    before, after = (_holdout_scores(state, [_fit(state, side, "")]) for side in _sides(state, chosen))
+    why = _obstacle(state, chosen, first_fits, before, after)
+    random = _is_random(state, pairs)
+    refits = _refits(state, chosen) if random and before and not why and terms.repeats > 1 else ([], [])
+
+    fits = [*first_fits, *refits[0], *refits[1]]
+    if missing := [fit for fit in fits if not fit.progress.ended]:
+        return Fits(missing=tuple(missing))
+    if refits[0]:
+        fresh = _holdout_scores(state, refits[0]), _holdout_scores(state, refits[1])
+        why = _obstacle(state, chosen, fits, *fresh)
+        before, after = (before, after) if why else fresh
+    elif random and not why:
+        why = "The code is random, so one fit of each side says nothing. Seed it, or pass repeats=5."
+
+    confirmation = pairs[0][1].progress
+    known = Fits(
+        before=before,
+        after=() if _mismatch(state, before, after) else after,
+        why=why,
+        random=random,
+        adoptable=not _sandbox_effect(state, chosen, fits),
+        seconds=confirmation.seconds if confirmation.succeeded else None,
+    )
+    return known if why else _with_change(state, known)
+
+
+def first_fits(state: RunState, chosen: ExperimentRecord) -> Fits:
+    """Return the one fit of each side on which release 0.2 has based a proposal, so that its audit still works."""
+    before, after = (_holdout_scores(state, [_fit(state, side, "")]) for side in _sides(state, chosen))
+    if not before or not after or _mismatch(state, before, after):
+        return Fits(before=before)
+    interval = (0.0, 0.0) if after == before else after[0].interval
+    return Fits(before=before, after=after, change=Measure(after[0].mean - before[0].mean, interval=interval))
+
+
+def _sides(state: RunState, chosen: ExperimentRecord) -> tuple[ExperimentRecord, ExperimentRecord]:
+    return study_of(state).experiments[BASELINE], chosen
+
+
+def _fit(state: RunState, experiment: ExperimentRecord, name: str, judge: str = "") -> Fit:
+    """Return a fit down to `judge`: by default the holdout, or the objective if there is none."""
+    terms = study_of(state).terms
+    return Fit(experiment, progress(state, experiment, judge or terms.holdout_node or terms.objective, name))
+
+
+def _fresh(number: int) -> str:
+    return f"fit {number}"
+
+
+def _pairs(state: RunState, chosen: ExperimentRecord) -> list[tuple[Fit, Fit]]:
+    """Return the fits that the search and the run have made, each with the one that repeats it."""
+    study = study_of(state)
+    terms, baseline = study.terms, study.experiments[BASELINE]
+    pairs = [(_fit(state, chosen, "", terms.objective), _fit(state, chosen, _fresh(1), terms.objective))]
+    if terms.holdout_node:
+        is_faithful = study.control is not None and study.control.outcome == "faithful"
+        pairs.append((_fit(state, chosen, ""), _fit(state, chosen, _fresh(1))))
+        pairs.append((_fit(state, baseline, ""), _fit(state, baseline, FIRST_RUN if is_faithful else "")))
+    return pairs
+
+
+def _refits(state: RunState, chosen: ExperimentRecord) -> tuple[list[Fit], list[Fit]]:
+    names = [_fresh(number + 1) for number in range(study_of(state).terms.repeats)]
+    before, after = ([_fit(state, side, name) for name in names] for side in _sides(state, chosen))
+    return before, after
+
+
+def _is_random(state: RunState, pairs: list[tuple[Fit, Fit]]) -> bool:
+    control = study_of(state).control
+    if control is not None and control.outcome == "random":
+        return True
+    ended = [(one.progress, other.progress) for one, other in pairs]
+    return any(one.succeeded and other.succeeded and differing_node(state, one, other, EXACT) for one, other in ended)
+
+
+def _holdout_scores(state: RunState, fits: list[Fit]) -> tuple[Measure, ...]:
+    if not study_of(state).terms.holdout_node:
+        return ()
+    measures = (measure_of(state, fit.progress) for fit in fits if fit.progress.succeeded)
+    return tuple(measure for measure in measures if measure is not None)
+
+
+def _obstacle(
+    state: RunState, chosen: ExperimentRecord, fits: list[Fit], before: tuple[Measure, ...], after: tuple[Measure, ...]
+) -> str:
+    """Return why some fits give no verdict, as far as they have ended; "" if nothing speaks against one."""
+    terms = study_of(state).terms
+    return (
+        _sandbox_effect(state, chosen, fits)
+        or _failure(state, fits)
+        or _mismatch(state, before, after)
+        or unchecked(state.dag, terms, before[0] if before else None)
+        or next(filter(None, (without_interval(terms, measure) for measure in (*before, *after))), "")
+    )
+
+
+def _sandbox_effect(state: RunState, chosen: ExperimentRecord, fits: list[Fit]) -> str:
+    """Return why the owner may get other results than the sandbox did; "" if nothing says so."""
+    study = study_of(state)
+    if study.control is None:
+        return ""
+    if study.control.outcome == "changed":
+        return sentence(describe_change(study.terms, study.control))
+    harmless = {denial for denial in study.control.denied if not _mentions(chosen, denial)}
+    denials = (denial for fit in fits if fit.progress.succeeded for denial in fit.progress.denied)
+    if denied := tuple(dict.fromkeys(denial for denial in denials if denial not in harmless)):
+        explanation = sentence(explain_denials(denied, study.terms.sandbox))
+        return f"Outside the sandbox, this code may give other results. {explanation}"
+    return ""
+
+
+def _mentions(chosen: ExperimentRecord, denial: Denial) -> bool:
+    """Return whether new code names what was denied. It may use that otherwise than the control did."""
+    specs = (node.new for node in chosen.change.nodes.values() if node.new is not None)
+    return bool(denial.name) and any(denial.name in str(spec.params.get(SOURCE, "")) for spec in specs)
+
+
+def _failure(state: RunState, fits: list[Fit]) -> str:
+    for experiment, fit in fits:
+        if fit.failed is not None:
+            whose = "the baseline" if experiment.id == BASELINE else experiment.id
+            what = "The holdout" if fit.target == study_of(state).terms.holdout_node else "A fresh fit"
+            return f"{what} failed for {whose}, in {fit.failed.node}: {fit.failed.failure}"
+    return ""
+
+
+def _mismatch(state: RunState, before: tuple[Measure, ...], after: tuple[Measure, ...]) -> str:
+    node = study_of(state).terms.holdout_node
+    for measure in (*before, *after) if before else ():
+        if why := mismatch(node, before[0], measure):
+            return f"The holdout cannot be compared: {why}."
+    return ""
+
+
+def _with_change(state: RunState, fits: Fits) -> Fits:
+    """Add the comparison of the holdout's scores, or ask for it."""
+    study = study_of(state)
+    before, after = (tuple(score.values for score in side if score.values) for side in (fits.before, fits.after))
+    if not before or len(before) != len(after):
+        return fits._replace(why="The holdout gave no values to compare.")
+    comparison = Comparison(before, after, confidence_of(len(study.proposed)))
+    evaluation: Evaluation | None = study.evaluations.get(_key(comparison))
+    if evaluation is None or evaluation.state in (NodeState.READY, NodeState.RUNNING):
+        return fits._replace(comparison=comparison)
+    if evaluation.measure is None or evaluation.measure.interval is None:
+        return fits._replace(why=f"The holdout cannot be compared: {evaluation.failure or 'it gave no interval'}.")
+    return fits._replace(change=evaluation.measure)
+
+
+def _key(comparison: Comparison) -> str:
+    sides = [[values.sha256 for values in side] for side in (comparison.before, comparison.after)]
+    return hash_of(("comparison/1", sides, comparison.confidence)).hex()

@@ -1,0 +1,111 @@
+"""The rules of a verdict: which way a holdout is better, whether it can give a verdict, and what its interval shows."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from ...dag.dag import Dag
+from ...runs.metrics import Direction, named_direction
+from ...runs.sandbox import Measure
+from ...votes.evidence import HoldoutVerdict
+from ...votes.study import StudyTerms, better
+from .scope import holdout_counts
+
+FEWEST_DIFFERENCES = 6  #: five rows that all fall one way still have a chance of 1 in 16
+RISK = 0.05  #: outside the interval of a study's first proposal
+
+
+class HoldoutDirection(NamedTuple):
+    """Which way a holdout is better. `doubt`: why that is not certain, with the fix."""
+
+    best: Direction
+    doubt: str = ""
+
+
+def holdout_direction(dag: Dag, terms: StudyTerms, baseline: Measure | None) -> HoldoutDirection:
+    """Return the direction that a holdout's `best=`, `hx.score` or name gives, or else the objective's."""
+    node, key = terms.holdout_node, terms.holdout_metric
+    if not node:
+        return HoldoutDirection(terms.best)
+    spec = dag.nodes[node]
+    if spec.best and spec.metric in (None, key):
+        return HoldoutDirection(spec.best)
+    if baseline is not None and baseline.best:
+        return HoldoutDirection(baseline.best)
+    if key and key == terms.metric:  # the owner's word for this key holds in both nodes
+        return HoldoutDirection(terms.best)
+    named = named_direction(key) or named_direction(node)
+    if named is None or named == terms.best or not terms.best_stated:
+        return HoldoutDirection(named or terms.best)
+    doubt = (
+        f"The name of the holdout {terms.holdout} says that {better(named)} is better, but the study has "
+        f'best="{terms.best}". State its direction: return hx.score(…), or use @hx.node(best="{named}") if the name '
+        "is right."
+    )
+    return HoldoutDirection(named, doubt)
+
+
+def unchecked(dag: Dag, terms: StudyTerms, baseline: Measure | None) -> str:
+    """Return why a study's holdout can give no verdict, and the fix; else "". `baseline`: its score, if known."""
+    node = terms.holdout_node
+    if not node:
+        return 'There is no holdout. Add a node that scores other data, and name it: holdout="final".'
+    if not holdout_counts(dag, terms.may_change, node):
+        return (
+            f"The holdout {node} does not count, because changed code can read or influence all its inputs. "
+            f"Let it take its labels from a node that is neither above nor below {' or '.join(terms.may_change)}."
+        )
+    if baseline is not None and (why := without_interval(terms, baseline)):
+        return why
+    return holdout_direction(dag, terms, baseline).doubt
+
+
+def without_interval(terms: StudyTerms, measure: Measure) -> str:
+    """Return why a score of the holdout has no interval, and the fix; "" if it has one."""
+    if measure.why:
+        return f"The holdout {terms.holdout} has no interval: {measure.why}."
+    if measure.units < 2:
+        return (
+            f"The holdout {terms.holdout} gives one number, so there is no interval. Let it return "
+            "hx.score(metric, labels, predictions) or a loss for each row, or name the key that has that: "
+            f'holdout="{terms.holdout_node}.KEY".'
+        )
+    return ""
+
+
+def too_small(terms: StudyTerms, baseline: Measure) -> str:
+    """Return a warning if a holdout has an interval, but too few rows for any verdict but "unclear"; else ""."""
+    if not 2 <= baseline.units < FEWEST_DIFFERENCES:
+        return ""
+    return (
+        f"The holdout {terms.holdout} has only {baseline.units} {baseline.unit}, and a verdict needs "
+        f"{FEWEST_DIFFERENCES} that differ. Score more, with hx.score(metric, labels, predictions)."
+    )
+
+
+def confidence_of(earlier_proposals: int) -> float:
+    """Return the level of a proposal's interval. Each look halves the risk, so that all looks together stay in it."""
+    return 1 - RISK / 2.0 ** min(earlier_proposals, 40)
+
+
+def verdict_of(best: Direction, interval: tuple[float, float] | None) -> HoldoutVerdict:
+    """Return what an interval of after minus before shows."""
+    if interval is None:
+        return "unchecked"
+    low, high = interval
+    if low <= 0 <= high:
+        return "unclear"
+    return "better" if (low > 0) == (best == "max") else "worse"
+
+
+def few_differences(baseline: Measure, differing: int) -> str:
+    """Return why too few rows differ for a verdict; "" if there are enough."""
+    if differing >= FEWEST_DIFFERENCES:
+        return ""
+    if differing == 0:
+        return f"None of the {baseline.units:,} {baseline.unit} differs, so the change has no effect on the holdout."
+    verb = "differs" if differing == 1 else "differ"
+    return (
+        f"Only {differing} of {baseline.units:,} {baseline.unit} {verb}, and a verdict needs {FEWEST_DIFFERENCES}. "
+        "A larger holdout may settle it."
+    )

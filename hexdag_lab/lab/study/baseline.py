@@ -1,0 +1,101 @@
+"""Reads the baseline of a study from the results of its run: the scores, and what the control is compared with."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from ...core.base.errors import HexdagError, Refused, SchemaError
+from ...core.dag.dag import Dag
+from ...core.machine.studies.holdout import holdout_direction, too_small, unchecked
+from ...core.runs.fingerprint import Fingerprint
+from ...core.runs.sandbox import Measure
+from ...core.votes.study import StudyTerms
+from ...runtime.artifacts.shipping import Shipping
+from ...runtime.publish.run_view import RunView
+from ...worker.results import stored, values
+
+if TYPE_CHECKING:  # numpy is slow to load
+    from ...worker.measure import Numbers
+
+
+def objective_score(view: RunView, node: str, metric: str, shipping: Shipping) -> tuple[str, Measure]:
+    """Return the metric of the objective, and the baseline's score. Without a name, it is the node's own `metric=`."""
+    from ...worker.measure import measured, with_reported
+    from ...worker.results import plain
+
+    own = view.dag.nodes[node].metric
+    if own and not metric and _has_score(view, node, own):
+        metric = own
+    numbers = _numbers(view, node, metric)
+    measure = with_reported(measured(numbers), view.result_preview(node).metrics, metric)
+    if measure.units < 2:
+        return metric, measure
+    try:
+        kept = stored.as_blob(values.kept("plain", plain.dumps(numbers.values)), shipping.blobs.put)
+    except OSError as error:
+        raise HexdagError(f"the inputs of the study cannot be saved: {error}") from error
+    return metric, replace(measure, values=kept)
+
+
+def fingerprint(view: RunView, node: str, objective: str, metric: str) -> Fingerprint | None:
+    """Return the fingerprint of a node's result, or of the objective's score; None if it cannot be read here."""
+    from ...worker.fingerprint import fingerprint_of
+
+    if view.state.nodes[node].result is None:
+        return None
+    with suppress(HexdagError):  # such as a model whose package only the workers have
+        return fingerprint_of(_numbers(view, node, metric).values if node == objective else view.result(node))
+    return None
+
+
+def with_holdout(view: RunView, terms: StudyTerms) -> tuple[StudyTerms, Measure | None]:
+    """Return the terms with the key and the direction of their holdout, and its score if the run has it."""
+    from ...worker.measure import measured
+
+    node, measure = terms.holdout_node, None
+    if node and view.state.nodes[node].result is not None:
+        terms = _with_key(view, terms)
+        try:
+            measure = measured(_numbers(view, node, terms.holdout_metric))
+        except Refused as error:
+            fix = f'a holdout is read like the objective, unless you name a key of its own: holdout="{node}.KEY"'
+            raise Refused(error.message, rule=error.rule, fix=fix) from error
+    return replace(terms, holdout_best=holdout_direction(view.dag, terms, measure).best), measure
+
+
+def holdout_doubts(dag: Dag, terms: StudyTerms, measure: Measure | None) -> Iterator[str]:
+    """Yield why a holdout will give no verdict."""
+    if (why := unchecked(dag, terms, measure)) or (measure is not None and (why := too_small(terms, measure))):
+        yield why
+
+
+def _with_key(view: RunView, terms: StudyTerms) -> StudyTerms:
+    """If the holdout lacks the objective's key and was given none, take its own `metric=`, or its whole result."""
+    node = terms.holdout_node
+    if terms.holdout != node or _has_score(view, node, terms.metric):
+        return terms
+    own = view.dag.nodes[node].metric
+    if own and _has_score(view, node, own):
+        return replace(terms, holdout=f"{node}.{own}")
+    return replace(terms, holdout_whole=_has_score(view, node, ""))
+
+
+def _has_score(view: RunView, node: str, metric: str) -> bool:
+    try:
+        _numbers(view, node, metric)
+    except Refused:
+        return False
+    return True
+
+
+def _numbers(view: RunView, node: str, metric: str) -> Numbers:
+    from ...worker.measure import numbers_of
+
+    try:
+        return numbers_of(view.result(node), metric)
+    except SchemaError as error:
+        fix = f'a study reads the score from what the node returns: "{node}", or "{node}.KEY"'
+        raise Refused(f"{node} gives no score: {error}", rule="objective", fix=fix) from error
