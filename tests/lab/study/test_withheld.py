@@ -46,7 +46,7 @@ def read_test():
 
 @hx.node
 def load():
-    return read("all")
+    return read("all")[:4]
 
 @hx.node
 def train(load):

@@ -128,18 +128,24 @@ def _paths(text: str, module: str) -> tuple[_Path, ...]:
 
 
 def _only_call(function: str) -> str:
-    """What a function or a lambda calls, if all it does is to return that call, with literal numbers and strings."""
+    """What a function calls, if it only returns that call or a part of it, and all arguments are literals."""
     try:
         definition = ast.parse(function).body[0]
     except (SyntaxError, ValueError, RecursionError, IndexError):
         return ""
     match definition:
-        case ast.Expr(ast.Lambda(body=ast.Call() as call)):
-            pass
-        case ast.FunctionDef(body=[ast.Return(ast.Call() as call)] | [ast.Expr(), ast.Return(ast.Call() as call)]):
-            pass
-        case _:
-            return ""
+        case ast.Expr(ast.Lambda(body=result)):
+            return _called(result)
+        case ast.FunctionDef(body=[ast.Return(ast.expr() as result)] | [ast.Expr(), ast.Return(ast.expr() as result)]):
+            return _called(result)
+    return ""
+
+
+def _called(call: ast.expr) -> str:
+    while isinstance(call, ast.Subscript | ast.Attribute):
+        call = call.value
+    if not isinstance(call, ast.Call):
+        return ""
     arguments = [*call.args, *(keyword.value for keyword in call.keywords)]
     return ast.unparse(call.func) if all(isinstance(part, ast.Constant) for part in arguments) else ""
 
