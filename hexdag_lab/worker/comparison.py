@@ -6,16 +6,18 @@ The values of a plain sequence are its rows. Those of a `Score` are its jackknif
 from __future__ import annotations
 
 from collections.abc import Sequence
-from math import isfinite, sqrt
+from math import sqrt
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from ..core.base.errors import SchemaError
+from ..core.base.field_types import LARGEST
 from ..core.runs.sandbox import Measure
 from .score import Score
 
+LARGEST_SCORE = 1e18  #: the journal takes numbers below 2**63, and a gain is the difference of two scores
 ROUNDING = 1e-12  #: a difference up to this share of the values is rounding noise
 ROUNDING_32 = 5e-7  #: the same for values that were computed as float32
 
@@ -41,7 +43,7 @@ def compared(before: Sequence[Values], after: Sequence[Values], confidence: floa
         confidence: The interval's level, such as 0.95.
 
     Raises:
-        SchemaError: If the interval is too wide for a float.
+        SchemaError: If the interval is too wide for the journal.
     """
     old = np.array([_rows(fit) for fit in before])
     new = np.array([_rows(fit) for fit in after])
@@ -55,7 +57,7 @@ def compared(before: Sequence[Values], after: Sequence[Values], confidence: floa
     low, high = change - margin, change + margin
     if abs(change) <= rounding * np.abs(old).mean():  # noise that is the same in each row looks certain
         low, high = min(low, 0.0), max(high, 0.0)
-    if not (isfinite(low * scale) and isfinite(high * scale)):
+    if max(-low, high) * scale >= LARGEST:
         raise SchemaError("the score's values are too large to compare; scale them down")
 
     differs = _other_predictions(before, after)
@@ -71,7 +73,7 @@ def noise_of(before: Values, after: Values) -> float | None:
         return None
     scale = scale_of(old, new)
     noise = sqrt(_variance(new / scale - old / scale).value) * scale
-    return noise if isfinite(noise) else None
+    return noise if noise < LARGEST else None
 
 
 def scale_of(*arrays: NDArray[np.float64]) -> float:

@@ -25,7 +25,7 @@ from ..core.base.frozen import FrozenDict
 from ..core.base.safe_text import safe_line
 from ..core.runs.metrics import Direction
 from ..core.runs.sandbox import Measure
-from .comparison import Values, noise_of, scale_of
+from .comparison import LARGEST_SCORE, Values, noise_of, scale_of
 from .metrics import LONGEST_NAME, VALUE, as_number, metrics_of
 from .score import Score
 
@@ -83,7 +83,7 @@ def measured(numbers: Numbers, *, against: Values | None = None) -> Measure:
         against: The earlier values of the same rows, for the standard error of the change.
 
     Raises:
-        SchemaError: If `numbers_of` cannot have returned these numbers.
+        SchemaError: If `numbers_of` cannot have returned these numbers, or the score is too large.
     """
     values, digest, others = _validated(numbers)
     if isinstance(values, Score):
@@ -95,6 +95,11 @@ def measured(numbers: Numbers, *, against: Values | None = None) -> Measure:
     else:
         scale = scale_of(values)
         measure = Measure(float(np.mean(values / scale)) * scale, len(values), digest)
+    if abs(measure.mean) >= LARGEST_SCORE:
+        raise SchemaError(
+            f"the score is {measure.mean:.3g}, and a study takes scores below {LARGEST_SCORE:.0e}; "
+            "if the model has not diverged, scale the score down or take its logarithm"
+        )
     if against is not None and isinstance(values, Score | np.ndarray):
         measure = replace(measure, noise=noise_of(against, values))
     metrics = FrozenDict({safe_line(name): number for name, number, _ in others})

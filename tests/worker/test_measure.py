@@ -137,9 +137,17 @@ def test_rounding_noise_is_no_gain_but_a_small_constant_difference_is(dtype):
     assert interval(before + dtype(1e-5), before)[0] > 0
 
 
+@pytest.mark.parametrize("value", [1e19, -1e19, [1e308, 1e308], {"loss": 1e300}])
+def test_a_score_that_the_journal_cannot_hold_is_refused_with_the_fix(value):
+    with pytest.raises(SchemaError, match="below 1e\\+18; if the model has not diverged, scale the score down"):
+        measured(numbers_of(value, "loss" if isinstance(value, dict) else ""))
+
+
 def test_huge_values_do_not_overflow():
-    assert measured(numbers_of([1e308, 1e308], "")).mean == 1e308
-    assert interval([1e200, 3e200], [0, 0]) == pytest.approx([1e200 * end for end in interval([1, 3], [0, 0])])
+    score = measured(numbers_of([1e308, -1e308], ""), against=np.zeros(2))
+    assert (score.mean, score.noise) == (0, None)
+    with pytest.raises(SchemaError, match="too large to compare; scale them down"):
+        interval([1e308, -1e308], [0, 0])
 
 
 @pytest.mark.parametrize(

@@ -146,6 +146,8 @@ def _check_for(hint: Any) -> Converter:
         )
     if origin is tuple:
         return _tuple_of([_check_for(argument) for argument in arguments if argument is not ...], ... in arguments)
+    if origin is Literal:
+        return _word_of(arguments)
     if origin is None and issubclass(hint, Enum):
         return _member_of(hint)
     return _instance_of(origin or hint)
@@ -234,6 +236,15 @@ def _tuple_of(checks: list[Converter], any_length: bool) -> Converter:
         except _Mismatch as mismatch:
             raise _Mismatch(f"a list in which each item is {mismatch}") from None
         return value if type(value) is tuple and all(map(is_, items, value)) else tuple(items)
+
+    return check
+
+
+def _word_of(words: tuple[str, ...]) -> Converter:
+    def check(value: Any) -> Any:
+        if type(value) is str and value in words:
+            return value
+        raise _Mismatch(f"one of {', '.join(words)}")
 
     return check
 

@@ -555,7 +555,7 @@ Message = (
     | VoterAbsent | AnswererAbsent | HooksReturned | Called | Tick | Dispatch
 )  # fmt: skip
 
-check_nested(Ask, Bookmark, Call, Failure, Files, Kept, Measure, Proof, Stamp)
+check_nested(Ask, Bookmark, Call, Failure, Files, Fingerprint, Kept, Measure, Proof, Stamp)
 
 #: reports of processes that call agents, which may be another process than the leader
 ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Called)

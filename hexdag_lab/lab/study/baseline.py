@@ -23,14 +23,14 @@ if TYPE_CHECKING:  # numpy is slow to load
 
 def objective_score(view: RunView, node: str, metric: str, shipping: Shipping) -> tuple[str, Measure]:
     """Return the metric of the objective, and the baseline's score. Without a name, it is the node's own `metric=`."""
-    from ...worker.measure import measured, with_reported
+    from ...worker.measure import with_reported
     from ...worker.results import plain
 
     own = view.dag.nodes[node].metric
     if own and not metric and _has_score(view, node, own):
         metric = own
     numbers = _numbers(view, node, metric)
-    measure = with_reported(measured(numbers), view.result_preview(node).metrics, metric)
+    measure = with_reported(_measure(node, numbers), view.result_preview(node).metrics, metric)
     if measure.units < 2:
         return metric, measure
     try:
@@ -53,16 +53,15 @@ def fingerprint(view: RunView, node: str, objective: str, metric: str) -> Finger
 
 def with_holdout(view: RunView, terms: StudyTerms) -> tuple[StudyTerms, Measure | None]:
     """Return the terms with the key and the direction of their holdout, and its score if the run has it."""
-    from ...worker.measure import measured
-
     node, measure = terms.holdout_node, None
     if node and view.state.nodes[node].result is not None:
         terms = _with_key(view, terms)
         try:
-            measure = measured(_numbers(view, node, terms.holdout_metric))
+            numbers = _numbers(view, node, terms.holdout_metric)
         except Refused as error:
             fix = f'a holdout is read like the objective, unless you name a key of its own: holdout="{node}.KEY"'
             raise Refused(error.message, rule=error.rule, fix=fix) from error
+        measure = _measure(node, numbers)
     return replace(terms, holdout_best=holdout_direction(view.dag, terms, measure).best), measure
 
 
@@ -89,6 +88,16 @@ def _has_score(view: RunView, node: str, metric: str) -> bool:
     except Refused:
         return False
     return True
+
+
+def _measure(node: str, numbers: Numbers) -> Measure:
+    from ...worker.measure import measured
+
+    try:
+        return measured(numbers)
+    except SchemaError as error:
+        problem, _, fix = str(error).partition("; ")
+        raise Refused(f"{node} gives no score: {problem}", rule="objective", fix=fix) from error
 
 
 def _numbers(view: RunView, node: str, metric: str) -> Numbers:
