@@ -51,6 +51,7 @@ from .source import SourceText
 from .stdout_capture import Output, printing
 from .thread_limits import ThreadLimits
 from .timeout import Helper, RunningCall, call_with_timeout, plain_thread
+from .unnamed_code import offer_helpers
 
 
 class AttemptOutcome(NamedTuple):
@@ -263,6 +264,7 @@ def _called(
     if task.failure is not None:
         return _rescued(loaded, task, arguments, ctx, world)
     watch.expect(loaded.fn, arguments)
+    offer_helpers(loaded.fn)
     arguments = validated_input(loaded, task, arguments)
     positional, named = with_positional(loaded.fn, task.positional, arguments)
 

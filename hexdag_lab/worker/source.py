@@ -26,6 +26,7 @@ from ..core.dag.code_text import TEXT_PARAMS
 from ..core.dag.source.definitions import Definition
 from .results.pickling import Classes, mark_as_copy
 from .ship import Loaded, load
+from .unnamed_code import compile_without_files
 
 ENTRY = "run"  #: the function that the text defines
 
@@ -146,6 +147,7 @@ def _names_of(loaded: Loaded) -> dict[str, Any]:
 def _run(source: str, file: str, space: dict[str, Any]) -> None:
     lines = [f"{line}\n" for line in python_lines(source)]
     linecache.cache[file] = (len(source), None, lines, file)  # so that tracebacks show its lines
+    compile_without_files()
     token = _running.set(space)
     try:
         exec(compile(source, file, "exec"), space)  # it runs only in a sandbox, or after a person has approved it

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import json
+import os
 import shutil
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -31,6 +32,7 @@ from ...core.runs.value import Kept
 from ...core.votes.study import PAUSES, Basis, StudyTerms, better, listed, study_id
 from ...runtime.publish.run_view import RunView
 from ...worker.results import values
+from ...worker.sandbox.access import Readable
 from ..connection.connection import Connection
 from ..file_check import checked_state
 from ..results import remake_lost
@@ -104,20 +106,21 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
         best_stated=asked.best is not None,
         baseline_seconds=sum((state.nodes[name].seconds for name in rerun), 0.0),
     )
-    terms = _with_cuts(view, terms)
+    readable = _readable(terms)
+    terms = _with_cuts(view, terms, readable)
     terms = replace(terms, cuts=(*terms.cuts, *_open_modules(withheld, terms)))
-    return _with_warnings(connection, view, terms, is_assumed=stated is None)
+    return _with_warnings(connection, view, terms, readable, is_assumed=stated is None)
 
 
-def _with_warnings(connection: Connection, view: RunView, terms: StudyTerms, *, is_assumed: bool) -> StudyTerms:
+def _with_warnings(connection: Connection, view: RunView, terms: StudyTerms, readable: Readable | None, *, is_assumed: bool) -> StudyTerms:
     """Add what the approver should know. `is_assumed`: only the objective's name says which way is better."""
     dag, baseline = view.dag, terms.baseline
     terms, held_out = with_holdout(view, terms)
     lacking = [
-        text for name in sorted(chain(dag, terms.may_change, terms.objective)) for text in _lacking(view, terms, name)
+        text for name in sorted(chain(dag, terms.may_change, terms.objective)) for text in _lacking(view, terms, name, readable)
     ]
     doubts = [*holdout_doubts(dag, terms, held_out), *lacking]
-    remarks = list(_warnings(connection, view, terms))
+    remarks = list(_warnings(connection, view, terms, readable))
     if baseline.best is not None and baseline.best != terms.best:
         doubts.append(
             f"The hx.score of {terms.objective} says that {better(baseline.best)} is better, but the study has "
@@ -193,7 +196,7 @@ def _saved(
     return state, basis
 
 
-def _with_cuts(view: RunView, terms: StudyTerms) -> StudyTerms:
+def _with_cuts(view: RunView, terms: StudyTerms, readable: Readable | None) -> StudyTerms:
     """Find out whether the objective is isolated, and whether changed code can read the files of the labels."""
     state, cuts, plain = view.state, list[str](), set[str]()
     for judge in filter(None, (terms.objective, terms.holdout_node)):
@@ -207,16 +210,22 @@ def _with_cuts(view: RunView, terms: StudyTerms) -> StudyTerms:
                 f"Not isolated: {judge} gets an object from {got}, so changed code runs where the score is computed. "
                 f"Let a node return the predictions as an array, and let {judge} take only those and the labels."
             )
-    return replace(terms, isolated=not cuts, plain=tuple(sorted(plain)), cuts=(*cuts, *_open_labels(state, terms)))
+    leaks = () if readable is None else _open_labels(state, terms, readable)
+    return replace(terms, isolated=not cuts, plain=tuple(sorted(plain)), cuts=(*cuts, *leaks))
 
 
-def _open_labels(state: RunState, terms: StudyTerms) -> Iterator[str]:
+def _readable(terms: StudyTerms) -> Readable | None:
+    """The files that experiments can read, as their sandbox resolves them; None if they have none."""
+    return None if terms.sandbox is None else Readable.of(terms.sandbox.read, terms.directory)
+
+
+def _open_labels(state: RunState, terms: StudyTerms, readable: Readable) -> Iterator[str]:
     """Warn if the sandbox allows a file from which the judges get what changed code is not given."""
     dag, judges = state.dag, tuple(filter(None, (terms.objective, terms.holdout_node)))
     reached = dag.above(*terms.may_change) | dag.below(*terms.may_change) | {*terms.may_change}
     apart = {up for judge in judges for up in dag.dependencies(judge)} - reached
     readers = (state.nodes[name].files for name in sorted({*judges, *apart, *dag.above(*apart)}))
-    paths = [path for files in readers if files is not None for path in files.paths if _allows(terms, files, path)]
+    paths = [path for files in readers if files is not None for path in files.paths if _allows(readable, files, path)]
     if paths:
         yield (
             f"Changed code can read {listed(list(dict.fromkeys(paths))[:3])}, and with it the labels, so a score may "
@@ -224,10 +233,23 @@ def _open_labels(state: RunState, terms: StudyTerms) -> Iterator[str]:
         )
 
 
-def _allows(terms: StudyTerms, files: Files, path: str) -> bool:
-    """Whether `Sandbox.read` covers one of a node's files."""
-    allowed = (Path(terms.directory, Path(one).expanduser()) for one in (terms.sandbox.read if terms.sandbox else ()))
-    return any(map(Path(files.folder, path).is_relative_to, allowed))
+def _allows(readable: Readable, files: Files, path: str) -> bool:
+    """Whether changed code can read one of a node's files."""
+    return readable.covers(str(Path(files.folder, path)))
+
+
+def _also_readable(terms: StudyTerms, readable: Readable) -> Iterator[str]:
+    """Name what experiments can read although `Sandbox.read` does not name it."""
+    here = Path(terms.directory)
+    own = []
+    for name, folder in sorted(readable.editable.items()):
+        if Path(folder).is_relative_to(here) or here.is_relative_to(Path(folder).parent):
+            own.append(name)
+    if own:
+        yield f"Experiments can import {listed(own)}, so they can read that code, but not the other files there."
+    if targets := [os.path.relpath(path, here) for path in readable.link_targets()]:
+        more = [f"{len(targets) - 3:,} more"] if len(targets) > 3 else []
+        yield f"Links in the allowed folders let experiments read {listed([*targets[:3], *more])}."
 
 
 def _not_plain(view: RunView, name: str) -> str:
@@ -242,7 +264,7 @@ def _not_plain(view: RunView, name: str) -> str:
     return ""
 
 
-def _warnings(connection: Connection, view: RunView, terms: StudyTerms) -> Iterator[str]:
+def _warnings(connection: Connection, view: RunView, terms: StudyTerms, readable: Readable | None) -> Iterator[str]:
     state = view.state
     if connection.leads or connection.shares:
         yield PAUSES
@@ -254,24 +276,26 @@ def _warnings(connection: Connection, view: RunView, terms: StudyTerms) -> Itera
     nodes = sorted(chain(state.dag, terms.may_change, terms.objective))
     if cost := sum(state.dag.nodes[name].cost for name in nodes):
         yield f"Each experiment may cost {float(cost):g}, which the run's budget does not count."
+    if readable is not None:
+        yield from _also_readable(terms, readable)
     if terms.sandbox is not None:
         yield from (f"There is no {path}." for path in terms.sandbox.read if not Path(path).expanduser().exists())
         if terms.sandbox.gpu and not (capable(state, {"gpu"}) or shutil.which("nvidia-smi")):
             yield "No GPU was found on this machine, and no worker offers one."
 
 
-def _lacking(view: RunView, terms: StudyTerms, name: str) -> Iterator[str]:
+def _lacking(view: RunView, terms: StudyTerms, name: str, readable: Readable | None) -> Iterator[str]:
     """Warn if a node needs a worker, GPU or file that experiments lack, or if it exposes a secret to them."""
     state = view.state
     spec, files, sandbox = state.dag.nodes[name], state.nodes[name].files, terms.sandbox
     if not capable(state, spec.requires):
         yield f"{name} needs {listed(sorted(spec.requires))}, and no worker has it."
-    if sandbox is None:
+    if sandbox is None or readable is None:
         return
     if "gpu" in spec.requires and not sandbox.gpu:
         yield f"{name} needs a GPU, which the sandbox does not allow: hx.Sandbox(gpu=True)."
     if files is not None and files.stamps and _meets_changed_code(view, terms, name):
-        closed = [path for path in files.paths if not _allows(terms, files, path)]
+        closed = [path for path in files.paths if not _allows(readable, files, path)]
         if closed:
             yield f"{name} reads {listed(closed[:3])}, which changed code cannot access: hx.Sandbox(read={closed[:3]})."
     if spec.source and (

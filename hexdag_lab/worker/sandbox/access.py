@@ -1,20 +1,26 @@
-"""The files that confined code may use."""
+"""The files that confined code may use. The sandbox, a study's terms and its warnings all ask `Readable`."""
 
 from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Iterable, Iterator
+import tempfile
+from collections import deque
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
+from dataclasses import dataclass, replace
 from functools import cache
-from importlib.machinery import ModuleSpec, PathFinder
+from importlib.machinery import ModuleSpec, all_suffixes
 from importlib.util import spec_from_file_location
+from itertools import islice
 from pathlib import Path
 
 from ...core.runs.sandbox import Sandbox
-from .confine import PACKAGE
-from .landlock import LIST, READ, WRITE, PathRule
+from ..files.stamps import is_below
+from .confine import PACKAGE, is_installation
+from .landlock import LIST, READ, WRITE, WRITE_FILES, PathRule
 
+MOST_SEARCHED = 250_000  #: entries below one folder that are searched for links or for code
 LAB_FOLDER = ".hexdag"
 _OF_A_PREFIX = ("bin", "include", "lib", "lib64", "libexec", "share", "pyvenv.cfg", "ssl/cacert.pem", "ssl/cert.pem")
 _SYSTEM = """/bin /lib /lib64 /etc/alternatives /etc/fonts /etc/ld.so.cache /etc/localtime /etc/mime.types
@@ -24,84 +30,191 @@ _SYSTEM = """/bin /lib /lib64 /etc/alternatives /etc/fonts /etc/ld.so.cache /etc
 _NETWORK = """/etc/ca-certificates /etc/crypto-policies /etc/gai.conf /etc/host.conf /etc/hosts /etc/nsswitch.conf
 /etc/pki/ca-trust /etc/pki/tls/certs /etc/pki/tls/openssl.cnf /etc/protocols /etc/resolv.conf /etc/services
 /etc/ssl/cert.pem /etc/ssl/certs /etc/ssl/openssl.cnf"""
-_GPU = "/opt/rocm* /proc/devices /proc/driver/nvidia /sys/bus/pci /sys/class /sys/devices /sys/module /usr/local/cuda*"
+_GPU = """/opt/rocm* /proc/devices /proc/driver/nvidia* /proc/modules /proc/sys/vm/mmap_min_addr /sys/bus/pci /sys/class
+/sys/devices /sys/module /usr/local/cuda*"""
 _GPU_DEVICES = "/dev/dri /dev/dxg /dev/kfd /dev/nvidia*"
 
 
-def is_installation(entry: str) -> bool:
-    """Whether an entry of `sys.path` is a folder of installed packages, and not a project."""
-    return Path(entry).name in ("site-packages", "dist-packages") or any(Path(entry).glob("*.dist-info"))
-
-
-@cache
 def installation() -> tuple[str, ...]:
-    """The files of Python, its packages and the system's libraries. A prefix may be a project, so only its usual
-    folders count."""
-    prefixes = (sys.prefix, sys.base_prefix, sys.base_exec_prefix, "/usr", "/usr/local")
-    found = [str(Path(prefix, name)) for prefix in prefixes for name in _OF_A_PREFIX]
-    found += [*_SYSTEM.split(), sys.executable, *filter(is_installation, sys.path), *_editable().values()]
-    libraries = os.environ.get("LD_LIBRARY_PATH", "").split(os.pathsep)
-    found += [folder for folder in libraries if Path(folder).is_absolute() and Path(folder).name.startswith("lib")]
-    return tuple(dict.fromkeys(os.path.realpath(path) for path in found if Path(path).exists()))
+    """Return the files of Python, its packages and the system's libraries."""
+    return _installation(tuple(sys.path))
 
 
 @cache
+def _installation(search_path: tuple[str, ...]) -> tuple[str, ...]:
+    """A prefix may be a project, so only its usual folders count."""
+    prefixes = (sys.prefix, sys.base_prefix, sys.base_exec_prefix, "/usr", "/usr/local")
+    packages = list(filter(is_installation, search_path))
+    paths = [str(Path(prefix, name)) for prefix in prefixes for name in _OF_A_PREFIX]
+    paths += [*_SYSTEM.split(), sys.executable, *packages, str(PACKAGE)]
+    for folder in packages:  # uv can install a package as links into its cache
+        links = filter(Path.is_symlink, Path(folder).glob("*.dist-info/WHEEL"))
+        paths += [str(link.resolve().parents[1]) for link in links]
+    libraries = os.environ.get("LD_LIBRARY_PATH", "").split(os.pathsep)
+    paths += [folder for folder in libraries if Path(folder).is_absolute() and Path(folder).name.startswith("lib")]
+    return tuple(dict.fromkeys(os.path.realpath(path) for path in paths if Path(path).exists()))
+
+
+@dataclass(frozen=True, slots=True)
+class Readable:
+    """The files that confined code can read. All paths are absolute, and only those in `spelled` have links.
+
+    Attributes:
+        spelled: The paths that the owner allows, as she spells them.
+        allowed: Those paths, and the targets of the links below them.
+        installed: Python, its packages and the system's libraries.
+        editable: The folders of the packages that are installed for editing, by name.
+        code: The modules in those folders. Their other files are the project's data.
+        hidden: What stays unreadable, whatever else is allowed.
+    """
+
+    spelled: tuple[str, ...]
+    allowed: frozenset[str]
+    installed: frozenset[str]
+    editable: Mapping[str, str]
+    code: frozenset[str]
+    hidden: frozenset[str] = frozenset()
+
+    @classmethod
+    def of(cls, read: Iterable[str], directory: str) -> Readable:
+        """Resolve the paths of a `Sandbox`, which are relative to `directory`. This searches their folders."""
+        editable = _editable()
+        code = frozenset(file for folder in editable.values() for file in _modules_in(folder))
+        readable = cls((), frozenset(), frozenset(installation()), editable, code).with_files(read, directory)
+        return replace(readable, allowed=_with_link_targets(readable.allowed))
+
+    def with_files(self, paths: Iterable[str], directory: str) -> Readable:
+        """Return the same with further paths."""
+        absolute = [os.path.join(directory, os.path.expanduser(path)) for path in paths]
+        allowed = self.allowed.union(map(os.path.realpath, absolute))
+        return replace(self, spelled=(*self.spelled, *map(os.path.abspath, absolute)), allowed=allowed)
+
+    def without(self, paths: Iterable[str]) -> Readable:
+        """Return the same without some paths, and without the folders of labs."""
+        labs = [os.path.join(path, LAB_FOLDER) for path in self.allowed]
+        temporary = Path(tempfile.gettempdir()).resolve()
+        if not self.allowed.isdisjoint(_lineage(str(temporary))):  # labs keep secrets there, and attempts their files
+            labs += map(str, temporary.glob("hexdag-*"))
+        return replace(self, hidden=frozenset(os.path.realpath(p) for p in (*paths, *labs) if os.path.lexists(p)))
+
+    def covers(self, path: str) -> bool:
+        """Return whether a file can be read, however its absolute path is spelled."""
+        lineage = _lineage(os.path.realpath(path))
+        is_listed = any(folder in self.allowed or folder in self.installed for folder in lineage)
+        return (is_listed or lineage[0] in self.code) and self.hidden.isdisjoint(lineage)
+
+    def hides(self, path: str) -> bool:
+        """Return whether a file stays unreadable even if it is allowed."""
+        return not self.hidden.isdisjoint(_lineage(os.path.realpath(path)))
+
+    def link_targets(self) -> list[str]:
+        """Return what is allowed only because a link below an allowed folder leads to it."""
+        targets = self.allowed.difference(map(os.path.realpath, self.spelled))
+        return sorted(path for path in targets if self.installed.isdisjoint(_lineage(path)) and not self.hides(path))
+
+
+def _lineage(path: str) -> list[str]:
+    """A path and all folders above it."""
+    lineage = [path]
+    while (parent := os.path.dirname(lineage[-1])) != lineage[-1]:
+        lineage.append(parent)
+    return lineage
+
+
+def entries_below(top: str) -> Iterator[os.DirEntry[str]]:
+    """Yield the entries below a folder, the nearest first. Links and the folders of tools are not entered."""
+    folders = deque([top])
+    while folders:
+        with suppress(OSError), os.scandir(folders.popleft()) as entries:
+            for entry in entries:
+                yield entry
+                if entry.is_dir(follow_symlinks=False) and not _is_of_a_tool(entry):
+                    folders.append(entry.path)
+
+
+def _is_of_a_tool(folder: os.DirEntry[str]) -> bool:
+    names = (".git", LAB_FOLDER, "__pycache__", "node_modules")
+    return folder.name in names or os.path.exists(os.path.join(folder, "pyvenv.cfg"))
+
+
+def _with_link_targets(paths: frozenset[str]) -> frozenset[str]:
+    """A rule of Landlock does not cover the targets of links, with which DVC and git-annex keep data."""
+    allowed, unsearched = set(paths), list(paths)
+    while unsearched:
+        links = [entry for entry in islice(entries_below(unsearched.pop()), MOST_SEARCHED) if entry.is_symlink()]
+        for link in links:
+            target = os.path.realpath(link)
+            leads_up = is_below(link.path, target)  # it would open the whole project, or the whole disk
+            if allowed.isdisjoint(_lineage(target)) and not leads_up and LAB_FOLDER not in target.split(os.sep):
+                allowed.add(target)
+                unsearched.append(target)
+    return frozenset(allowed)
+
+
 def _editable() -> dict[str, str]:
-    """The folders of the packages that are installed for editing, by name."""
-    found: dict[str, str] = {}
-    for entry in sys.path:  # a .pth file names the project, of which only the packages are installed
-        if not is_installation(entry):
-            found |= {marker.parent.name: str(marker.parent) for marker in Path(entry).glob("*/__init__.py")}
+    """A .pth file names a project, of which only the packages are installed."""
+    packages: dict[str, str] = {}
+    for folder in filter(is_installation, sys.path):
+        for project in _named_by_pth_files(Path(folder)):
+            packages |= {marker.parent.name: str(marker.parent) for marker in project.glob("*/__init__.py")}
     for name, module in list(sys.modules.items()):
         if name.startswith("__editable__"):  # setuptools' finder
-            found |= getattr(module, "MAPPING", {})
-    return found | {PACKAGE.name: str(PACKAGE)}
+            packages |= getattr(module, "MAPPING", {})
+    packages.pop(PACKAGE.name, None)
+    return {name: os.path.realpath(folder) for name, folder in packages.items()}
+
+
+def _named_by_pth_files(folder: Path) -> Iterator[Path]:
+    for file in folder.glob("*.pth"):
+        with suppress(OSError, ValueError):
+            paths = [os.path.abspath(folder / line.rstrip()) for line in file.read_text("utf-8").splitlines()]
+            yield from (Path(path) for path in paths if path in sys.path and not is_installation(path))
+
+
+def _modules_in(package: str) -> list[str]:
+    suffixes = tuple(all_suffixes())
+    files = [entry.path for entry in islice(entries_below(package), MOST_SEARCHED) if entry.name.endswith(suffixes)]
+    return [os.path.realpath(file) for file in (*files, f"{package}.py") if os.path.isfile(file)]
 
 
 class EditableFinder:
     """Finds packages that are installed for editing. Python's own finder would have to list their project's folder."""
 
+    def __init__(self, packages: Mapping[str, str]) -> None:
+        self._packages = packages
+
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
         """Find a top-level package."""
-        if path is not None or name not in _editable():
+        if path is not None or name not in self._packages:
             return None
-        marker = Path(_editable()[name], "__init__.py")
-        return spec_from_file_location(name, marker) if marker.is_file() else PathFinder.find_spec(name)
+        marker = Path(self._packages[name], "__init__.py")
+        return spec_from_file_location(name, marker) if marker.is_file() else None
 
 
-def path_rules(sandbox: Sandbox, read: Iterable[str], hidden: Iterable[str], folder: Path) -> Iterator[PathRule]:
-    """Yield what one attempt may use.
-
-    Args:
-        sandbox: Its sandbox.
-        read: The owner's files and folders that it may read.
-        hidden: Paths that stay unreadable, whatever else is allowed.
-        folder: Its own folder, in that of its server, in the temporary folder of the machine.
-    """
-    given = [os.path.realpath(path) for path in read]
+def path_rules(sandbox: Sandbox, readable: Readable) -> Iterator[PathRule]:
+    """Yield what an attempt may use outside its own folder."""
     system = [*(_NETWORK.split() if sandbox.network else ()), *(_matches(_GPU) if sandbox.gpu else ()), "/proc/self"]
-    labs = [str(Path(path, LAB_FOLDER)) for path in given]
-    temporary = folder.resolve().parents[1]
-    if any(map(temporary.is_relative_to, given)):  # labs keep secrets there, and other attempts their files
-        labs += map(str, temporary.glob("hexdag-*"))
-    secret = [Path(os.path.realpath(path)) for path in (*hidden, *labs) if os.path.lexists(path)]
-    for path in (*installation(), *map(os.path.realpath, system), *given):
-        yield from _readable(Path(path), secret)
-    for path in (os.path.realpath(folder), os.devnull, *(_matches(_GPU_DEVICES) if sandbox.gpu else ())):
-        yield PathRule(path, WRITE)
+    above_hidden = {folder for path in readable.hidden for folder in _lineage(path)[1:]}
+    for path in (*readable.installed, *map(os.path.realpath, system), *readable.allowed, *readable.code):
+        if not readable.hidden or readable.hidden.isdisjoint(_lineage(path)):
+            yield from _read_rules(path, readable.hidden, above_hidden)
+    yield from (PathRule(folder, LIST) for folder in readable.editable.values())
+    yield PathRule(os.devnull, WRITE)
+    if sandbox.gpu:
+        yield from (PathRule(device, WRITE) for device in _matches(_GPU_DEVICES))
+        yield PathRule(os.path.realpath("/proc/self/task"), WRITE_FILES)  # NVIDIA's driver names its threads
 
 
 def _matches(patterns: str) -> list[str]:
     return [str(path) for pattern in map(Path, patterns.split()) for path in pattern.parent.glob(pattern.name)]
 
 
-def _readable(path: Path, hidden: list[Path]) -> Iterator[PathRule]:
+def _read_rules(path: str, hidden: frozenset[str], above_hidden: set[str]) -> Iterator[PathRule]:
     """Landlock has no exceptions, so a folder with something hidden in it is allowed entry by entry."""
-    if any(path.parts[: len(secret.parts)] == secret.parts for secret in hidden):
-        return
-    below = [secret for secret in hidden if secret.parts[: len(path.parts)] == path.parts]
-    yield PathRule(str(path), LIST if below else READ)
-    if below:
-        with suppress(OSError):
-            for entry in path.iterdir():
-                yield from _readable(entry, below)
+    if path in above_hidden:
+        yield PathRule(path, LIST)
+        with suppress(OSError), os.scandir(path) as entries:
+            for entry in entries:
+                yield from _read_rules(entry.path, hidden, above_hidden)
+    elif path not in hidden:
+        yield PathRule(path, READ)

@@ -9,20 +9,23 @@ import sys
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from functools import lru_cache
 from hashlib import sha256
-from itertools import compress
 from pathlib import Path
 from typing import Any
 
 from pydantic_core import from_json
 
 from ...core.base.errors import HexdagError, SchemaError
+from ...core.base.safe_text import safe
 from ...core.dag.code_text import SOURCE
 from ...core.machine import messages as ms
 from ...core.runs.attempt import Task
 from ...core.runs.files import NO_FILES, Files, Stamp
 from ...core.runs.fingerprint import Fingerprint
-from ...core.runs.sandbox import Comparison, Measure
+from ...core.runs.sandbox import Comparison, Denial, Measure, Sandbox, explain_denials
+from ...core.runs.run import Failure
+from ..files.stamps import working_directory
 from ...core.runs.surroundings import Surroundings
 from ...core.runs.value import Kept
 from ..comparison import Values, compared
@@ -33,17 +36,16 @@ from ..measure import measured, with_reported
 from ..results import plain, stored, values
 from ..surroundings import settings
 from ..thread_limits import ALL
-from .access import LAB_FOLDER
+from .access import LAB_FOLDER, Readable
 from .confine import obstacle
+from .denials import Request, Withheld, requests_in
 from .displays import checked_output, checked_preview
 from .exchange import Exchanged, exchange
 from .job import SMALL, Job
 from .libraries import well_known
 from .limits import default_memory
 from .reply import ChildReply, failure_without_reply, reply_of, with_disk_hint
-from .servers import warm_server
-
-_GPU_VARIABLES = ("CUDA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES")
+from .servers import variables_for, warm_server
 
 
 def execute_confined(
@@ -84,8 +86,18 @@ class _ConfinedAttempt:
         self._say, self._world, self._surroundings = say, world, surroundings
         self._environment = {**os.environ, **(surroundings.environment if surroundings else {})}
         self._memory = (self._sandbox.memory if self._sandbox else None) or default_memory()
-        read = (*self._sandbox.read, *self._confined.files) if self._sandbox else ()
-        self._readable = [Path(self._confined.directory, Path(path).expanduser()).absolute() for path in read]
+        self._directory = self._confined.directory or working_directory()
+        self._home = os.path.abspath(self._environment.get("HOME") or Path.home())  # noqa: PTH100 (links stay)
+        self._variables = variables_for(self._sandbox, self._environment)
+        self._withheld = None if self._sandbox is None else self._withheld_by(self._sandbox)
+
+    def _withheld_by(self, sandbox: Sandbox) -> Withheld:
+        confined, directory = self._confined, self._directory
+        outputs = [os.path.normpath(Path(directory, Path(path).expanduser())) for path in confined.outputs]
+        hidden = (*(self._task.site.own if self._task.site else ()), str(Path(directory, LAB_FOLDER)), *outputs)
+        readable = _readable(confined.study, sandbox.read, directory, (self._home, *sys.path))
+        readable = readable.with_files(confined.files, directory).without(hidden)
+        return Withheld(sandbox, directory, readable, self._environment.keys() - self._variables.keys(), outputs)
 
     def run(self, code: bytes, wanted: Callable[[], bool]) -> ms.Message:
         """Return the report that ends the attempt."""
@@ -97,23 +109,21 @@ class _ConfinedAttempt:
         got = self._exchange(pickle.dumps(self._job(code), protocol=5), wanted)
         if got.withdrawn:
             return ms.Lost(time.time(), task.node, task.fence, "it was withdrawn")
-        reply = reply_of(got)
+        reply, requests = reply_of(got), requests_in(got.requests)
         if reply is None:
-            output = self._output(got.printed.json().encode())
-            failure = replace(failure_without_reply(got, task.timeout, self._memory), output=output)
-            return ms.Failed(time.time(), task.node, task.fence, got.seconds, failure, worker)
+            failure = failure_without_reply(got, task.timeout, self._memory, str(task.params.get(SOURCE, "")))
+            return self._failed(failure, got.seconds, got.printed.json().encode(), requests)
         seconds = min(reply.report.seconds, got.seconds)
         if reply.report.end == "skipped":
             return ms.Skipped(time.time(), task.node, task.fence, seconds, reply.report.message[:MAX_MESSAGE])
         if reply.report.end == "failed":
-            failure = replace(reply.report.failure(self._sandbox), output=self._output(reply.output))
-            return ms.Failed(time.time(), task.node, task.fence, seconds, failure, worker)
+            return self._failed(reply.report.failure(self._sandbox), seconds, reply.output, requests)
         shown = checked_preview(reply.preview)
         measure, result = self._measure(reply, shown.get("metrics", {})), self._result(reply)
         preview, output = self._display(shown), self._output(reply.output)
         fingerprint = None if reply.report.fingerprint is None else Fingerprint(*reply.report.fingerprint)
-        files = self._files(reply)
-        return ms.Succeeded(
+        files = self._files(reply, f"{got.folder}/root")
+        succeeded = ms.Succeeded(
             time.time(),
             task.node,
             task.fence,
@@ -127,19 +137,39 @@ class _ConfinedAttempt:
             measure,
             fingerprint=fingerprint,
         )
+        if self._withheld is None:
+            return succeeded
+        return replace(succeeded, denied=self._withheld.denials(requests), wrote=self._withheld.written(requests))
+
+    def _failed(self, failure: Failure, seconds: float, output: bytes, requests: list[Request]) -> ms.Failed:
+        denied: tuple[Denial, ...] = ()
+        if self._withheld is not None:
+            denied = self._withheld.denials(requests, _error_text(failure, output))
+        if denied:
+            failure = replace(failure, message=f"{failure.message}; {explain_denials(denied, self._sandbox)}")
+        failure = replace(failure, output=self._output(output))
+        return ms.Failed(time.time(), self._task.node, self._task.fence, seconds, failure, self._world.worker, denied)
 
     def _exchange(self, job: bytes, wanted: Callable[[], bool]) -> Exchanged:
         # A server may end just when it is asked, and a module that it imports may crash it.
         imports = (self._confined.preload, well_known(str(self._task.params.get(SOURCE, ""))))
         for preload, more in (imports, imports, ((), ())):
-            server = warm_server(preload, self._environment)
+            server = warm_server(preload, self._environment, self._sandbox, self._home, self._allowed_in_home())
             got = exchange(server, job, self._task.timeout, self._memory, wanted, more)
             if got.code is None and not got.withdrawn:
                 server.ended.wait(1.0)  # so that the next attempt gets a new one
             if got.pid is not None or got.withdrawn:
                 return got
         text = f"the sandbox's server does not start (exit code {server.process.returncode})"
+        if server.last_error:
+            raise HexdagError(f"{text} on worker {self._world.worker}: {safe(server.last_error)}")
         raise HexdagError(f"{text}; check the free memory and disk of worker {self._world.worker}")
+
+    def _allowed_in_home(self) -> list[str]:
+        """The allowed paths in which a library may look for its settings."""
+        read = self._sandbox.read if self._sandbox else ()
+        paths = [os.path.normpath(Path(self._directory, Path(path).expanduser())) for path in read]
+        return [path for path in paths if path.startswith(f"{self._home}{os.sep}.")]
 
     # -- to the child
 
@@ -151,16 +181,16 @@ class _ConfinedAttempt:
             if wanted.param is not None
         )
         modules = self._inline(confined.modules, "the project's modules")
-        named = (*sandbox.env, *(_GPU_VARIABLES if sandbox.gpu else ())) if sandbox else self._environment
+        for_child = confined._replace(modules=None, against=None, directory=self._directory)
         return Job(
-            task=task._replace(inputs=inputs, confined=confined._replace(modules=None, against=None)),
+            task=task._replace(inputs=inputs, confined=for_child),
             code=code,
             modules={} if modules is None else json.loads(modules.inline or b""),
-            environment={name: self._environment[name] for name in named if name in self._environment},
+            environment=self._variables,
             path=() if sandbox else around.path if around else tuple(sys.path),
             settings=around.settings if around else settings.read(of_main_thread=False),
-            read=tuple(map(str, self._readable)),
-            hidden=(*(task.site.own if task.site else ()), str(Path(confined.directory, LAB_FOLDER).absolute())),
+            readable=None if self._withheld is None else self._withheld.readable,
+            home=self._home,
             threads=self._world.threads.share() if self._world.threads else ALL,
         )
 
@@ -182,16 +212,16 @@ class _ConfinedAttempt:
             )
         return self._stored(codec, data)
 
-    def _files(self, reply: ChildReply) -> Files | None:
+    def _files(self, reply: ChildReply, stand_in: str) -> Files | None:
         """The files that the result was made of. The lab will look at them, so the child can name only its own."""
-        site, folder, stamps = self._task.site, self._confined.directory, reply.report.stamps
-        if self._sandbox is not None and not self._readable:
+        site, folder = self._task.site, self._confined.directory
+        readable = None if self._withheld is None else self._withheld.readable
+        if readable is not None and not readable.spelled:
             return NO_FILES
-        if stamps is None or site is None:
+        if reply.report.stamps is None or site is None:
             return None
-        paths = [Path(os.path.normpath(Path(folder, stamp[0]))) for stamp in stamps]
-        allowed = [self._sandbox is None or any(map(path.is_relative_to, self._readable)) for path in paths]
-        kept = tuple(Stamp(*stamp) for stamp in compress(stamps, allowed))
+        stamps = [Stamp(path.removeprefix(stand_in), *rest) for path, *rest in reply.report.stamps]
+        kept = tuple(stamp for stamp in stamps if readable is None or readable.covers(str(Path(folder, stamp.path))))
         return Files(kept, folder, site.host, site.home) if kept else NO_FILES
 
     def _measure(self, reply: ChildReply, reported: Mapping[str, Any]) -> Measure | None:
@@ -242,6 +272,21 @@ class _ConfinedAttempt:
         else:
             digest = self._world.keep(blob)
         return Kept(codec, len(blob), digest, where="blob")
+
+
+@lru_cache(maxsize=16)
+def _readable(study: str, read: tuple[str, ...], directory: str, surroundings: tuple[str, ...]) -> Readable:
+    """The folders are searched once for each study, unless the home folder or `sys.path` changes."""
+    return Readable.of(read, directory)
+
+
+def _error_text(failure: Failure, output: bytes) -> str:
+    """An error with its causes, and the end of what was printed to stderr, where compiled code has its say."""
+    causes = [line for line in failure.trace.splitlines() if not line.startswith(" ")]
+    printed = "".join(item["text"] for item in checked_output(output) if item.get("stream") == "stderr")
+    if "RuntimeError" not in failure.types and "TimeoutError" not in failure.types:
+        printed = ""  # it has not crashed or hung, so that is only a log
+    return "\n".join([str(failure), *causes, *failure.notes, printed[-2000:]])
 
 
 def trailer(codec: str, study: str) -> bytes:

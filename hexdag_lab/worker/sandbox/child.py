@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import faulthandler
+import fcntl
 import inspect
 import json
 import linecache
@@ -9,12 +11,14 @@ import os
 import pickle
 import resource
 import signal
+import socket
 import struct
 import sys
 import tempfile
 import traceback
 from contextlib import suppress
 from dataclasses import astuple
+from itertools import chain
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -23,7 +27,7 @@ from ...core.dag.dag import Dag
 from ...core.machine import messages as ms
 from ...core.runs.attempt import Task
 from ...core.runs.run import Failure
-from ...core.runs.sandbox import GB, Confined
+from ...core.runs.sandbox import GB, MB, Confined, Sandbox
 from ...core.runs.value import Kept
 from .. import importlib_bootstrap
 from ..execute import Services, execute
@@ -35,30 +39,38 @@ from ..results.original import Handle
 from ..ship import Loaded, RunCode, run_code, source_in
 from ..surroundings.settings import WorkerSettings
 from ..thread_limits import ALL, ThreadLimits
-from . import libraries
+from ..unnamed_code import compile_without_files
+from . import landlock, libraries, private_folders, seccomp, shared_memory
 from .access import EditableFinder, path_rules
-from .confine import confine
-from .job import SIZES, SMALL, Job
+from .confine import PACKAGE, confine_files
+from .job import CRASH, REQUESTS, SIZES, SMALL, Job
+from .landlock import WRITE, PathRule
 from .libc import PR_SET_PDEATHSIG, prctl
 from .limits import MOST_FILE, MOST_RESULT
+from .observer import Observer, RequestLog, log_missing_variables, stop_logging_variables
+from .stand_in import StandIn
 
 CHANNEL = 3  #: the descriptor on which the job arrives and the reply leaves
+_SUPERVISOR = 4
 
 
-def main(server: int, parent: Path, channel: int, stdout: int, stderr: int) -> NoReturn:
+def main(server: int, parent: Path, channel: int, stdout: int, stderr: int, supervisor: int) -> NoReturn:
     """Run the attempt in this new fork of the server. Its temporary folder is made in `parent`."""
     try:
-        _detach(server, channel, stdout, stderr)
+        _detach(server, channel, stdout, stderr, supervisor)
         with os.fdopen(CHANNEL, "rb", closefd=False) as file:
             job: Job = pickle.load(file)
-        pid, reply = os.getpid(), _Reply(job)
+        pid, reply, observer = os.getpid(), _Reply(job), None
         try:
-            _enter(job, parent / str(pid))
+            with socket.socket(fileno=_SUPERVISOR) as asks:
+                observer = _enter(job, parent / str(pid), asks)
         except OSError as error:
             reply.fail(failure_of(OSError(f"the sandbox cannot be prepared: {error}")))
         else:
             reply.run()
         if os.getpid() == pid:  # and not a fork that the node has made
+            if observer is not None:
+                observer.log_written()
             reply.send()
         os._exit(0)
     except BaseException:
@@ -67,9 +79,16 @@ def main(server: int, parent: Path, channel: int, stdout: int, stderr: int) -> N
         os._exit(1)
 
 
-def _detach(server: int, channel: int, stdout: int, stderr: int) -> None:
+def spawned() -> NoReturn:
+    """Run the attempt in a new interpreter, which has the arguments of `main` on its command line."""
+    server, *descriptors = map(int, sys.argv[2:])
+    main(server, Path(sys.argv[1]), *descriptors)
+
+
+def _detach(server: int, channel: int, stdout: int, stderr: int, supervisor: int) -> None:
     """Keep nothing of the server, and die with it."""
     os.setpgid(0, 0)
+    stop_logging_variables()
     signal.set_wakeup_fd(-1)
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
@@ -79,43 +98,76 @@ def _detach(server: int, channel: int, stdout: int, stderr: int) -> None:
             Path("/proc/self/oom_score_adj").write_text("1000", "ascii")
     if os.getppid() != server:
         os._exit(1)
-    for number, descriptor in enumerate((os.open(os.devnull, os.O_RDONLY), stdout, stderr, channel)):
-        os.dup2(descriptor, number, inheritable=number != CHANNEL)
-    os.closerange(CHANNEL + 1, max(int(entry.name) for entry in Path("/dev/fd").iterdir()) + 1)
+    kept = (os.open(os.devnull, os.O_RDONLY), stdout, stderr, channel, supervisor)
+    for number, descriptor in enumerate([fcntl.fcntl(one, fcntl.F_DUPFD, len(kept)) for one in kept]):
+        os.dup2(descriptor, number, inheritable=number < CHANNEL)
+    os.closerange(len(kept), max(int(entry.name) for entry in Path("/dev/fd").iterdir()) + 1)
     # By lines, so that what was printed arrives even if this process is killed.
     sys.stdout, sys.stderr = (os.fdopen(number, "w", 1, "utf-8", "replace", closefd=False) for number in (1, 2))
 
 
-def _enter(job: Job, folder: Path) -> None:
-    """Take the surroundings of the job, and enter its sandbox."""
-    confined = job.task.confined
+def _enter(job: Job, folder: Path, supervisor: socket.socket) -> Observer | None:
+    """Take the surroundings of the job, and enter its sandbox if it has one."""
+    confined, observer = job.task.confined, None
     assert confined is not None
     (temporary := folder / "tmp").mkdir(parents=True)
     _write_modules(job, confined, folder / "modules")
-    os.chdir(confined.directory if confined.directory and Path(confined.directory).is_dir() else temporary)
-    private = dict.fromkeys(("HOME", "TMPDIR", "MPLCONFIGDIR"), str(temporary))
-    if confined.sandbox is None:
-        os.environ.clear()
-        os.environ.update({**job.environment, "TMPDIR": str(temporary), "MPLBACKEND": "agg"})
-    else:
-        os.environ.update({**job.environment, **private})
-    tempfile.tempdir = None
     sys.argv[1:] = []
     sys.path[:] = dict.fromkeys([str(folder / "modules"), *sys.path, *job.path])
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    if confined.sandbox is not None:
-        allowed = resource.getrlimit(resource.RLIMIT_FSIZE)[0]
-        if allowed == resource.RLIM_INFINITY or allowed > MOST_FILE:
-            resource.setrlimit(resource.RLIMIT_FSIZE, (MOST_FILE, MOST_FILE))
-        sys.dont_write_bytecode = True
-        sys.meta_path.append(EditableFinder())
-        confine(path_rules(confined.sandbox, job.read, job.hidden, folder), network=confined.sandbox.network)
-        libraries.avoid_shared_folder()
+    faulthandler.enable(os.open(folder / CRASH, os.O_WRONLY | os.O_CREAT, 0o600), all_threads=False)
+    tempfile.tempdir = None
+    if confined.sandbox is None:
+        os.chdir(confined.directory if Path(confined.directory).is_dir() else temporary)
+        os.environ.clear()
+        os.environ.update({**job.environment, "TMPDIR": str(temporary), "MPLBACKEND": "agg"})
+    else:
+        observer = _enter_sandbox(job, confined.sandbox, confined.directory, folder, supervisor)
     libraries.reseed()
+    compile_without_files()
     WorkerSettings().apply(job.settings)
+    return observer
+
+
+def _enter_sandbox(job: Job, sandbox: Sandbox, directory: str, folder: Path, supervisor: socket.socket) -> Observer:
+    readable, abi, temporary = job.readable, landlock.version(), str(folder / "tmp")
+    assert readable is not None
+    log_missing_variables(log := RequestLog(str(folder / REQUESTS)))
+    shared = shared_memory.provide(sandbox, [str(folder), *readable.allowed, *readable.installed, *readable.hidden])
+    if not shared:
+        log.add("shared_memory", "", routine=True)
+    stand_in = StandIn(str(folder / "root"), readable)
+    stand_in.lay_out(directory, job.home, _texts_of(job))
+    os.chdir(stand_in.twin(directory))
+    aliases = private_folders.enter(folder.parent, stand_in.twin(job.home), temporary)
+    (folder / "modules" / PACKAGE.name).symlink_to(PACKAGE)  # for processes that start a new interpreter
+    sys.meta_path.append(EditableFinder(readable.editable))
+    sys.dont_write_bytecode = True
+    allowed = resource.getrlimit(resource.RLIMIT_FSIZE)[0]
+    if allowed == resource.RLIM_INFINITY or allowed > MOST_FILE:
+        resource.setrlimit(resource.RLIMIT_FSIZE, (MOST_FILE, MOST_FILE))
+
+    writable = (temporary, stand_in.root, str(folder / "modules"), *shared)
+    rules = chain((PathRule(path, WRITE) for path in writable), path_rules(sandbox, readable))
+    confine_files(rules, abi, network=sandbox.network)
+    stand_in.copy_newest(directory)  # now Landlock guards what is copied, and seccomp still lets it keep its time
+    seccomp.restrict(abi, network=sandbox.network, gpu=sandbox.gpu, supervisor=supervisor)
+
+    libraries.adapt(has_shared_memory=bool(shared), can_move=abi >= landlock.MOVES)
+    observer = Observer(log, stand_in, readable, writable, aliases)
+    observer.install(network=sandbox.network)
+    return observer
+
+
+def _texts_of(job: Job) -> bytes:
+    """The parts of a job in which the names of folders may stand."""
+    inputs = [wanted.kept.inline or b"" for wanted in job.task.inputs if wanted.kept and wanted.kept.size <= SMALL]
+    texts = [repr(job.task.params), *job.modules.values(), *job.environment.values()]
+    return b"\0".join([job.code[:MB], *inputs, *(text.encode(errors="replace") for text in texts)])
 
 
 def _write_modules(job: Job, confined: Confined, folder: Path) -> None:
+    folder.mkdir()
     for name, text in job.modules.items():
         file = Path(os.path.normpath(folder / name))
         if not file.is_relative_to(folder):
@@ -157,7 +209,7 @@ class _Reply:
         if self._job.threads != ALL:
             world = world._replace(threads=ThreadLimits(lambda: self._job.threads))
         task = self._job.task._replace(timeout=None, durable=False, in_notebook=True)
-        if self._confined.sandbox is not None and not self._job.read:  # there is no file to watch
+        if self._job.readable is not None and not self._job.readable.spelled:  # there is no file to watch
             task = task._replace(site=None, files=())
         execute(task, self._job.code, {}, self._hear, world)
 

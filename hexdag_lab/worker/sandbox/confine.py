@@ -7,6 +7,7 @@ import platform
 import struct
 import subprocess
 import sys
+import sysconfig
 from collections.abc import Iterable
 from functools import cache
 from pathlib import Path
@@ -25,11 +26,16 @@ def confine(rules: Iterable[PathRule], *, network: bool, abi: int | None = None)
 
     `abi` is the version of Landlock to use. It defaults to the kernel's."""
     abi = abi or landlock.version()
+    confine_files(rules, abi, network=network)
+    seccomp.restrict(abi, network=network)
+
+
+def confine_files(rules: Iterable[PathRule], abi: int, *, network: bool) -> None:
+    """Take the first step of `confine`, after which `seccomp.restrict` must follow."""
     prctl(PR_SET_NO_NEW_PRIVS, 1)
     landlock.restrict(rules, abi, network=network)
     capset = seccomp.number_of("capset", platform.machine())
     call("syscall", capset, struct.pack("Ii", _CAPABILITIES_V3, 0), bytes(24))  # root keeps none of its powers
-    seccomp.restrict(abi, network=network)
 
 
 @cache
@@ -38,7 +44,7 @@ def obstacle() -> str:
     system, machine = platform.system(), platform.machine()
     if system != "Linux" or machine not in seccomp.MACHINES or sys.maxsize < 2**32:
         text = f"the sandbox needs 64-bit Linux on x86 or ARM, and this is {system} on {machine}"
-        return f"{text}; use workers on Linux (a container will do), {_OTHERWISE}"
+        return f"{text}; use workers on Linux, {_OTHERWISE}"
     try:
         landlock.version()
     except OSError as error:
@@ -53,10 +59,25 @@ def obstacle() -> str:
     return ""
 
 
-def command(module: str, function: str, *arguments: str) -> list[str]:
-    """Return the command that calls a function of this very package in a new interpreter."""
-    load = f"import sys; sys.path.insert(0, {str(PACKAGE.parent)!r}); import {PACKAGE.name}; del sys.path[0]"
-    return [sys.executable, "-P", "-c", f"{load}; from {module} import {function}; {function}()", *arguments]
+def command(module: str, function: str, *arguments: str, first: str = "pass") -> list[str]:
+    """Return the command that calls a function of this very package in a new interpreter, after the code `first`.
+
+    That interpreter finds the standard library, and then the packages that this one has."""
+    standard = [entry for entry in sys.path if Path(entry).is_relative_to(sysconfig.get_path("stdlib"))]
+    packages = [str(Path(entry).absolute()) for entry in sys.path if is_installation(entry)]
+    path = [entry for entry in standard if entry not in packages] + packages
+    steps = [
+        f"import sys; sys.path[:] = dict.fromkeys({path!r} + sys.path)",
+        first,
+        f"sys.path.insert(0, {str(PACKAGE.parent)!r}); import {PACKAGE.name}; del sys.path[0]",
+        f"from {module} import {function}; {function}()",
+    ]
+    return [sys.executable, "-P", "-c", "; ".join(steps), *arguments]
+
+
+def is_installation(entry: str) -> bool:
+    """Whether an entry of `sys.path` is a folder of installed packages, and not a project."""
+    return Path(entry).name in ("site-packages", "dist-packages") or any(Path(entry).glob("*.dist-info"))
 
 
 def _try() -> None:

@@ -10,8 +10,10 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
+from pathlib import Path
 
 from ..cell.recording import Recording
+from .job import CRASH, REQUESTS
 from .limits import MOST_PRINTED, MOST_RESULT, Limit
 from .servers import DESCRIPTORS, WarmServer, kill_group, remove_tree
 
@@ -19,6 +21,7 @@ POLL_INTERVAL = 0.05  #: seconds between two checks whether the attempt is still
 START_TIMEOUT = 180.0  #: seconds for a server to import its modules
 MOST_REPLY = MOST_RESULT + 100 * 10**6  #: bytes; beside the result there are displays and measured numbers
 CHUNK = 1 << 20
+MOST_LOG = 2 * 10**6  #: bytes
 
 
 @dataclass(slots=True)
@@ -33,6 +36,9 @@ class Exchanged:
         limit: The limit for which it was killed.
         code: Its exit code, or the negative number of a signal; None if its server has died.
         withdrawn: Whether it was killed because nobody wants it any more.
+        requests: The logs of what it and the server's imports have asked for in vain.
+        folder: Its folder, which is gone by now.
+        crash: Python's traceback, if it has crashed.
     """
 
     reply: bytearray = field(default_factory=bytearray)
@@ -42,6 +48,9 @@ class Exchanged:
     limit: Limit | None = None
     code: int | None = None
     withdrawn: bool = False
+    requests: bytes = b""
+    folder: Path = Path()
+    crash: bytes = b""
 
 
 def exchange(
@@ -58,10 +67,9 @@ def exchange(
     with ExitStack() as stack:
         pairs = [tuple(map(stack.enter_context, socket.socketpair())) for _ in range(DESCRIPTORS)]
         server.request(seconds, memory, imports, [theirs.fileno() for _, theirs in pairs])
-        for ours, theirs in pairs:
-            theirs.close()
+        for ours, _ in pairs:
             ours.setblocking(False)
-        conversation = _Conversation(server, job, *(ours for ours, _ in pairs))
+        conversation = _Conversation(server, job, [ours for ours, _ in pairs], [theirs for _, theirs in pairs])
         try:
             conversation.run(wanted)
         finally:
@@ -70,7 +78,8 @@ def exchange(
 
 
 class _Conversation:
-    def __init__(self, server: WarmServer, job: bytes, *sockets: socket.socket) -> None:
+    def __init__(self, server: WarmServer, job: bytes, sockets: list[socket.socket], sent: list[socket.socket]) -> None:
+        self._sent = sent  # open until the server has them: macOS shuts down a socket that only a message refers to
         self._server, self._unsent = server, memoryview(job)
         self._control, self._channel, stdout, stderr = sockets
         self._streams = {stdout: "stdout", stderr: "stderr"}
@@ -96,6 +105,8 @@ class _Conversation:
             if self.got.pid is None:
                 if self.got.withdrawn:
                     return
+                if self._server.ended.is_set():
+                    self._close_sent()
                 if time.monotonic() - self._began > START_TIMEOUT:
                     self._server.process.kill()
             elif self._over and (self.got.code is None or self.got.limit or self.got.withdrawn):
@@ -111,7 +122,14 @@ class _Conversation:
             self.got.seconds = time.monotonic() - self._began
             if self.got.code is None:
                 kill_group(self.got.pid)
-            remove_tree(self._server.folder / str(self.got.pid))
+            folder = self.got.folder = self._server.folder / str(self.got.pid)
+            self.got.requests = _head(folder / REQUESTS) + b"\n" + _head(self._server.folder / REQUESTS)
+            self.got.crash = _head(folder / CRASH)
+            remove_tree(folder)
+
+    def _close_sent(self) -> None:
+        for theirs in self._sent:
+            theirs.close()
 
     def _send(self) -> None:
         try:
@@ -152,6 +170,7 @@ class _Conversation:
         for answer in map(json.loads, lines):
             if self.got.pid is None:
                 self.got.pid, self._began = answer, time.monotonic()
+                self._close_sent()
             else:
                 self.got.limit, self.got.code, self._over = self.got.limit or answer[0], answer[1], True
 
@@ -159,3 +178,12 @@ class _Conversation:
         self.got.limit = self.got.limit or limit
         with suppress(OSError):
             self._control.shutdown(socket.SHUT_WR)
+
+
+def _head(file: Path) -> bytes:
+    """The start of a file that confined code can write to, but cannot replace."""
+    try:
+        with file.open("rb") as opened:
+            return opened.read(MOST_LOG)
+    except OSError:
+        return b""

@@ -6,11 +6,14 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from ...core.runs.attempt import Task
+from .access import Readable
 
 SMALL = 2048  #: bytes; a larger result, preview or output goes to the blob store
 #: A reply begins with the sizes of its parts: the `ChildReport` as JSON, the preview, the output, the `Numbers` of
 #: a score as plain data, and the result.
 SIZES = "!5Q"
+#: Files in the folder of an attempt, which it has open: the log of its `observer`, and the traceback of a crash.
+REQUESTS, CRASH = "requests", "crash"
 
 
 class Job(NamedTuple):
@@ -23,8 +26,8 @@ class Job(NamedTuple):
         environment: Variables to set. Without a sandbox, they replace all others.
         path: Entries to add to `sys.path`.
         settings: Those of libraries, as in `Surroundings`.
-        read: The absolute paths that the sandbox allows.
-        hidden: Paths that stay unreadable.
+        readable: The files that it can read; None without a sandbox.
+        home: The owner's home folder.
         threads: Its share of the cores, as in `ThreadLimits`.
     """
 
@@ -34,6 +37,6 @@ class Job(NamedTuple):
     environment: Mapping[str, str]
     path: tuple[str, ...]
     settings: Mapping[str, Mapping[str, bytes]]
-    read: tuple[str, ...]
-    hidden: tuple[str, ...]
+    readable: Readable | None
+    home: str
     threads: int

@@ -3,17 +3,24 @@
 from __future__ import annotations
 
 import ctypes
+import errno
 import mmap
 import multiprocessing
+import os
 import random
 import re
+import shutil
 import sys
-from collections.abc import Iterable
+import tempfile
+from collections.abc import Callable, Iterable
 from contextlib import suppress
+from functools import wraps
 from importlib import import_module
+from pathlib import Path
 from typing import Any
 
 from ..cell.imports import on_import
+from .listeners import replace_unix_listeners
 
 _semaphores: list[object] = []  # never freed, because `SemLock` would close them as named ones
 
@@ -54,12 +61,69 @@ def reseed() -> None:
         torch.default_generator.seed()
 
 
-def avoid_shared_folder() -> None:
-    """In a confined child: work without /dev/shm, where other programs keep their data."""
-    native: Any = import_module("_multiprocessing")
-    native.SemLock = _unnamed(native.SemLock)
+def adapt(*, has_shared_memory: bool, can_move: bool) -> None:
+    """In a confined child: let libraries work without what the sandbox lacks."""
+    contexts: Any = multiprocessing.context
+    contexts._concrete_contexts["forkserver"] = contexts._concrete_contexts["fork"]  # its server needs a Unix socket
     multiprocessing.set_start_method("fork", force=True)
+    replace_unix_listeners()
     on_import("joblib.parallel", _use_threads)
+    on_import("threadpoolctl", _find_libraries_in_forks)
+    on_import("numba.core.caching", _save_no_compiled_code)
+    if not has_shared_memory:
+        native: Any = import_module("_multiprocessing")
+        native.SemLock = _unnamed(native.SemLock)
+        on_import("multiprocessing.popen_spawn_posix", _refuse_to_spawn)
+    if not can_move:
+        os.rename = _or_copy(os.rename)
+        os.replace = _or_copy(os.replace)
+
+
+def _find_libraries_in_forks(threadpoolctl: Any) -> None:
+    """Only the first process can read /proc/self, so forks ask the loader."""
+    os.register_at_fork(after_in_child=lambda: setattr(threadpoolctl, "_HAS_PROCFS", False))
+
+
+def _save_no_compiled_code(caching: Any) -> None:
+    """numba may have chosen a package's `__pycache__` at its import. It can still read what the run has left there."""
+    caching.Cache.save_overload = lambda *_: None
+
+
+def _refuse_to_spawn(spawn: Any) -> None:
+    """A new interpreter cannot find unnamed semaphores, and its pool would hang."""
+
+    def launch(*_: object) -> None:
+        raise PermissionError(errno.EACCES, 'the start method "spawn" needs shared memory')
+
+    spawn.Popen._launch = launch
+
+
+def _or_copy(rename: Callable[..., None]) -> Callable[..., None]:
+    """The first version of Landlock lets nothing move between folders."""
+
+    @wraps(rename)
+    def move(src: Any, dst: Any, **descriptors: Any) -> None:
+        try:
+            rename(src, dst, **descriptors)
+        except OSError as error:
+            if error.errno != errno.EXDEV or descriptors:
+                raise
+            target = Path(os.fsdecode(dst))
+            with tempfile.TemporaryDirectory(dir=target.parent) as unique:
+                beside = Path(f"{unique}.new")
+                _copy_and_remove(Path(os.fsdecode(src)), beside)
+                rename(beside, target)
+
+    return move
+
+
+def _copy_and_remove(source: Path, target: Path) -> None:
+    if source.is_dir() and not source.is_symlink():
+        shutil.copytree(source, target, symlinks=True)
+        shutil.rmtree(source)
+    else:
+        shutil.copy(source, target, follow_symlinks=False)
+        source.unlink()
 
 
 def _unnamed(named: Any) -> Any:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import time
 from contextlib import suppress
 from pathlib import Path
@@ -34,6 +35,7 @@ class GroupUsage:
         self._group, self._folder, self._seconds, self._memory = group, folder, seconds, memory
         self._began = time.monotonic()
         self._next, self._next_disk = self._began + INTERVAL, self._began + DISK_INTERVAL
+        self._unnamed_memory = 0
 
     def exceeded(self) -> Limit | None:
         """Return a limit that the attempt has exceeded. It may be called often."""
@@ -45,13 +47,17 @@ class GroupUsage:
             if limit := self._of_processes():
                 return limit
         if now >= self._next_disk:
-            if _is_too_large(self._folder):
+            on_disk, self._unnamed_memory = _unnamed_files(self._members(), self._folder)
+            if _is_too_large(self._folder, on_disk):
                 return "disk"
             self._next_disk = now + max(DISK_INTERVAL, 10 * (time.monotonic() - now))
         return None
 
+    def _members(self) -> list[int]:
+        return [pid for pid in psutil.pids() if _group_of(pid) == self._group]
+
     def _of_processes(self) -> Limit | None:
-        members = [pid for pid in psutil.pids() if _group_of(pid) == self._group]
+        members = self._members()
         if len(members) > MOST_PROCESSES:
             return "processes"
         resident, threads = {}, 0
@@ -62,10 +68,14 @@ class GroupUsage:
                 threads += process.num_threads()
         if threads > MOST_THREADS:
             return "processes"
-        used = sum(resident.values())
-        if used > self._memory >= max(resident.values(), default=0):  # forks share pages, which must count once
-            used = sum(_share_of(process, size) for process, size in resident.items())
-        return "memory" if used > self._memory else None
+        in_files = self._unnamed_memory + _private_shared_memory(self._group)
+        if sum(resident.values()) + in_files <= self._memory:
+            return None
+        if max(resident.values(), default=0) > self._memory:
+            return "memory"
+        shares = [_share_of(process, size) for process, size in resident.items()]  # shared pages must count once
+        mapped = sum(shared for _, shared in shares)
+        return "memory" if sum(own for own, _ in shares) + max(mapped, in_files) > self._memory else None
 
 
 def _group_of(pid: int) -> int | None:
@@ -80,17 +90,49 @@ def _resident_of_threads(process: psutil.Process) -> int:
     return max((psutil.Process(thread.id).memory_info().rss for thread in process.threads()[-2:]), default=0)
 
 
-def _share_of(process: psutil.Process, resident: int) -> int:
+def _share_of(process: psutil.Process, resident: int) -> tuple[int, int]:
+    """The bytes that fall to a process: of ordinary memory, and of shared memory."""
     try:
-        return getattr(process.memory_full_info(), "pss", 0) or resident
-    except psutil.NoSuchProcess:
-        return 0
-    except psutil.Error:
-        return resident
+        text = Path(f"/proc/{process.pid}/smaps_rollup").read_text("ascii")
+    except OSError:
+        return (resident if process.is_running() else 0), 0
+    sizes = {name: 1024 * int(size) for name, size in re.findall(r"(?m)^(Pss|Pss_Shmem): +(\d+)", text)}
+    shared = sizes.get("Pss_Shmem", 0)
+    return (sizes.get("Pss") or resident) - shared, shared
 
 
-def _is_too_large(folder: Path) -> bool:
-    todo, size, count = [str(folder)], 0, 0
+def _private_shared_memory(pid: int) -> int:
+    """The bytes in a process's own /dev/shm, whether or not they are mapped or have names."""
+    with suppress(OSError):
+        theirs = Path(f"/proc/{pid}/root/dev/shm")
+        if theirs.stat().st_dev != Path("/dev/shm").stat().st_dev:
+            room = os.statvfs(theirs)
+            return (room.f_blocks - room.f_bfree) * room.f_frsize
+    return 0
+
+
+def _unnamed_files(members: list[int], folder: Path) -> tuple[int, int]:
+    """The bytes of open files that no walk of the folder finds: those on disk, and those in the machine's memory."""
+    on_disk, in_memory = dict[int, int](), dict[int, int]()
+    for link in (link for pid in members for link in _descriptors_of(pid)):
+        with suppress(OSError):
+            target, file = str(link.readlink()), link.stat()
+            if target.startswith(f"{folder}{os.sep}") and not file.st_nlink:
+                on_disk[file.st_ino] = 512 * file.st_blocks
+            elif target.startswith("/memfd:") or file.st_dev == Path("/dev/shm").stat().st_dev:
+                in_memory[file.st_ino] = 512 * file.st_blocks
+    return sum(on_disk.values()), sum(in_memory.values())
+
+
+def _descriptors_of(pid: int) -> list[Path]:
+    try:
+        return list(Path(f"/proc/{pid}/fd").iterdir())
+    except OSError:
+        return []
+
+
+def _is_too_large(folder: Path, unnamed: int) -> bool:
+    todo, size, count = [str(folder)], unnamed, 0
     while todo:
         try:
             with os.scandir(todo.pop()) as entries:

@@ -3,37 +3,34 @@
 from __future__ import annotations
 
 import builtins
+import re
 import signal
 import struct
 from contextlib import suppress
 from dataclasses import replace
+from hashlib import sha256
 from itertools import accumulate, pairwise, zip_longest
+from pathlib import Path
 from typing import Annotated, Literal, NamedTuple
 
 from pydantic import Field, FiniteFloat
 
+from ...core.base.safe_text import safe
 from ...core.runs.files import StampKind
 from ...core.runs.run import Failure
 from ...core.runs.sandbox import GB, Sandbox, size_in_words
 from ..failures import FRAME, MAX_DETAIL, MAX_DETAILS, MAX_MESSAGE, MAX_TRACE
+from ..files.ignored import is_installed
 from . import limits
+from .confine import PACKAGE
 from .displays import Checked, SafeText
 from .exchange import Exchanged
 from .job import SIZES
 
 MOST_REPORT = 1_000_000  #: bytes
-_ALLOW = (
-    "the code runs in a sandbox: get data as inputs of the node, and write only to tempfile.gettempdir(); the owner "
-    "can allow files with hx.Sandbox(read=[...]), and the network with hx.Sandbox(network=True)"
-)
 _FULL = "the disk is full; free some space for the lab's blobs and the worker's temporary folder"
-#: by words of the operating system, which libraries repeat in errors of their own
-_HINTS = {
-    "Permission denied": _ALLOW,
-    "Operation not permitted": _ALLOW,
-    "name resolution": _ALLOW,
-    "File too large": f"a file in the sandbox has at most {limits.MOST_FILE // GB} GB; write less",
-}
+_TOO_LARGE = f"a file in the sandbox has at most {limits.MOST_FILE // GB} GB; write less"
+_CRASHED_IN = re.compile(r'  File "(.{1,500})", line (\d{1,9}) in (.{1,200})')
 
 
 class ChildReport(Checked):
@@ -55,14 +52,14 @@ class ChildReport(Checked):
     stamps: tuple[tuple[SafeText, SafeText, SafeText, StampKind], ...] | None = None
 
     def failure(self, sandbox: Sandbox | None) -> Failure:
-        """Return its failure, with the fix if the sandbox is the cause."""
+        """Return its failure, with the fix if a limit is the cause."""
         message = self.message[:MAX_MESSAGE]
         if self.kind == "SystemExit":
             message = f"the code called exit({message}); return a value or raise an error instead"
         elif self.kind == "MemoryError" or "MemoryError" in self.types:
             message = f"{message or 'the machine has not enough memory'}; use less memory"
-        elif sandbox is not None and (hint := next((_HINTS[words] for words in _HINTS if words in message), "")):
-            message = f"{message}; {hint}"
+        elif sandbox is not None and "File too large" in message:
+            message = f"{message}; {_TOO_LARGE}"
         return with_disk_hint(
             Failure(
                 kind=" ".join(self.kind.split())[:100] or "Exception",
@@ -111,10 +108,26 @@ def reply_of(got: Exchanged) -> ChildReply | None:
     return None
 
 
-def failure_without_reply(got: Exchanged, seconds: float | None, memory: int) -> Failure:
-    """Return why a child has not replied."""
+def failure_without_reply(got: Exchanged, seconds: float | None, memory: int, source: str) -> Failure:
+    """Return why a child has not replied. `source` is the node's text, if it is one."""
     kind, message = _reason(got, seconds, memory)
-    return Failure(kind.__name__, message, types=tuple(base.__name__ for base in kind.__mro__[:-1]))
+    trace = _trace_of_crash(got.crash, source) if got.limit is None and got.code and got.code < 0 else ""
+    if own := [frame for frame in FRAME.finditer(trace) if not is_installed(frame[1])]:
+        what, _, fix = message.partition("; ")
+        message = f"{what} in {own[-1][3]}, line {own[-1][2]} of {Path(own[-1][1]).name}; {fix}"
+    return Failure(kind.__name__, message, _closed(trace), types=tuple(base.__name__ for base in kind.__mro__[:-1]))
+
+
+def _trace_of_crash(dump: bytes, source: str) -> str:
+    """The frames that `faulthandler` has written, as a trace."""
+    lines, frames = source.splitlines(), []
+    digest = sha256(source.encode()).hexdigest()[:12]
+    for file, number, function in reversed(_CRASHED_IN.findall(safe(dump[:MAX_TRACE].decode(errors="replace")))):
+        if not file.startswith((str(PACKAGE), "<string>")):
+            frames.append(f'  File "{file}", line {number}, in {function}\n')
+            if file.endswith(f" {digest}>") and 0 < int(number) <= len(lines):
+                frames.append(f"    {lines[int(number) - 1].strip()}\n")
+    return "".join(frames)
 
 
 def _reason(got: Exchanged, seconds: float | None, memory: int) -> tuple[type[Exception], str]:

@@ -9,9 +9,10 @@ import platform
 import socket
 import struct
 from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 
 from . import landlock
-from .libc import PR_SET_PDEATHSIG, PR_SET_SECCOMP, prctl
+from .libc import PR_SET_DUMPABLE, PR_SET_PDEATHSIG, PR_SET_SECCOMP, call, prctl
 
 MACHINES = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}  #: with the ids that seccomp has for them
 #: the number of each call on these machines; None if one lacks it
@@ -33,12 +34,12 @@ NUMBERS: dict[str, tuple[int, int | None]] = {
     "setpriority": (141, 140), "setsid": (112, 157), "setxattr": (188, 5), "shmat": (30, 196), "shmctl": (31, 195),
     "shmget": (29, 194), "socket": (41, 198), "socketpair": (53, 199), "syslog": (103, 116), "tgkill": (234, 131),
     "tkill": (200, 130), "truncate": (76, 45), "unshare": (272, 97), "userfaultfd": (323, 282), "utime": (132, None),
-    "utimensat": (280, 88), "utimes": (235, None),
+    "utimensat": (280, 88), "utimes": (235, None), "seccomp": (317, 277), "setuid": (105, 146),
 }  # fmt: skip
 
 _DENIED = """add_key bpf fanotify_init inotify_add_watch kcmp keyctl migrate_pages move_pages mq_open mq_unlink msgctl
 msgget msgrcv msgsnd perf_event_open process_vm_readv process_vm_writev ptrace request_key semctl semget semop
-semtimedop setns shmat shmctl shmget syslog unshare userfaultfd"""
+seccomp semtimedop setns shmat shmctl shmget syslog unshare userfaultfd"""
 #: These succeed and do nothing, so that `shutil.copy` works, and no process leaves the group that is killed at the end.
 _IGNORED = """chmod chown fchmod fchmodat fchown fchownat fremovexattr fsetxattr futimesat ioprio_set lchown
 lremovexattr lsetxattr removexattr setpgid setpriority setsid setxattr utime utimes"""
@@ -51,7 +52,8 @@ _SET_OWNER_OR_LEASE = (8, 15, 1024)  # of `fcntl`: they signal or block other pr
 _SET_OWNER_OR_FLAGS = (0x8901, 0x8902, 0x40086602, 0x401C5820, 0x40806685)  # of `ioctl`; the last seals a file
 
 _LOAD, _AND, _IF_EQUAL, _IF_AT_LEAST, _RETURN = 0x20, 0x54, 0x15, 0x35, 0x06
-_ALLOW, _FAIL, _KILL = 0x7FFF0000, 0x00050000, 0x80000000
+_ALLOW, _ASK, _FAIL, _KILL = 0x7FFF0000, 0x7FC00000, 0x00050000, 0x80000000
+_SET_FILTER, _NEW_LISTENER = 1, 8
 _DENY, _IGNORE = _FAIL | errno.EPERM, _FAIL
 
 Program = list[bytes]
@@ -62,40 +64,59 @@ def number_of(name: str, machine: str) -> int | None:
     return NUMBERS[name][list(MACHINES).index(machine)]
 
 
-def restrict(abi: int, *, network: bool) -> None:
-    """Filter the calls of this process and its children. `abi` is the version of Landlock that confines it."""
-    steps = program(platform.machine(), abi, network=network)
+def restrict(abi: int, *, network: bool, gpu: bool = False, supervisor: socket.socket | None = None) -> None:
+    """Filter the calls of this process and its children. `abi` is the version of Landlock that confines it.
+
+    If that cannot limit signals, the `supervisor` gets a descriptor on which to decide them. Without one, or in a
+    container that has such a descriptor itself, only this process can be signalled."""
+    machine = platform.machine()
+    if supervisor is not None and abi < landlock.SCOPES:
+        with suppress(OSError), _described(program(machine, abi, network=network, gpu=gpu, asks=True)) as steps:
+            listener = call("syscall", number_of("seccomp", machine), _SET_FILTER, _NEW_LISTENER, steps)
+            try:
+                socket.send_fds(supervisor, [b"l"], [listener])
+            finally:
+                os.close(listener)  # with it, the code could allow its own calls
+            return
+    with _described(program(machine, abi, network=network, gpu=gpu)) as steps:
+        prctl(PR_SET_SECCOMP, 2, steps)
+
+
+@contextmanager
+def _described(steps: Program) -> Iterator[bytes]:
+    """A program as the kernel takes it: its length, and an address that is valid meanwhile."""
     code = ctypes.create_string_buffer(b"".join(steps))
-    prctl(PR_SET_SECCOMP, 2, struct.pack("HP", len(steps), ctypes.addressof(code)))
+    yield struct.pack("HP", len(steps), ctypes.addressof(code))
 
 
-def program(machine: str, abi: int, *, network: bool) -> Program:
+def program(machine: str, abi: int, *, network: bool, gpu: bool = False, asks: bool = False) -> Program:
     """Return the filter as classic BPF."""
     steps = [_step(_LOAD, 4), _step(_IF_EQUAL, MACHINES[machine], 1), *_answer(_KILL), _step(_LOAD, 0)]
-    for names, body in _rules(abi, network):
+    for names, body in _rules(abi, network, gpu, asks):
         for number in (number_of(name, machine) for name in names.split()):
             if number is not None:
                 steps += [_step(_IF_EQUAL, number, 0, len(body)), *body]
     return [*steps, _step(_IF_AT_LEAST, _FIRST_RECENT, 0, 1), *_answer(_FAIL | errno.ENOSYS), *_answer(_ALLOW)]
 
 
-def _rules(abi: int, network: bool) -> Iterator[tuple[str, Program]]:
+def _rules(abi: int, network: bool, gpu: bool, asks: bool) -> Iterator[tuple[str, Program]]:
     yield _DENIED, _answer(_DENY)
     yield _IGNORED, _answer(_IGNORE)
     yield _RECENT_ALLOWED, _answer(_ALLOW)
     yield "utimensat", _by_argument(2, (0,), _DENY, _IGNORE)  # `Path.touch` creates a file only if this fails
-    yield "memfd_create", _answer(_FAIL | errno.ENOSYS)  # memory that no limit would count
+    yield "memfd_create", _answer(_ALLOW if gpu else _FAIL | errno.ENOSYS)  # NVIDIA's driver needs it
+    yield "setuid", _by_argument(0, (os.getuid(),), _ALLOW, _DENY)  # the same error with a namespace of users
     yield "fallocate", _answer(_FAIL | errno.EOPNOTSUPP)  # it could fill the disk between two checks
     yield "socket", _by_argument(0, (socket.AF_INET, socket.AF_INET6) if network else (), _ALLOW, _DENY)
     yield "socketpair", _by_argument(1, (socket.SOCK_STREAM,), _ALLOW, _DENY, mask=0xF)  # datagrams can go anywhere
     yield "clone", _by_argument(0, (0,), _ALLOW, _DENY, mask=_NEW_NAMESPACES)
     yield "prlimit64", _by_argument(0, (0, os.getpid()), _ALLOW, _DENY)
     yield _SCHEDULING, _by_argument(0, (0, os.getpid()), _ALLOW, _IGNORE)
-    yield "prctl", _by_argument(0, (PR_SET_PDEATHSIG,), _IGNORE, _ALLOW)
+    yield "prctl", _by_argument(0, (PR_SET_PDEATHSIG, PR_SET_DUMPABLE), _IGNORE, _ALLOW)  # to stay in sight
     yield "fcntl", _by_argument(1, _SET_OWNER_OR_LEASE, _DENY, _ALLOW)
     yield "ioctl", _by_argument(1, _SET_OWNER_OR_FLAGS, _DENY, _ALLOW)
     if abi < landlock.SCOPES:
-        yield _SIGNALS, _by_argument(0, (os.getpid(),), _ALLOW, _DENY)
+        yield _SIGNALS, _by_argument(0, (os.getpid(),), _ALLOW, _ASK if asks else _DENY)
     if abi < landlock.TRUNCATION:
         yield "truncate", _answer(_DENY)
         for name, flags in (("open", 1), ("openat", 2)):  # O_TRUNC also empties a file that is not opened for writing

@@ -21,11 +21,13 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from . import child, libraries
-from .access import installation
+from . import child, libraries, private_folders, shared_memory, signals
+from .confine import command
+from .job import REQUESTS
 from .libc import PR_SET_CHILD_SUBREAPER, prctl
 from .limits import INTERVAL, GroupUsage, Limit
-from .servers import DESCRIPTORS, REQUEST, kill_group, remove_tree
+from .observer import RequestLog, log_missing_variables
+from .servers import DESCRIPTORS, REQUEST, ServerSetup, kill_group, remove_tree
 
 IDLE = 300.0  #: seconds without an attempt after which the server ends
 PATIENCE = 5.0  #: seconds to wait for killed processes
@@ -38,24 +40,31 @@ class _Forked:
     limit: Limit | None = None
     code: int | None = None
     killed: float | None = None
+    asks: socket.socket | None = None  # on which it may send `listener`
+    listener: int | None = None  # of the signals that it wants to send
 
 
 def main() -> None:
-    """Serve until the worker is gone. The arguments are the folder, the worker's id and the modules to import."""
-    folder, worker, *preload = sys.argv[1:]
+    """Serve until the worker is gone. The arguments are the folder, the worker's id and the `ServerSetup` as JSON."""
+    folder, worker, setup = Path(sys.argv[1]), int(sys.argv[2]), ServerSetup(*json.loads(sys.argv[3]))
     try:
-        libraries.warm_up(preload)
-        installation()
+        os.environ["MPLBACKEND"] = "agg"
+        if setup.confines:
+            private_folders.prepare_for_imports(folder, setup.home, setup.in_home)
+            log_missing_variables(RequestLog(str(folder / REQUESTS)))
+            shared_memory.can_be_private()  # while a fork is still cheap
+        if setup.forks:
+            libraries.warm_up(setup.preload)
         gc.freeze()  # otherwise a garbage collection in a child would copy all memory
-        _ForkServer(Path(folder), int(worker)).serve()
+        _ForkServer(folder, worker, forks=setup.forks).serve()
     finally:
-        remove_tree(Path(folder))
+        remove_tree(folder)
     os._exit(0)
 
 
 class _ForkServer:
-    def __init__(self, folder: Path, worker: int) -> None:
-        self._folder, self._worker = folder, worker
+    def __init__(self, folder: Path, worker: int, *, forks: bool) -> None:
+        self._folder, self._worker, self._forks = folder, worker, forks
         self._requests = socket.socket(fileno=0)
         self._children: dict[int, _Forked] = {}
         self._selector = selectors.PollSelector()
@@ -76,8 +85,8 @@ class _ForkServer:
                 for key, _ in self._selector.select(INTERVAL if self._children else 1.0):
                     if key.fd == self._signals:
                         os.read(self._signals, 4096)
-                    elif key.fileobj is not self._requests:  # the worker wants no more of this attempt
-                        self._kill(key.data)
+                    elif key.fileobj is not self._requests:
+                        self._hear(key.data, key.fileobj)
                     elif not self._fork():
                         return
                 used = time.monotonic() if self._children else used
@@ -86,28 +95,64 @@ class _ForkServer:
             for pid in self._children:
                 self._kill(pid)
 
+    def _hear(self, pid: int, source: object) -> None:
+        forked = self._children[pid]
+        if source is forked.control:  # the worker wants no more of this attempt
+            self._kill(pid)
+        elif forked.asks is not None and source is forked.asks:
+            _, listeners, *_ = socket.recv_fds(forked.asks, 1, 1)
+            self._stop_listening(forked)
+            if listeners:
+                forked.listener = listeners[0]
+                self._selector.register(forked.listener, selectors.EVENT_READ, pid)
+        elif forked.listener is not None and source == forked.listener:
+            signals.decide(forked.listener, pid)
+
+    def _stop_listening(self, forked: _Forked) -> None:
+        if forked.asks is not None:
+            self._selector.unregister(forked.asks)
+            forked.asks.close()
+        if forked.listener is not None:
+            self._selector.unregister(forked.listener)
+            os.close(forked.listener)
+        forked.asks = forked.listener = None
+
     def _fork(self) -> bool:
         """Start the attempt of a request. Returns False if the worker has gone."""
         request, descriptors, *_ = socket.recv_fds(self._requests, struct.calcsize(REQUEST), DESCRIPTORS)
         if not request:
             return False
         seconds, memory, imports = struct.unpack(REQUEST, request)
-        if new := [name for name in imports.rstrip(b"\0").decode().split() if name not in sys.modules]:
+        new = [name for name in imports.rstrip(b"\0").decode().split() if name not in sys.modules]
+        if new and self._forks:
             libraries.warm_up(new)
             gc.freeze()
-        control, server = socket.socket(fileno=descriptors[0]), os.getpid()
-        with warnings.catch_warnings(action="ignore"):  # about the threads of BLAS, which handles forks
-            pid = os.fork()
-        if not pid:
-            child.main(server, self._folder, *descriptors[1:])
+        control, (asks, theirs) = socket.socket(fileno=descriptors[0]), socket.socketpair()
+        with theirs:
+            pid = self._start([*descriptors[1:], theirs.fileno()])
         with suppress(OSError):  # in both processes, so that the group exists before it is killed
             os.setpgid(pid, pid)
         for descriptor in descriptors[1:]:
             os.close(descriptor)
-        self._children[pid] = _Forked(control, GroupUsage(pid, self._folder / str(pid), seconds or None, memory))
-        self._selector.register(control, selectors.EVENT_READ, pid)
+        usage = GroupUsage(pid, self._folder / str(pid), seconds or None, memory)
+        self._children[pid] = _Forked(control, usage, asks=asks)
+        for source in (control, asks):
+            self._selector.register(source, selectors.EVENT_READ, pid)
         _tell(control, pid)
         return True
+
+    def _start(self, descriptors: list[int]) -> int:
+        server = os.getpid()
+        if not self._forks:
+            for descriptor in descriptors:
+                os.set_inheritable(descriptor, True)
+            arguments = command(child.__name__, "spawned", str(self._folder), *map(str, (server, *descriptors)))
+            return os.posix_spawn(arguments[0], arguments, os.environ, setpgroup=0)
+        with warnings.catch_warnings(action="ignore"):  # about the threads of BLAS, which handles forks
+            pid = os.fork()
+        if not pid:
+            child.main(server, self._folder, *descriptors)
+        return pid
 
     def _check(self) -> None:
         with suppress(ChildProcessError):
@@ -133,6 +178,7 @@ class _ForkServer:
             forked.killed = time.monotonic()
             kill_group(pid)
             self._selector.unregister(forked.control)
+            self._stop_listening(forked)
 
 
 def _tell(control: socket.socket, answer: object) -> bool:

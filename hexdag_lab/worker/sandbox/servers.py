@@ -1,8 +1,10 @@
-"""The warm servers of this worker: one for each set of preloaded modules and thread limits."""
+"""The warm servers of this worker: one for each set of preloaded modules, variables and allowed settings."""
 
 from __future__ import annotations
 
+import json
 import os
+import platform
 import shutil
 import signal
 import socket
@@ -14,8 +16,9 @@ import threading
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
 
-from .access import is_installation
+from ...core.runs.sandbox import Sandbox
 from .confine import command
 
 REQUEST = "dQ1024s"  #: the seconds (0: no limit) and the bytes of memory of an attempt, and modules to import first
@@ -24,31 +27,54 @@ PREFIX = "hexdag-sandbox-"
 #: the variables that Python and numerical libraries read when they start
 _INHERITED = ("LANG", "LC_ALL", "LD_LIBRARY_PATH", "LOKY_MAX_CPU_COUNT", "PYTHONHASHSEED", "PYTHONHOME", "TZ")
 _THREAD_LIMITS = ("_NUM_THREADS", "_MAX_THREADS", "_MAXIMUM_THREADS", "_THREAD_LIMIT")
+_BEFORE_PYTHON = ("LD_", "DYLD_", "GLIBC_", "MALLOC_", "PYTHON")  #: beginnings of variables that act before any code
+_GPU_VARIABLES = ("CUDA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES")
+_PASSING = ("PYTEST_CURRENT_TEST", "_")  #: variables that change all the time, and get no server of their own
+#: Variables arrive in a file, because /proc would show those that a process starts with.
+_SET_VARIABLES = "import json, os; os.environ.update(json.loads(os.pread({0}, 1 << 24, 0))); os.close({0})"
+
+
+class ServerSetup(NamedTuple):
+    """What a server has before it imports anything, because libraries read their settings then.
+
+    Attributes:
+        preload: The modules that it imports.
+        variables: The owner's variables that its attempts get.
+        confines: Whether its attempts have a sandbox, and so a home folder of their own.
+        home: The owner's home folder.
+        in_home: The allowed paths in it, outside the project.
+        forks: False where a fork is not safe after imports, as on macOS. Each attempt then starts its own interpreter.
+    """
+
+    preload: tuple[str, ...]
+    variables: tuple[tuple[str, str], ...]
+    confines: bool
+    home: str
+    in_home: tuple[str, ...]
+    forks: bool
 
 
 class WarmServer:
     """A running server. It ends by itself when this process does, or when it is idle."""
 
-    def __init__(self, preload: Sequence[str], inherited: Mapping[str, str]) -> None:
-        self.folder = Path(tempfile.mkdtemp(prefix=PREFIX))
+    def __init__(self, setup: ServerSetup) -> None:
+        self.folder = Path(tempfile.mkdtemp(prefix=PREFIX)).resolve()
         self._requests, theirs = socket.socketpair()
-        environment = {
-            **inherited,
-            **dict.fromkeys(("HOME", "TMPDIR", "MPLCONFIGDIR"), str(self.folder)),
-            "MPLBACKEND": "agg",
-            "PATH": os.pathsep.join([str(Path(sys.executable).parent), "/usr/local/bin", os.defpath]),
-            "PYTHONPATH": os.pathsep.join(str(Path(entry).absolute()) for entry in sys.path if is_installation(entry)),
-            "USER": "sandbox",
-        }
+        self.last_error = ""  #: the last line that it has printed, once it has ended
         try:
-            with theirs:
+            self._errors = tempfile.TemporaryFile()  # noqa: SIM115 (`_reap` closes it)
+            with theirs, tempfile.TemporaryFile(buffering=0) as variables:
+                variables.write(json.dumps(dict(setup.variables)).encode())
+                arguments = (str(self.folder), str(os.getpid()), json.dumps(setup._replace(variables=())))
+                first = _SET_VARIABLES.format(variables.fileno())
                 self.process = subprocess.Popen(
-                    command(f"{__package__}.server", "main", str(self.folder), str(os.getpid()), *preload),
+                    command(f"{__package__}.server", "main", *arguments, first=first),
                     stdin=theirs.fileno(),
                     stdout=subprocess.DEVNULL,
-                    stderr=subprocess.DEVNULL,
+                    stderr=self._errors,
+                    pass_fds=[variables.fileno()],
                     cwd=self.folder,
-                    env=environment,
+                    env=_starting_variables(setup, self.folder),
                     start_new_session=True,
                 )
         except OSError:
@@ -67,24 +93,66 @@ class WarmServer:
 
     def _reap(self) -> None:
         self.process.wait()
+        with self._errors as errors:
+            errors.seek(max(0, errors.seek(0, os.SEEK_END) - 500))
+            self.last_error = errors.read().decode(errors="replace").strip().rpartition("\n")[2]
         self.ended.set()
         with self._lock:
             self._requests.close()
         remove_tree(self.folder)
 
 
-_servers: dict[object, WarmServer] = {}
+def _starting_variables(setup: ServerSetup, folder: Path) -> dict[str, str]:
+    if not setup.confines:
+        return dict(setup.variables)
+    return {
+        **dict.fromkeys(("HOME", "TMPDIR"), str(folder)),
+        "PATH": os.pathsep.join([str(Path(sys.executable).parent), "/usr/local/bin", os.defpath]),
+        "USER": "sandbox",
+        **{name: value for name, value in setup.variables if _is_inherited(name) or name.startswith(_BEFORE_PYTHON)},
+    }
+
+
+_servers: dict[tuple[int, ServerSetup], WarmServer] = {}
 _lock = threading.Lock()
+_DEFAULT = Sandbox()
 
 
-def warm_server(preload: Sequence[str], environment: Mapping[str, str]) -> WarmServer:
-    """Return the server with these modules, and start it if there is none. It inherits little of `environment`."""
-    inherited = {name: value for name, value in environment.items() if _is_inherited(name)}
-    key = (os.getpid(), frozenset(preload), frozenset(inherited.items()))
+def warm_server(
+    preload: Sequence[str],
+    environment: Mapping[str, str],
+    sandbox: Sandbox | None = _DEFAULT,
+    home: str = "",
+    in_home: Sequence[str] = (),
+) -> WarmServer:
+    """Return the server for attempts in this sandbox, and start it if there is none. See `ServerSetup`."""
+    variables = [item for item in sorted(variables_for(sandbox, environment).items()) if item[0] not in _PASSING]
+    setup = ServerSetup(
+        preload=tuple(sorted(preload)),
+        variables=tuple(variables),
+        confines=sandbox is not None,
+        home=home if in_home else "",
+        in_home=tuple(in_home),
+        forks=sandbox is not None or platform.system() == "Linux",
+    )
     with _lock:
-        if key not in _servers or _servers[key].ended.is_set():
-            _servers[key] = WarmServer(preload, inherited)
+        for ended in [key for key, server in _servers.items() if server.ended.is_set()]:
+            del _servers[ended]
+        key = (os.getpid(), setup)
+        if key not in _servers:
+            _servers[key] = WarmServer(setup)
         return _servers[key]
+
+
+def variables_for(sandbox: Sandbox | None, environment: Mapping[str, str]) -> dict[str, str]:
+    """Return the variables of the owner that an attempt gets."""
+    if sandbox is None:
+        return dict(environment)
+    named = {*sandbox.env, *(_GPU_VARIABLES if sandbox.gpu else ())}
+    variables = {name: value for name, value in environment.items() if name in named or _is_inherited(name)}
+    if not sandbox.network:
+        variables.setdefault("HF_HUB_OFFLINE", "1")  # or Hugging Face tries for minutes before it looks into its cache
+    return variables
 
 
 def _is_inherited(name: str) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Mapping
 from hashlib import sha256
+from pathlib import Path
 from typing import Any, NamedTuple
 
 import psutil
@@ -103,6 +104,13 @@ def confined(
 def modules(texts: Mapping[str, str]) -> Kept:
     """The owner's modules, as a study has them."""
     return values.kept("json", json.dumps(texts).encode())
+
+
+def write(folder: Path, texts: Mapping[str, str]) -> None:
+    """Write files with their folders."""
+    for name, text in texts.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
 
 
 def is_gone(pid: int) -> bool:

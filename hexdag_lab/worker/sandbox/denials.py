@@ -1,0 +1,192 @@
+"""Finds out what the sandbox has denied an attempt, from the log of its `observer` and from its error.
+
+Both come from the child. So a request counts only if the owner has that variable or file, and the sandbox withholds it.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import islice
+from typing import NamedTuple
+
+from pydantic import TypeAdapter
+
+from ...core.runs.sandbox import Denial, Sandbox
+from ..files.ignored import is_ignored
+from ..files.stamps import is_below
+from .access import Readable
+from .observer import RequestKind
+from .shared_memory import FOLDER as SHARED_FOLDER
+
+MOST_DENIALS, MOST_WRITTEN = 20, 50  #: that are recorded of one attempt
+MOST_NAME = 500  #: characters
+MOST_SIBLINGS = 3  #: files of one folder that are named; more are named by the folder
+
+#: How compiled libraries and other programs, whose requests are not in the log, say that they were refused.
+_OF_FILES = re.compile(
+    r"permission denied|no such file|not found|not exist|(can.?t|cannot|could not|unable to|failed to) "
+    r"(open|create|read|write|find|load)|cannot be opened|non-zero exit|no files found",
+    re.IGNORECASE,
+)
+_OF_WRITING = re.compile(r"creat|writ|sav", re.IGNORECASE)
+_OF_NETWORK = re.compile(
+    r"name resolution|(could not|couldn't) (resolve|connect|establish)|dns error|offline mode", re.IGNORECASE
+)
+_OF_GPU = re.compile(r"\bcuda\b|cudaError|nvidia|\bgpus?\b|\brocm\b", re.IGNORECASE)
+_OF_SHARED_MEMORY = re.compile(r"shared memory|/dev/shm|\bSHM|/psm_|OMP: Error #179")
+_PATH = re.compile(r"""(?<=['"<])[^'"<>\n]+(?=['">])|[\w~.+/-]*[./][\w.+/-]*\w""")
+_CACHE = re.compile(r"~/(\.cache/([^/]+)|(scikit_learn_data|nltk_data|seaborn-data|\.keras/(?:models|datasets)))")
+
+
+class Request(NamedTuple):
+    """A line of the log."""
+
+    kind: RequestKind
+    name: str
+    routine: bool
+
+
+_LINE = TypeAdapter(tuple[RequestKind, str, bool])
+
+
+def requests_in(log: bytes) -> list[Request]:
+    """Return the valid lines of a log."""
+    requests = []
+    for line in log.splitlines():
+        with suppress(ValueError):
+            request = Request(*_LINE.validate_json(line, strict=True))
+            if len(request.name) <= MOST_NAME and request.name.isprintable():
+                requests.append(request)
+    return requests
+
+
+@dataclass(frozen=True, slots=True)
+class Withheld:
+    """What one attempt does not get.
+
+    Attributes:
+        sandbox: Its sandbox.
+        directory: The working directory.
+        readable: The files that it can read.
+        variables: The owner's variables that it lacks.
+        outputs: The absolute paths of the files that the nodes above it have written.
+    """
+
+    sandbox: Sandbox
+    directory: str
+    readable: Readable
+    variables: Collection[str]
+    outputs: Collection[str]
+
+    def denials(self, requests: list[Request], error: str = "") -> tuple[Denial, ...]:
+        """Return what was denied. Routine requests count only if the text of the `error` points to them."""
+        written = [request.name for request in requests if request.kind == "wrote"]
+        denials: list[Denial] = []
+        for request in requests:
+            is_about_own_file = request.kind == "probe" and any(is_below(path, request.name) for path in written)
+            if not is_about_own_file and (not request.routine or self._explains(request, error, requests)):
+                denials += self._checked(request)
+        if error:
+            denials += self._named_by(error, denials)
+        return tuple(_merged(denials))[:MOST_DENIALS]
+
+    def _explains(self, request: Request, error: str, requests: list[Request]) -> bool:
+        if not error:
+            return False
+        match request.kind:
+            case "shared_memory":
+                return bool(_OF_SHARED_MEMORY.search(error))
+            case "network" | "socket":  # the last socket that it tried to make is the one that has failed
+                last = [other for other in requests if other.kind in ("network", "socket")][-1]
+                return request is last and "Operation not permitted" in error
+            case "variable":
+                return re.search(rf"\b{re.escape(request.name)}\b", error) is not None
+        if cache := _CACHE.match(self._spelled(request.name)):  # a library downloads what it does not find there
+            return bool(_OF_NETWORK.search(error)) or (cache[2] or cache[3]) in error
+        return request.name in error and bool(_OF_FILES.search(error))
+
+    def _checked(self, request: Request) -> Iterator[Denial]:
+        match request.kind:
+            case "variable" if request.name in self.variables and re.fullmatch(r"[^\s=]+", request.name):
+                yield Denial("variable", request.name)
+            case "network" if not self.sandbox.network:
+                yield Denial("network", request.name)
+            case "socket" | "shared_memory":
+                yield Denial(request.kind)
+            case "write" if is_below(request.name, SHARED_FOLDER):
+                yield Denial("shared_memory")
+            case "write":
+                yield Denial("write", request.name)
+            case "file" | "probe" if os.path.isabs(request.name):
+                yield from self._of_reading(os.path.normpath(request.name))
+
+    def _of_reading(self, path: str) -> Iterator[Denial]:
+        if path in self.outputs:
+            yield Denial("output", self._spelled(path))
+        elif self.readable.hides(path):
+            yield Denial("lab", self._spelled(path))
+        elif not is_below(path, "/proc/self") and self._is_closed(path):
+            cache = _CACHE.match(name := self._spelled(path))
+            yield Denial("file", cache[0] if cache else name)
+
+    def _is_closed(self, path: str) -> bool:
+        if self.readable.covers(path):
+            return False
+        with suppress(OSError), os.scandir(path) as entries:
+            return not all(self.readable.covers(entry.path) for entry in islice(entries, 1000))
+        return os.path.exists(path)
+
+    def _named_by(self, error: str, known: list[Denial]) -> Iterator[Denial]:
+        kinds = {denial.kind for denial in known}
+        has_cache = any(_CACHE.match(denial.name) for denial in known)
+        if _OF_NETWORK.search(error) and not (self.sandbox.network or has_cache):
+            yield Denial("network")
+        if _OF_GPU.search(error) and not self.sandbox.gpu and has_gpu():
+            yield Denial("device")
+        if _OF_FILES.search(error) and kinds.isdisjoint(("file", "write", "lab", "output", "shared_memory")):
+            for name in list(dict.fromkeys(_PATH.findall(error)))[:MOST_DENIALS]:
+                yield from self._of_path_in(error, name)
+
+    def _of_path_in(self, error: str, name: str) -> Iterator[Denial]:
+        path = os.path.normpath(os.path.join(self.directory, name))
+        if len(path) > MOST_NAME or not path.isprintable() or is_ignored(path, self.directory):
+            return
+        if os.path.isabs(name) and _OF_WRITING.search(error) and os.path.isdir(os.path.dirname(path)):
+            yield Denial("write", path)
+        elif not is_below(self.directory, path):
+            yield from self._of_reading(path)
+
+    def written(self, requests: list[Request]) -> tuple[str, ...]:
+        """Return the first files that the attempt has left."""
+        paths = sorted(os.path.normpath(request.name) for request in requests if request.kind == "wrote")
+        return tuple(map(self._spelled, paths[:MOST_WRITTEN]))
+
+    def _spelled(self, path: str) -> str:
+        """A path as the owner would write it."""
+        home = os.path.expanduser("~")
+        in_home = is_below(path, home) and home != os.sep
+        if is_below(path, self.directory) and not (in_home and _CACHE.match(f"~{path[len(home) :]}")):
+            return os.path.relpath(path, self.directory)
+        return f"~{path[len(home) :]}" if in_home else path
+
+
+def has_gpu() -> bool:
+    """Return whether this machine has a device that `gpu=True` would allow."""
+    return any(map(os.path.exists, ("/dev/nvidiactl", "/dev/kfd", "/dev/dxg")))
+
+
+def _merged(denials: Iterable[Denial]) -> Iterator[Denial]:
+    """Each denial once, with a folder in place of many of its files."""
+    groups = defaultdict[tuple[str, str], list[Denial]](list)
+    for denial in dict.fromkeys(denials):
+        groups[denial.kind, os.path.dirname(denial.name) if denial.kind == "file" else ""].append(denial)
+    for (kind, folder), group in groups.items():
+        if folder and len(group) > MOST_SIBLINGS:
+            yield Denial(kind, folder)
+        else:
+            yield from [denial for denial in group if denial.name] or group

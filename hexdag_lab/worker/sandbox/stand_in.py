@@ -1,0 +1,164 @@
+"""`StandIn`: a private folder that takes the place of the working directory and of the home folder.
+
+The file /a/b has its twin at ROOT/a/b, so that relative paths, `..` and `~` all lead to twins. The twin of an allowed
+path is a link to it. Other files have none, which leaves their names free for writing. None of this guards anything:
+Landlock judges a link by its target.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Iterator
+from contextlib import suppress
+from itertools import islice
+from stat import S_ISREG
+
+from ...core.runs.sandbox import MB
+from ..files.stamps import is_below, signature, status
+from .access import Readable, entries_below
+
+MOST_LINKS = 20_000  #: entries of one folder; a larger one stays a link, and cannot be written to
+SMALL_TREE = 500  #: entries of an allowed folder that is made writable in advance
+MOST_COPIES, MOST_COPIED = 32, 32 * MB  #: allowed files that are made writable in advance, and their bytes
+MOST_NAMED = 200  #: folders that are made in advance
+#: Folders to which compiled libraries write by default.
+_DEFAULT_FOLDERS = b"catboost_info"
+
+
+class StandIn:
+    """The twins below `root`. Methods take the absolute paths of the originals."""
+
+    def __init__(self, root: str, readable: Readable) -> None:
+        self.root, self._readable = root, readable
+        self._added: set[str] = set()  # a twin that the code has removed must not come back
+        self._links: list[str] = []
+        self._copies: dict[str, str] = {}  # with their signatures
+
+    def twin(self, path: str) -> str:
+        """Return the path that stands for an original."""
+        return self.root + path.rstrip(os.sep)
+
+    def original(self, twin: str) -> str | None:
+        """Return the path for which one stands; None if it is outside the stand-in."""
+        return (twin[len(self.root) :] or os.sep) if is_below(twin, self.root) else None
+
+    # -- in advance, for compiled code, whose accesses cannot be observed
+
+    def lay_out(self, directory: str, home: str, code: bytes) -> None:
+        """Add the working directory, the home folder, the allowed paths, and the folders that some code names."""
+        os.mkdir(self.root)
+        if self._readable.covers(os.sep):
+            self._link_entries(os.sep)
+        for folder in (home, directory):
+            self.reach(folder, writing=True)
+            self.open_folder(folder)
+            os.makedirs(self.twin(folder), exist_ok=True)  # a worker's machine may lack it
+        for path in self._readable.spelled:
+            self.reach(path)
+        folders = [directory, os.path.dirname(directory)] if b".." in code else [directory]
+        for folder in islice(folders, MOST_NAMED):  # the list grows meanwhile
+            folders += self._add_named(folder, code + _DEFAULT_FOLDERS)
+
+    def _add_named(self, folder: str, code: bytes) -> Iterator[str]:
+        """Add the entries of a folder that the code names, and yield those that may have further ones.
+
+        Adding all folders would be slow, and would tell their names."""
+        with suppress(OSError), os.scandir(folder) as entries:
+            for entry in entries:
+                may_lead_on = entry.is_dir() or entry.is_symlink() or os.path.islink(folder)
+                if may_lead_on and os.fsencode(entry.name) in code:
+                    self.reach(entry.path)
+                    if self._is_link(entry.path):
+                        self._open_if_small(entry.path)
+                    elif entry.is_dir():
+                        yield entry.path
+
+    def _open_if_small(self, top: str) -> None:
+        entries = list(islice(entries_below(top), SMALL_TREE + 1))
+        if len(entries) <= SMALL_TREE:
+            for folder in (top, *(entry.path for entry in entries if entry.is_dir(follow_symlinks=False))):
+                self.open_folder(folder)
+
+    def copy_newest(self, directory: str) -> None:
+        """Replace the links to the newest files in the working directory by copies: the run may have written them."""
+        linked = {path: status(path) for path in self._links if is_below(path, directory)}
+        files = [(stat, path) for path, stat in linked.items() if stat and S_ISREG(stat.st_mode)]
+        room = MOST_COPIED
+        for stat, path in sorted(files, key=lambda file: -file[0].st_mtime_ns)[:MOST_COPIES]:
+            if stat.st_size <= room:
+                room -= stat.st_size
+                with suppress(OSError):
+                    self.copy(path)
+
+    # -- when the code asks
+
+    def reach(self, path: str, *, writing: bool = False) -> None:
+        """Add the twins on the way to a path. For `writing`, no folder on that way stays a link."""
+        above = ""
+        for name in path.split(os.sep)[1:]:
+            if above and writing:
+                self.open_folder(above)
+            if above and os.path.islink(self.twin(above)):
+                return
+            above = f"{above}{os.sep}{name}"
+            if above not in self._added:
+                self._added.add(above)
+                self._add(above)
+
+    def _add(self, path: str) -> None:
+        with suppress(OSError):
+            if self._readable.covers(path) and os.path.exists(path):
+                os.symlink(path, self.twin(path))
+                self._links.append(path)
+            elif os.path.isdir(path):
+                os.mkdir(self.twin(path))
+
+    def open_folder(self, path: str) -> None:
+        """Replace the link to an allowed folder by a folder of links, which can be written to."""
+        with suppress(OSError):
+            if self._is_link(path) and len(os.listdir(path)) <= MOST_LINKS:
+                os.unlink(self.twin(path))
+                os.mkdir(self.twin(path))
+                self._link_entries(path)
+
+    def _link_entries(self, folder: str) -> None:
+        with os.scandir(folder) as entries:
+            paths = [entry.path for entry in entries if entry.path not in self._readable.hidden]
+        for path in paths:
+            os.symlink(path, self.root + path)
+        self._added.update(paths)
+        self._links += paths
+
+    def open_subfolders(self, path: str) -> None:
+        """Open the folders in a folder, because `os.walk` and `rglob` would pass over links."""
+        if not os.path.islink(self.twin(path)):
+            for name in os.listdir(self.twin(path)):
+                self.open_folder(os.path.join(path, name))
+
+    def free(self, path: str) -> None:
+        """Remove the link to an allowed file, so that a new file can take its name."""
+        if self._is_link(path) and os.path.isfile(path):
+            os.unlink(self.twin(path))
+
+    def copy(self, path: str) -> None:
+        """Replace the link to an allowed file by a copy."""
+        if self._is_link(path) and os.path.isfile(path):
+            twin = self.twin(path)
+            shutil.copy2(path, f"{twin}.copy~")
+            os.replace(f"{twin}.copy~", twin)
+            self._copies[twin] = signature(status(twin))
+
+    def _is_link(self, path: str) -> bool:
+        try:
+            return os.readlink(self.twin(path)) == path
+        except OSError:
+            return False
+
+    # -- afterwards
+
+    def written(self) -> Iterator[str]:
+        """Yield the originals of the files that the code has made or changed."""
+        for entry in entries_below(self.root):
+            if entry.is_file(follow_symlinks=False) and self._copies.get(entry.path) != signature(status(entry.path)):
+                yield entry.path[len(self.root) :]
