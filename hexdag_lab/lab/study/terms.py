@@ -112,12 +112,16 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
     return _with_warnings(connection, view, terms, readable, is_assumed=stated is None)
 
 
-def _with_warnings(connection: Connection, view: RunView, terms: StudyTerms, readable: Readable | None, *, is_assumed: bool) -> StudyTerms:
+def _with_warnings(
+    connection: Connection, view: RunView, terms: StudyTerms, readable: Readable | None, *, is_assumed: bool
+) -> StudyTerms:
     """Add what the approver should know. `is_assumed`: only the objective's name says which way is better."""
     dag, baseline = view.dag, terms.baseline
     terms, held_out = with_holdout(view, terms)
     lacking = [
-        text for name in sorted(chain(dag, terms.may_change, terms.objective)) for text in _lacking(view, terms, name, readable)
+        text
+        for name in sorted(chain(dag, terms.may_change, terms.objective))
+        for text in _lacking(view, terms, name, readable)
     ]
     doubts = [*holdout_doubts(dag, terms, held_out), *lacking]
     remarks = list(_warnings(connection, view, terms, readable))

@@ -23,15 +23,15 @@ from ...core.machine import messages as ms
 from ...core.runs.attempt import Task
 from ...core.runs.files import NO_FILES, Files, Stamp
 from ...core.runs.fingerprint import Fingerprint
-from ...core.runs.sandbox import Comparison, Denial, Measure, Sandbox, explain_denials
 from ...core.runs.run import Failure
-from ..files.stamps import working_directory
+from ...core.runs.sandbox import Comparison, Denial, Measure, Sandbox, explain_denials
 from ...core.runs.surroundings import Surroundings
 from ...core.runs.value import Kept
 from ..comparison import Values, compared
 from ..context import CodeBlob, Say
 from ..execute import NOTHING, AttemptOutcome, Services
 from ..failures import MAX_MESSAGE, failure_of
+from ..files.stamps import working_directory
 from ..measure import measured, with_reported
 from ..results import plain, stored, values
 from ..surroundings import settings

@@ -219,6 +219,7 @@ def task_for(state: RunState, experiment: ExperimentRecord, found: Progress, nam
         against=parents_values(state, experiment) if name == terms.objective else None,
         look=name == experiment.look,
         try_plain=any(_reads_files(state, down) for down in found.dag.dependents(name)),
+        outputs=tuple(path for up, done in found.done.items() if up in found.dag.above(name) for path in done.wrote),
     )
     timeout = left if spec.timeout is None else min(left, spec.timeout)
     return task._replace(confined=confined, timeout=timeout, shares=False, durable=True, runs=None)
