@@ -202,7 +202,7 @@ class Observer:
             return False
         original = self._stand_in.original(path) or path
         in_hidden_folder = f"{os.sep}." in original and not is_below(path, self._directory)
-        is_setting = in_hidden_folder or _ROUTINE_FILE.fullmatch(original) is not None
+        is_setting = in_hidden_folder or path in sys.path or _ROUTINE_FILE.fullmatch(original) is not None
         return is_setting or is_ignored(path, self._directory) or is_ignored(original, self._directory)
 
     def _is_own(self, path: str) -> bool:
@@ -248,7 +248,7 @@ class Observer:
             self._stand_in.reach(original)
             self._stand_in.open_subfolders(original)
         if asker != "nobody" and (original is not None or not self._is_own(path)):
-            is_searched = is_below(self._directory, path) or path in sys.path  # for settings or for plugins
+            is_searched = is_below(self._directory, path)  # for settings
             routine = self._is_routine(asker, path) or (asker == "library" and is_searched)
             self._log.add("probe", original or path, routine=routine)
 
