@@ -173,6 +173,7 @@ def _sandbox_effect(state: RunState, chosen: ExperimentRecord, fits: list[Fit]) 
         return sentence(describe_change(study.terms, study.control))
     harmless = {denial for denial in study.control.denied if not _mentions(chosen, denial)}
     denials = (denial for fit in fits if fit.progress.succeeded for denial in fit.progress.denied)
+    denials = (denial for denial in denials if denial.kind != "write")  # the code has read nothing else for that
     if denied := tuple(dict.fromkeys(denial for denial in denials if denial not in harmless)):
         explanation = sentence(explain_denials(denied, study.terms.sandbox))
         return f"Outside the sandbox, this code may give other results. {explanation}"
