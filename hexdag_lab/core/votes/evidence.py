@@ -16,6 +16,7 @@ from .study import UNCONFINED, better
 
 HoldoutVerdict = Literal["better", "worse", "unclear", "unchecked"]
 
+JITTER = 0.3  #: seconds by which two runs of the same code may differ
 _NO_METRICS: FrozenDict[tuple[float, float]] = FrozenDict()
 _CONTROL = {
     "faithful": "Control: the unchanged code gave the run's results again in an experiment.",
@@ -83,7 +84,7 @@ class Evidence:
         repeats: The fits of each side behind the verdict: 1 for code that always gives the same.
         noise: The largest standard error of a step's gain on the objective; None if none is known.
         metrics: The objective node's other numbers, each as (before, after).
-        much_worse: The names of those that got worse by more than a fifth.
+        much_worse: The names of those that got worse by more than a tenth.
         seconds: The run time of the nodes from the changeable ones to the objective, as (before, after).
     """
 
@@ -141,9 +142,9 @@ class Evidence:
 
     @property
     def much_slower(self) -> bool:
-        """Whether the change takes at least three times as long, and at least a second longer."""
+        """Whether the change takes at least three times as long, and more than a busy machine explains."""
         before, after = self.seconds
-        return after >= 3 * before and after >= before + 1
+        return after >= 3 * before and after >= before + JITTER
 
     def lines(self, *, steps: bool = True) -> tuple[str, ...]:
         """Return the evidence as lines of text.

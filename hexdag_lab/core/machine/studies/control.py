@@ -66,8 +66,8 @@ def differing_node(state: RunState, one: Progress, other: Progress, tolerance: f
 
 
 def _fingerprints(state: RunState, fit: Progress) -> Mapping[str, Fingerprint]:
-    basis = study_of(state).terms.basis
-    from_run = {name: basis[name].fingerprint for name in fit.records if name in basis}
+    """Return those of a fit's results. What it has not computed, it has from the run."""
+    from_run = {name: basis.fingerprint for name, basis in study_of(state).terms.basis.items() if name in fit.dag}
     own = {name: evaluation.fingerprint for name, evaluation in fit.done.items()}
     return {name: fingerprint for name, fingerprint in (from_run | own).items() if fingerprint is not None}
 

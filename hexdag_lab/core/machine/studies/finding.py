@@ -20,7 +20,7 @@ from .seeds import only_seeds
 from .state import StudyState
 
 REASON = 300  #: characters of an experiment's reason in the evidence
-MUCH_WORSE = 0.2  #: the share by which another number must get worse to be pointed out
+MUCH_WORSE = 0.1  #: the share by which another number must get worse to be pointed out
 
 
 def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Evidence:
