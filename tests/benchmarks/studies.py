@@ -1,4 +1,4 @@
-"""What does a study cost beside a script and git, and how often does it call luck a gain?
+"""What does a study cost beside a script and git?
 
     python -m tests.benchmarks.studies [JOURNEYS] [--write]
 
@@ -25,16 +25,12 @@ from contextlib import chdir, redirect_stdout
 from importlib import import_module
 from pathlib import Path
 
-import numpy as np
 import psutil
-from sklearn.datasets import make_friedman1
-from sklearn.ensemble import RandomForestRegressor
 
 import hexdag_lab as hx
 from tests.benchmarks.page import machine, publish
 
 JOURNEYS = {"housing": ("evaluate.rmse", ["features", "model"]), "forecast": ("score", ["features", "predict"])}
-SEED_STUDIES, SEEDS = 200, 4
 
 
 def apart(function, *arguments):
@@ -141,74 +137,15 @@ def empty(count: int) -> tuple[float, float, float, float]:
     return statistics.median(took), statistics.mean(took), memory / count, disk() / count
 
 
-@hx.node
-def sample(number: int = 0):
-    return make_friedman1(900, noise=1.0, random_state=number)
-
-
-@hx.node
-def known(sample):
-    return sample[0], sample[1][:300]
-
-
-@hx.node
-def labels(sample):
-    return sample[1]
-
-
-@hx.node
-def forest(known, seed: int = 0):
-    return RandomForestRegressor(20, random_state=seed).fit(known[0][:300], known[1]).predict(known[0])
-
-
-@hx.node
-def error(forest, labels):
-    return np.abs(forest - labels)[300:600]
-
-
-@hx.node
-def final(forest, labels):
-    return np.abs(forest - labels)[600:]
-
-
-RESEEDED = """def forest(known):
-    return RandomForestRegressor(20, random_state={}).fit(known[0][:300], known[1]).predict(known[0])
-"""
-
-
-def lucky(count: int) -> tuple[int, int]:
-    """How many studies that only try seeds, as parameters or in code, end as "better", and how many have an interval
-    that says so. Each has other simulated data."""
-    better = excluding = 0
-    with hx.Lab() as lab:
-        for number in range(count):
-            run = lab.start(hx.Dag.of(sample, known, labels, forest, error, final), inputs={"number": number})
-            run.wait(60)
-            study = run.improve("error", may_change=["forest"], holdout="final", experiments=SEEDS)
-            for seed in range(1, SEEDS + 1):
-                change = (
-                    {"params": {"forest": {"seed": seed}}} if seed % 2 else {"code": {"forest": RESEEDED.format(seed)}}
-                )
-                study.submit(**change, base="baseline")
-            if (proposal := study.wait(120)) is not None:
-                better += proposal.evidence.verdict == "better"
-                excluding += proposal.evidence.interval[1] < 0
-                proposal.withdraw()
-    return better, excluding
-
-
 def table(journeys: Path | None) -> str:
     load = os.getloadavg()[0]
     rows = [journey(journeys.resolve() / name) for name in JOURNEYS] if journeys else []
     few, many = apart(empty, 100), apart(empty, 1000)
     grown = ", ".join(f"{what} {many[i] / few[i]:.2f}x" for i, what in ((1, "time"), (2, "memory"), (3, "disk")))
     each = f"{many[2] / 1000:.0f} kB and {many[3] / 1000:.0f} kB"
-    better, excluding = (100 * count / SEED_STUDIES for count in apart(lucky, SEED_STUDIES))
-    alone = f"by the interval alone, without the rule for seeds, {excluding:.1f} %"
     rows += [
         f"| an experiment of two empty nodes, submit to score | {few[0]:.2f} s |",
         f"| each of 1,000 such experiments, against each of 100 | {grown} ({each}) |",
-        f'| {SEED_STUDIES} studies of {SEEDS} seeds that end as "better" | {better:.1f} %; {alone} |',
     ]
     return "\n".join([f"{machine(load)}.", "", "| | |", "| --- | --- |", *rows])
 
