@@ -37,7 +37,7 @@ class Fits(NamedTuple):
     change         their comparison;  why  the reason that there is none
     random         whether a side gave other results when it ran again
     adoptable      whether the results of the sandbox are those that the run would compute
-    seconds        how long the experiment's nodes ran again, down to the objective
+    seconds        the run time of the experiment's nodes, down to the objective
     """
 
     missing: tuple[Fit, ...] = ()
@@ -82,14 +82,13 @@ def fits_of(state: RunState, chosen: ExperimentRecord) -> Fits:
     elif random and not why:
         why = "The code is random, so one fit of each side says nothing. Seed it, or pass repeats=5."
 
-    confirmation = pairs[0][1].progress
     known = Fits(
         before=before,
         after=() if _mismatch(state, before, after) else after,
         why=why,
         random=random,
         adoptable=not _sandbox_effect(state, chosen, fits),
-        seconds=confirmation.seconds if confirmation.succeeded else None,
+        seconds=_run_time(pairs[0][0].progress, pairs[0][1].progress),
     )
     return known if why else _with_change(state, known)
 
@@ -141,6 +140,13 @@ def _is_random(state: RunState, pairs: list[tuple[Fit, Fit]]) -> bool:
         return True
     ended = [(one.progress, other.progress) for one, other in pairs]
     return any(one.succeeded and other.succeeded and differing_node(state, one, other, EXACT) for one, other in ended)
+
+
+def _run_time(search: Progress, again: Progress) -> float | None:
+    """Return the time of all nodes, each by its quicker run, because other fits may have shared its cores."""
+    if not again.succeeded:
+        return None
+    return sum(min(done.seconds, search.done.get(name, done).seconds) for name, done in again.done.items())
 
 
 def _holdout_scores(state: RunState, fits: list[Fit]) -> tuple[Measure, ...]:
