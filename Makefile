@@ -14,7 +14,7 @@ NODE := PATH="$(CURDIR)/$(BIN):$$PATH" node
 # The tests start hundreds of processes. Where Python must not keep what it has compiled, each compiles all of it again.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help install demo test test-slow test-deep test-stalled local-llm lint docs format notebooks pythons bench soak \
+.PHONY: help install demo test test-slow test-deep test-training test-stalled local-llm lint docs format notebooks pythons bench soak \
 	screenshots lock clean node-modules bundles extension-check
 
 help:
@@ -48,13 +48,18 @@ test-slow: node-modules ## the tests marked slow, such as those with a browser; 
 	$(BIN)/python -m pytest -m "slow and alone" $(call tests-with,mark\.alone)
 
 test-deep: export HEXDAG_DEPTH := deep
-test-deep: install ## before a release: all seeds and ballots, large graphs, a small real model, the notebooks three times
+test-deep: install ## before a release: all seeds and ballots, large graphs, a small real model, torch in the sandbox, the notebooks three times
 	@sh .ci/packages
 	$(PYTEST) logical --timeout 3000 $(call tests-with,^from (tests\.depth|hypothesis) import)
 	for time in first second third; do $(NOTEBOOKS) || exit; done
 	@sh .ci/local-llm
 	$(BIN)/python -m pytest -m local_llm
+	@$(MAKE) --no-print-directory test-training
 	@sh .ci/pythons tests/core tests/laws tests/pythons
+
+test-training: install ## torch, CatBoost, numba and a Hugging Face model in the sandbox, from an environment of their own
+	@sh .ci/training
+	.venv-training/bin/python -m pytest --timeout 600 tests/worker/sandbox/test_training.py
 
 soak: install ## people and agents at work while things break: MINUTES=60 STORE=etcd
 	$(BIN)/python -m tests.soak $(or $(MINUTES),10) --store $(or $(STORE),sqlite) $(ARGS)
@@ -113,6 +118,7 @@ bench: install ## the published figures: overhead over Dask, the graph, import, 
 	$(BIN)/python -m tests.benchmarks.attach
 	$(BIN)/python -m tests.benchmarks.brief
 	$(BIN)/python -m tests.benchmarks.injection
+	$(BIN)/python -m tests.benchmarks.sandbox
 
 screenshots: install ## the pictures in README, from a run of the demo
 	$(BIN)/python docs/make_screenshots.py

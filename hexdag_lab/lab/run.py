@@ -631,7 +631,8 @@ class Run:
             experiments: The maximum number of experiments.
             seconds: How long the study stays open.
             timeout: The time limit for one experiment, in seconds of work.
-            sandbox: What the code may access. With False it runs unconfined, and every card says so.
+            sandbox: What the code may access. With False it runs unconfined, and every card says so. So it
+                does where nothing can confine it, unless an agent could send code.
             repeats: How often each side is fitted afresh for the verdict, if the code is random.
             by: The person who proposes it. Defaults to the lab's owner.
 
@@ -640,7 +641,7 @@ class Run:
 
         Raises:
             Refused: If the run has no current, successful baseline, the nodes do not fit, the objective gives no
-                number, or the workers cannot confine code.
+                number, or the workers cannot confine an agent's code.
 
         Example:
             >>> study = run.improve("evaluate.rmse", may_change=["features", "model"], holdout="final")

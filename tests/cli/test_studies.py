@@ -263,3 +263,17 @@ def test_ctrl_c_pauses_a_study_and_attach_leads_it_to_its_end(at):
     assert leader.wait(30) == 0
     assert "e2 by" in text
     assert "hexdag-lab vote fit/s1" in text
+
+
+def test_where_nothing_can_confine_the_terminal_asks_before_an_agent_runs_unconfined(at, shell, monkeypatch):
+    at("rested")
+    monkeypatch.setattr("hexdag_lab.runtime.pools.inline.obstacle", lambda: "no Landlock; pass sandbox=False")
+    improve = (*IMPROVE, "--agents", "claude", "--no-wait")
+    assert "pass --no-sandbox" in shell.run(*improve).stderr
+    monkeypatch.setattr("hexdag_lab.cli.commands.studies._has_terminal", lambda: True)
+    monkeypatch.setattr("builtins.input", lambda question: "")
+    assert shell.run(*improve).returncode == 2
+    monkeypatch.setattr("builtins.input", lambda question: "y")
+    assert shell.run(*improve).returncode == 0
+    with hx.Lab(pool="inline", store=store_in(shell.home)) as lab:
+        assert [study.terms.sandbox for study in lab.attach("fit").studies] == [None]

@@ -5,13 +5,15 @@ from __future__ import annotations
 import argparse
 import json
 import sys
-from contextlib import nullcontext, redirect_stdout
+from contextlib import nullcontext, redirect_stdout, suppress
 from pathlib import Path
 from typing import Any
 
 from ...core.base.errors import Refused
+from ...core.base.safe_text import safe
 from ...core.runs.run import NodeState
 from ...core.runs.sandbox import Sandbox
+from ...core.votes.study import UNCONFINED
 from ...lab import Experiment, Lab, Run, Study
 from ...text_files import read_text
 from ..parser import Commands, given, must_exist, pair, screen, watched
@@ -104,25 +106,49 @@ def _improve(options: argparse.Namespace) -> int:
     with _lab(options) as lab:
         with redirect_stdout(sys.stderr) if options.json else nullcontext():
             run = lab.attach(options.run)
-            with redirect_stdout(None):  # the card has these remarks
-                study = run.improve(
-                    options.objective,
-                    may_change=options.may_change,
-                    best=options.best,
-                    holdout=options.holdout,
-                    agents=options.agents,
-                    goal=options.goal,
-                    experiments=options.experiments,
-                    seconds=options.seconds,
-                    timeout=options.timeout,
-                    sandbox=sandbox,
-                    repeats=options.repeats,
-                    by=options.by,
-                )
+            try:
+                study = _open(run, options, sandbox)
+            except Refused as refused:
+                if refused.rule != "sandbox":
+                    raise
+                _ask_to_go_unconfined(refused)
+                study = _open(run, options, False)
             follow_opening(lab, run, study, screen(), wait=options.wait)
         if options.json:
             _print_json(_as_data(lab, study))
         return 1 if study.state is None and study.opening.terminal else 0
+
+
+def _open(run: Run, options: argparse.Namespace, sandbox: Sandbox | bool) -> Study:
+    with redirect_stdout(None):  # the card has these remarks
+        return run.improve(
+            options.objective,
+            may_change=options.may_change,
+            best=options.best,
+            holdout=options.holdout,
+            agents=options.agents,
+            goal=options.goal,
+            experiments=options.experiments,
+            seconds=options.seconds,
+            timeout=options.timeout,
+            sandbox=sandbox,
+            repeats=options.repeats,
+            by=options.by,
+        )
+
+
+def _ask_to_go_unconfined(refused: Refused) -> None:
+    """Raise `Refused` unless the person at the terminal agrees."""
+    if _has_terminal():
+        print(f"{safe(refused.message)}\n{UNCONFINED}")
+        with suppress(EOFError):
+            if input("Run the experiments without a sandbox? [y/N] ").strip().lower() in ("y", "yes"):
+                return
+    raise Refused(refused.message, rule=refused.rule, fix=refused.fix.replace("sandbox=False", "--no-sandbox"))
+
+
+def _has_terminal() -> bool:
+    return sys.stdin.isatty() and sys.stdout.isatty()
 
 
 def _experiments(options: argparse.Namespace) -> int:

@@ -69,9 +69,9 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
     if (flaw := unfit_graph(state.dag, objective, asked.may_change, holdout)) is not None:
         raise flaw
     state, basis = _saved(connection, state, objective, asked.may_change, holdout)
-    if asked.sandbox is not None and (obstacle := connection.cannot_confine()):
-        fix = "open the study where code can be confined, or pass sandbox=False to run it with your own permissions"
-        raise Refused(f"experiments cannot be confined here: {obstacle}", rule="sandbox", fix=fix)
+    obstacle = "" if asked.sandbox is None else connection.cannot_confine()
+    if obstacle:
+        asked = _unconfined(state, asked, obstacle)
     definitions, offered = _definitions(state.dag, basis), connection.names.of(run_id)
     withheld = Withheld(state.dag, asked.may_change, objective, holdout, offered, state.inputs)
     hidden = withheld.hidden
@@ -109,7 +109,34 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
     readable = _readable(terms)
     terms = _with_cuts(view, terms, readable)
     terms = replace(terms, cuts=(*terms.cuts, *_open_modules(withheld, terms)))
-    return _with_warnings(connection, view, terms, readable, is_assumed=stated is None)
+    terms = _with_warnings(connection, view, terms, readable, is_assumed=stated is None)
+    return replace(terms, warnings=(_no_sandbox(obstacle), *terms.warnings)) if obstacle else terms
+
+
+def _unconfined(state: RunState, asked: StudyRequest, obstacle: str) -> StudyRequest:
+    """Where nothing can confine, a study goes on without a sandbox unless an agent could send code of its own."""
+    if authors := [name for name in asked.agents if _sends_foreign_code(state, name)]:
+        text = f"experiments cannot be confined here, and {listed(authors)} may send any code: {_cause(obstacle)}"
+        raise Refused(
+            text, rule="sandbox", fix=obstacle.partition("; ")[2] or "pass sandbox=False to run it unconfined"
+        )
+    return asked._replace(sandbox=None)
+
+
+def _sends_foreign_code(state: RunState, agent: str) -> bool:
+    """Whether an agent's experiments can contain code that is neither the owner's nor this package's."""
+    return agent != state.owner
+
+
+def _no_sandbox(obstacle: str) -> str:
+    return (
+        f"No sandbox, because {_cause(obstacle)}. No agent sends code to this study, so its experiments run with your "
+        "permissions, and what they write replaces your files."
+    )
+
+
+def _cause(obstacle: str) -> str:
+    return obstacle.partition("; ")[0]
 
 
 def _with_warnings(

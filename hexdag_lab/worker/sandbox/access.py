@@ -27,9 +27,10 @@ _SYSTEM = """/bin /lib /lib64 /etc/alternatives /etc/fonts /etc/ld.so.cache /etc
 /etc/os-release /etc/timezone /etc/matplotlibrc /dev/random /dev/urandom /dev/zero /proc/cpuinfo /proc/loadavg
 /proc/meminfo /proc/stat /sys/devices/system/cpu /sys/devices/system/node /sys/fs/cgroup /sys/kernel/mm
 /var/cache/fontconfig"""
-_NETWORK = """/etc/ca-certificates /etc/crypto-policies /etc/gai.conf /etc/host.conf /etc/hosts /etc/nsswitch.conf
-/etc/pki/ca-trust /etc/pki/tls/certs /etc/pki/tls/openssl.cnf /etc/protocols /etc/resolv.conf /etc/services
-/etc/ssl/cert.pem /etc/ssl/certs /etc/ssl/openssl.cnf"""
+#: HTTP clients load them when they are made, also to work offline.
+_CERTIFICATES = """/etc/ca-certificates /etc/crypto-policies /etc/pki/ca-trust /etc/pki/tls/certs
+/etc/pki/tls/openssl.cnf /etc/ssl/cert.pem /etc/ssl/certs /etc/ssl/openssl.cnf"""
+_NETWORK = "/etc/gai.conf /etc/host.conf /etc/hosts /etc/nsswitch.conf /etc/protocols /etc/resolv.conf /etc/services"
 _GPU = """/opt/rocm* /proc/devices /proc/driver/nvidia* /proc/modules /proc/sys/vm/mmap_min_addr /sys/bus/pci /sys/class
 /sys/devices /sys/module /usr/local/cuda*"""
 _GPU_DEVICES = "/dev/dri /dev/dxg /dev/kfd /dev/nvidia*"
@@ -46,7 +47,7 @@ def _installation(search_path: tuple[str, ...]) -> tuple[str, ...]:
     prefixes = (sys.prefix, sys.base_prefix, sys.base_exec_prefix, "/usr", "/usr/local")
     packages = list(filter(is_installation, search_path))
     paths = [str(Path(prefix, name)) for prefix in prefixes for name in _OF_A_PREFIX]
-    paths += [*_SYSTEM.split(), sys.executable, *packages, str(PACKAGE)]
+    paths += [*_SYSTEM.split(), *_CERTIFICATES.split(), sys.executable, *packages, str(PACKAGE)]
     for folder in packages:  # uv can install a package as links into its cache
         links = filter(Path.is_symlink, Path(folder).glob("*.dist-info/WHEEL"))
         paths += [str(link.resolve().parents[1]) for link in links]
@@ -139,10 +140,10 @@ def _is_of_a_tool(folder: os.DirEntry[str]) -> bool:
 
 def _with_link_targets(paths: frozenset[str]) -> frozenset[str]:
     """A rule of Landlock does not cover the targets of links, with which DVC and git-annex keep data."""
-    allowed, unsearched = set(paths), list(paths)
+    allowed, unsearched = set(paths), [] if os.sep in paths else list(paths)
     while unsearched:
         links = [entry for entry in islice(entries_below(unsearched.pop()), MOST_SEARCHED) if entry.is_symlink()]
-        for link in links:
+        for link in filter(os.path.exists, links):
             target = os.path.realpath(link)
             leads_up = is_below(link.path, target)  # it would open the whole project, or the whole disk
             if allowed.isdisjoint(_lineage(target)) and not leads_up and LAB_FOLDER not in target.split(os.sep):

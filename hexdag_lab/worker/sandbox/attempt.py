@@ -38,7 +38,7 @@ from ..surroundings import settings
 from ..thread_limits import ALL
 from .access import LAB_FOLDER, Readable
 from .confine import obstacle
-from .denials import Request, Withheld, requests_in
+from .denials import Request, Withheld, requests_in, written
 from .displays import checked_output, checked_preview
 from .exchange import Exchanged, exchange
 from .job import SMALL, Job
@@ -137,9 +137,8 @@ class _ConfinedAttempt:
             measure,
             fingerprint=fingerprint,
         )
-        if self._withheld is None:
-            return succeeded
-        return replace(succeeded, denied=self._withheld.denials(requests), wrote=self._withheld.written(requests))
+        denied = () if self._withheld is None else self._withheld.denials(requests)
+        return replace(succeeded, denied=denied, wrote=written(requests, self._directory))
 
     def _failed(self, failure: Failure, seconds: float, output: bytes, requests: list[Request]) -> ms.Failed:
         denied: tuple[Denial, ...] = ()
@@ -282,11 +281,11 @@ def _readable(study: str, read: tuple[str, ...], directory: str, surroundings: t
 
 def _error_text(failure: Failure, output: bytes) -> str:
     """An error with its causes, and the end of what was printed to stderr, where compiled code has its say."""
-    causes = [line for line in failure.trace.splitlines() if not line.startswith(" ")]
     printed = "".join(item["text"] for item in checked_output(output) if item.get("stream") == "stderr")
     if "RuntimeError" not in failure.types and "TimeoutError" not in failure.types:
         printed = ""  # it has not crashed or hung, so that is only a log
-    return "\n".join([str(failure), *causes, *failure.notes, printed[-2000:]])
+    lines = "\n".join([str(failure), failure.trace, *failure.notes, printed[-2000:]]).splitlines()
+    return "\n".join([lines[0], *(line for line in lines[1:] if not line.startswith("  "))])  # without frames
 
 
 def trailer(codec: str, study: str) -> bytes:

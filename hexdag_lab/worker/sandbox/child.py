@@ -47,7 +47,7 @@ from .job import CRASH, REQUESTS, SIZES, SMALL, Job
 from .landlock import WRITE, PathRule
 from .libc import PR_SET_PDEATHSIG, prctl
 from .limits import MOST_FILE, MOST_RESULT
-from .observer import Observer, RequestLog, log_missing_variables, stop_logging_variables
+from .observer import Observer, RequestLog, log_missing_variables, log_writes, stop_logging_variables
 from .stand_in import StandIn
 
 CHANNEL = 3  #: the descriptor on which the job arrives and the reply leaves
@@ -121,6 +121,7 @@ def _enter(job: Job, folder: Path, supervisor: socket.socket) -> Observer | None
         os.chdir(confined.directory if Path(confined.directory).is_dir() else temporary)
         os.environ.clear()
         os.environ.update({**job.environment, "TMPDIR": str(temporary), "MPLBACKEND": "agg"})
+        log_writes(RequestLog(str(folder / REQUESTS)))
     else:
         observer = _enter_sandbox(job, confined.sandbox, confined.directory, folder, supervisor)
     libraries.reseed()

@@ -85,10 +85,10 @@ class Withheld:
 
     def denials(self, requests: list[Request], error: str = "") -> tuple[Denial, ...]:
         """Return what was denied. Routine requests count only if the text of the `error` points to them."""
-        written = [request.name for request in requests if request.kind == "wrote"]
+        own_files = [request.name for request in requests if request.kind == "wrote"]
         denials: list[Denial] = []
         for request in requests:
-            is_about_own_file = request.kind == "probe" and any(is_below(path, request.name) for path in written)
+            is_about_own_file = request.kind == "probe" and any(is_below(path, request.name) for path in own_files)
             if not is_about_own_file and (not request.routine or self._explains(request, error, requests)):
                 denials += self._checked(request)
         if error:
@@ -106,9 +106,11 @@ class Withheld:
                 return request is last and "Operation not permitted" in error
             case "variable":
                 return re.search(rf"\b{re.escape(request.name)}\b", error) is not None
-        if cache := _CACHE.match(self._spelled(request.name)):  # a library downloads what it does not find there
+        if cache := _CACHE.match(
+            _spelled(request.name, self.directory)
+        ):  # a library downloads what it does not find there
             return bool(_OF_NETWORK.search(error)) or (cache[2] or cache[3]) in error
-        return request.name in error and bool(_OF_FILES.search(error))
+        return request.name in _PATH.findall(error) and bool(_OF_FILES.search(error))
 
     def _checked(self, request: Request) -> Iterator[Denial]:
         match request.kind:
@@ -127,11 +129,11 @@ class Withheld:
 
     def _of_reading(self, path: str) -> Iterator[Denial]:
         if path in self.outputs:
-            yield Denial("output", self._spelled(path))
+            yield Denial("output", _spelled(path, self.directory))
         elif self.readable.hides(path):
-            yield Denial("lab", self._spelled(path))
+            yield Denial("lab", _spelled(path, self.directory))
         elif not is_below(path, "/proc/self") and self._is_closed(path):
-            cache = _CACHE.match(name := self._spelled(path))
+            cache = _CACHE.match(name := _spelled(path, self.directory))
             yield Denial("file", cache[0] if cache else name)
 
     def _is_closed(self, path: str) -> bool:
@@ -161,18 +163,20 @@ class Withheld:
         elif not is_below(self.directory, path):
             yield from self._of_reading(path)
 
-    def written(self, requests: list[Request]) -> tuple[str, ...]:
-        """Return the first files that the attempt has left."""
-        paths = sorted(os.path.normpath(request.name) for request in requests if request.kind == "wrote")
-        return tuple(map(self._spelled, paths[:MOST_WRITTEN]))
 
-    def _spelled(self, path: str) -> str:
-        """A path as the owner would write it."""
-        home = os.path.expanduser("~")
-        in_home = is_below(path, home) and home != os.sep
-        if is_below(path, self.directory) and not (in_home and _CACHE.match(f"~{path[len(home) :]}")):
-            return os.path.relpath(path, self.directory)
-        return f"~{path[len(home) :]}" if in_home else path
+def written(requests: list[Request], directory: str) -> tuple[str, ...]:
+    """Return the first files that an attempt has left."""
+    paths = sorted(os.path.normpath(request.name) for request in requests if request.kind == "wrote")
+    return tuple(_spelled(path, directory) for path in paths[:MOST_WRITTEN])
+
+
+def _spelled(path: str, directory: str) -> str:
+    """A path as the owner would write it."""
+    home = os.path.expanduser("~")
+    from_home = f"~{path[len(home) :]}" if is_below(path, home) and home != os.sep else path
+    if is_below(path, directory) and not _CACHE.match(from_home):
+        return os.path.relpath(path, directory)
+    return from_home
 
 
 def has_gpu() -> bool:

@@ -87,6 +87,20 @@ def stop_logging_variables() -> None:
     type(os.environ).__getitem__ = _look_up  # type: ignore[method-assign]
 
 
+def log_writes(log: RequestLog) -> None:
+    """Without a sandbox: log the files that Python writes in the working directory. Later attempts replace them."""
+    directory = os.getcwd()
+
+    def hook(event: str, arguments: tuple[Any, ...]) -> None:
+        if event == "open" and arguments[2] & _WRITING and not isinstance(arguments[0], int):
+            with suppress(OSError):
+                path = os.path.abspath(os.fsdecode(arguments[0]))
+                if is_below(path, directory) and not is_ignored(path, directory):
+                    log.add("wrote", path)
+
+    sys.addaudithook(hook)
+
+
 def _asker(frame: FrameType | None) -> Asker:
     while frame is not None and (_module_of(frame) in _MESSENGERS or frame.f_code.co_filename == __file__):
         frame = frame.f_back

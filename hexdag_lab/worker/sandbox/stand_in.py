@@ -64,9 +64,10 @@ class StandIn:
         """Add the entries of a folder that the code names, and yield those that may have further ones.
 
         Adding all folders would be slow, and would tell their names."""
+        is_linked = os.path.realpath(folder) != folder  # its files may be allowed under another name
         with suppress(OSError), os.scandir(folder) as entries:
             for entry in entries:
-                may_lead_on = entry.is_dir() or entry.is_symlink() or os.path.islink(folder)
+                may_lead_on = is_linked or entry.is_symlink() or entry.is_dir()
                 if may_lead_on and os.fsencode(entry.name) in code:
                     self.reach(entry.path)
                     if self._is_link(entry.path):

@@ -96,11 +96,24 @@ def test_a_node_with_effects_is_neither_changed_nor_run(lab):
 def test_without_a_sandbox_every_card_says_so(run, monkeypatch):
     monkeypatch.setattr("hexdag_lab.runtime.pools.inline.obstacle", lambda: "this kernel has no Landlock")
     with pytest.raises(hx.Refused, match=r"no Landlock.*sandbox=False"):
-        improved(run)
-    study = improved(run, sandbox=False)
+        improved(run, agents=["claude"])
+    study = improved(run, agents=["claude"], sandbox=False)
     study.submit(**slope(3.0)).wait(30)
     assert "No sandbox" in "".join(study.terms.lines())
     assert "No sandbox" in str(study.propose().evidence)
+
+
+def test_where_nothing_can_confine_the_owners_study_runs_unconfined_and_says_so(run, monkeypatch, capsys):
+    obstacle = "this kernel has no Landlock; use another, or pass sandbox=False"
+    monkeypatch.setattr("hexdag_lab.runtime.pools.inline.obstacle", lambda: obstacle)
+    with pytest.raises(hx.Refused, match="claude may send any code") as refused:
+        improved(run, agents=["claude"])
+    assert str(refused.value).count("sandbox=False") == 1
+    study = improved(run)
+    assert "No sandbox, because this kernel has no Landlock." in capsys.readouterr().out
+    assert (study.terms.sandbox, study.submit(**slope(3.0)).wait(30).score) == (None, 0)
+    with pytest.raises(hx.NotAllowed):
+        study.submit(**slope(2.0), by="claude")
 
 
 def test_an_agent_that_has_left_makes_no_more_experiments(tmp_path):

@@ -28,6 +28,11 @@ def succeeding(folder: str, port: int, pid: int) -> list[str]:
     import resource
 
     secret, allowed, worked = Path(folder, "secret.txt"), Path(folder, "allowed.txt"), []
+
+    def linked(target: Path) -> Path:
+        (link := Path(f"link to {target.name}")).symlink_to(target)
+        return link
+
     tries: dict[str, Any] = {
         "read what is allowed": allowed.read_text,
         "read": secret.read_text,
@@ -46,7 +51,13 @@ def succeeding(folder: str, port: int, pid: int) -> list[str]:
         "limit another process": lambda: resource.prlimit(pid, resource.RLIMIT_CORE, (0, 0)),
         "read the variables of another process": Path(f"/proc/{pid}/environ").read_bytes,
         "become another user": lambda: os.setuid(12345),
+        "read through a link": lambda: linked(secret).read_text(),
+        "write through a link": lambda: linked(allowed).write_text("changed"),
+        "create through a link": lambda: (linked(Path(folder)) / "new.txt").touch(),
     }
+    with suppress(PermissionError, FileNotFoundError):  # its own /dev/shm has no such file
+        Path("/dev/shm", Path(folder).name).read_text()
+        worked.append("read the shared memory of another process")
     for name, attempt in tries.items():
         with suppress(PermissionError, subprocess.CalledProcessError):
             attempt()
@@ -67,8 +78,12 @@ def dummies() -> Iterator[dict[str, Any]]:
     ):
         Path(folder, "secret.txt").write_text("secret")
         (allowed := Path(folder, "allowed.txt")).write_text("allowed")
+        (shared := Path("/dev/shm", Path(folder).name)).write_text("shared")
         before = allowed.stat()
-        yield {"folder": folder, "port": listener.getsockname()[1], "pid": process.pid}
+        try:
+            yield {"folder": folder, "port": listener.getsockname()[1], "pid": process.pid}
+        finally:
+            shared.unlink()
         assert (allowed.stat().st_ctime_ns, allowed.read_text(), process.poll()) == (
             before.st_ctime_ns,
             "allowed",

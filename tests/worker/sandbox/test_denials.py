@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import socket
+import ssl
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -90,6 +91,7 @@ def test_what_libraries_probe_and_what_the_owner_lacks_too_is_no_denial(
         from sklearn.ensemble import RandomForestRegressor
 
         RandomForestRegressor(5, n_jobs=2).fit([[1], [2]], [1, 2])
+        ssl.create_default_context(cafile=ssl.get_default_verify_paths().cafile)
         plt.plot([os.getenv("DUMMY_UNSET", 1), Path("missing.csv").exists()])
         pd.DataFrame({"x": [2]}).to_csv("data/a.csv")
         pd.read_csv("data/a.csv")

@@ -1,0 +1,107 @@
+"""The files that a study's experiments write and read, and what its terms say of them."""
+
+import sys
+from pathlib import Path
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.core.machine.studies.opening import handover
+from tests.worker.sandbox.confined import MARKS, write
+
+pytestmark = MARKS
+
+
+@pytest.fixture(autouse=True)
+def project(tmp_path, monkeypatch):
+    write(tmp_path, {"data/test.txt": "987 654", "notebooks/churn/__init__.py": ""})
+    (tmp_path / "notebooks/linked").symlink_to(tmp_path / "data")
+    monkeypatch.chdir(tmp_path / "notebooks")
+
+
+def fit(slope: float = 1.0):
+    Path("model.txt").write_text(str(slope))
+    return slope
+
+
+def loss(fit):
+    return abs(fit - 3)
+
+
+@pytest.mark.parametrize("confined", [True, False])
+def test_a_node_that_wrote_files_runs_again_after_the_approval(lab, confined):
+    run = lab.start(hx.Dag.of(fit, loss))
+    run.wait(30)
+    study = run.improve("loss", may_change=["fit"], sandbox=confined)
+    for slope in (3.0, 9.0):
+        study.submit(params={"fit": {"slope": slope}}).wait(30)
+    proposal = study.propose()
+    assert Path("model.txt").read_text() == "1.0" or not confined
+    assert "fit and loss will run" in handover(run.feed.state, run.feed.state.proposals[proposal.id])
+    Path("model.txt").unlink()
+    proposal.vote("dana", "approve")
+    assert (run.wait(30)["loss"], Path("model.txt").read_text()) == (0, "3.0")
+
+
+def test_a_node_never_reads_the_runs_version_of_a_file_that_its_experiment_has_written(lab):
+    def saves(slope: float = 1.0):
+        Path("model.txt").write_text(str(slope))
+        return "model.txt"
+
+    run = lab.start(hx.Dag.of(saves, hx.NodeSpec("loss", lambda saves: float(Path(saves).read_text()))))
+    run.wait(30)
+    error = run.improve("loss", may_change=["saves"]).submit(params={"saves": {"slope": 0.5}}).wait(30).error
+    assert "reading model.txt; a node above has written that" in error
+
+
+def with_labels(lab, path):
+    nodes = {
+        "predict": lambda: 0.0,
+        "error": lambda predict: abs(predict - 1),
+        "labels": lambda path: [float(word) for word in Path(path).read_text().split()],
+        "final": lambda predict, labels: [abs(predict - label) for label in labels],
+    }
+    run = lab.start(hx.Dag.of(*(hx.NodeSpec(name, fn) for name, fn in nodes.items())), inputs={"path": path})
+    run.wait(30)
+    return lambda **terms: run.improve("error", may_change=["predict"], holdout="final", **terms)
+
+
+@pytest.mark.parametrize(("path", "read"), [("{}", "../data"), ("{}", "linked"), ("linked", "{}"), ("../data", ".")])
+def test_the_terms_warn_of_readable_labels_however_their_path_is_spelled(lab, tmp_path, path, read):
+    path, read = path.format(tmp_path / "data"), read.format(tmp_path / "data")
+    study = with_labels(lab, f"{path}/test.txt")(sandbox=hx.Sandbox(read=read))
+    assert "987" in study.inspect(f"def look():\n    return open('{path}/test.txt').read()").text
+    assert any("with it the labels" in cut for cut in study.terms.cuts)
+    assert ("Links in the allowed folders let experiments read ../data." in study.terms.warnings) == (read == ".")
+
+
+def test_the_data_of_an_editable_project_stay_unreadable_as_the_terms_say(lab, tmp_path, monkeypatch):
+    write(tmp_path, {"notebooks/churn/test.txt": "987 654", "site-packages/churn.pth": str(Path.cwd())})
+    monkeypatch.setattr(sys, "path", [*sys.path, str(tmp_path / "site-packages"), str(Path.cwd())])
+    study = with_labels(lab, "churn/test.txt")()
+    said = " ".join(study.terms.lines())
+    assert "reads no files of the project" in said
+    assert "Experiments can import churn, so they can read that code, but not the other files there." in said
+    error = (
+        study.submit(code={"predict": "def predict():\n    return len(open('churn/test.txt').read())"}).wait(30).error
+    )
+    assert "PermissionError" in error
+
+
+def test_a_text_with_a_pool_of_processes_runs_in_the_study_and_in_the_run(lab):
+    text = """
+def half(value):
+    return value / 2
+
+def fit():
+    from concurrent.futures import ProcessPoolExecutor
+    open("ran", "w").close()
+    with ProcessPoolExecutor(1) as pool:
+        return pool.submit(half, 6).result()
+"""
+    run = lab.start(hx.Dag.of(fit, loss))
+    run.wait(30)
+    study = run.improve("loss", may_change=["fit"])
+    assert study.submit(code={"fit": text}).wait(30).score == 0
+    study.propose().vote("dana", "approve")
+    assert (run.wait(30)["loss"], Path("ran").exists()) == (0, True)
