@@ -27,7 +27,7 @@ from .. import messages as ms
 from ..budget.limits import Purse, purse
 from ..questions.questions import answered, ask
 from ..reuse.cache_inputs import first_key, given
-from ..reuse.reuse import index, to_look_up
+from ..reuse.reuse import index, index_replaced, to_look_up
 from ..state import AS_IN, RunState, Version
 from ..step import Step
 from .attempt_failures import FAULTS, ended_again, lost, premature
@@ -324,13 +324,16 @@ def _accept(step: Step, node: str, **result: Any) -> None:
 
 
 def result_kept(step: Step, m: ms.ResultKept) -> None:
-    if any(m.node == name and m.fence == fence for name, fence, _ in step.state.unstored):
-        return step.emit(ev.NodeKept, node=m.node, version=step.state.version, result=m.result, fence=m.fence)
+    before = step.state
+    if any(m.node == name and m.fence == fence for name, fence, _ in before.unstored):
+        step.emit(ev.NodeKept, node=m.node, version=before.version, result=m.result, fence=m.fence)
+        return index_replaced(step, before, m.node)
     rec = step.record(m.node)
     if rec is None or rec.fence != m.fence or rec.state is not NodeState.SUCCEEDED or rec.result == m.result:
         return None
     if rec.result is not None and rec.result.where == "pool":
         step.emit(ev.NodeKept, node=m.node, version=step.state.version, result=m.result)
+        index_replaced(step, before, m.node)
         index(step, [m.node, *sorted(step.state.dag.dependents(m.node))])
     return None
 

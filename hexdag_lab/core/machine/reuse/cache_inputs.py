@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from hashlib import sha256
 
 from ...dag.keys import KeyedInput, spec_key, under_first_scheme
 from ...dag.wiring import Wire
 from ...runs.inputs import taken
 from ...runs.reuse import Part, Recipe, recipe
+from ...runs.run import NodeRecord
 from ...runs.value import Kept
 from ..state import RunState
 
@@ -47,12 +49,12 @@ def _digest(state: RunState, wire: Wire, first: bool) -> str:
     return sha256(f"{done} {found}{read}".encode()).hexdigest()
 
 
-def completed(state: RunState, of: Recipe) -> Recipe:
+def completed(nodes: Mapping[str, NodeRecord], of: Recipe) -> Recipe:
     """A recipe with the digests that have become known since, except for upstreams that have run again."""
     parts = []
     for part in of.parts:
         param, up, digest = part.taken
-        rec = state.nodes.get(up)
+        rec = nodes.get(up)
         if not digest and param and rec is not None and rec.fence == part.fence and rec.result is not None:
             part = part._replace(taken=part.taken._replace(digest=rec.result.sha256))
         parts.append(part)

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from ...base.persistent.overlay import Overlay
+from ...dag.dag import Dag
 from ...dag.keys import reusable
 from ...runs.reuse import UNUSED, Reuse
-from ...runs.run import NodeState
-from ...runs.value import Kept
+from ...runs.run import NodeRecord, NodeState
 from .. import events as ev
 from ..execution.concurrency import queued
 from ..execution.readiness import recounted
@@ -25,34 +26,35 @@ def made(state: RunState, known: Reuse, seq: int) -> Reuse:
     """Record the recipe of a new result."""
     if known.recipe is None:
         return UNUSED._replace(why=known.why) if known.why else UNUSED
-    return known._replace(made=completed(state, known.recipe), asked="", absent="", seq=seq)
+    return known._replace(made=completed(state.nodes, known.recipe), asked="", absent="", seq=seq)
 
 
 def node_kept(state: RunState, e: ev.NodeKept) -> RunState:
-    """A result has a digest now, which the recipes of those below it may have lacked."""
-    if e.fence:
-        return _with_stored(state, e.node, e.fence, e.result)
-    rec = state.nodes[e.node]
-    state = _with_stored(state, e.node, rec.fence, e.result)
-    reuse = rec.reuse._replace(seq=e.seq) if rec.reuse.made else rec.reuse
-    nodes = state.nodes.set(e.node, rec._replace(result=e.result, reuse=reuse))
-    state = state._replace(nodes=nodes)
-    for down in state.dag.dependents(e.node):
-        known = nodes[down].reuse
-        if known.made is not None and known.made.unknown:
-            nodes = nodes.set(down, nodes[down]._replace(reuse=known._replace(made=completed(state, known.made))))
-    return state._replace(nodes=nodes)
-
-
-def _with_stored(state: RunState, node: str, fence: int, stored: Kept) -> RunState:
-    """Earlier versions name the result where it is stored, so that they can be gone back to."""
+    """A result is stored. Earlier versions that have it say so too, so that they can be gone back to."""
+    fence = e.fence or state.nodes[e.node].fence
     versions = list(state.versions)
     for place, version in enumerate(versions):
-        rec = version.nodes.get(node)
-        if rec is not None and rec.fence == fence and rec.result is not None and rec.result.where == "pool":
-            versions[place] = version._replace(nodes=version.nodes.set(node, rec._replace(result=stored)))
-    left = tuple(item for item in state.unstored if item[:2] != (node, fence))
-    return state._replace(versions=tuple(versions), unstored=left)
+        if _awaits(version.nodes.get(e.node), fence):
+            versions[place] = version._replace(nodes=_with_stored(version.dag, version.nodes, e))
+    nodes = state.nodes if e.fence else _with_stored(state.dag, state.nodes, e)
+    unstored = tuple(item for item in state.unstored if item[:2] != (e.node, fence))
+    return state._replace(nodes=nodes, versions=tuple(versions), unstored=unstored)
+
+
+def _awaits(rec: NodeRecord | None, fence: int) -> bool:
+    return rec is not None and rec.fence == fence and rec.result is not None and rec.result.where == "pool"
+
+
+def _with_stored(dag: Dag, nodes: Overlay[NodeRecord], e: ev.NodeKept) -> Overlay[NodeRecord]:
+    """The result has a digest now, which the recipes of those below it may have lacked."""
+    rec = nodes[e.node]
+    reuse = rec.reuse._replace(seq=e.seq) if rec.reuse.made else rec.reuse
+    nodes = nodes.set(e.node, rec._replace(result=e.result, reuse=reuse))
+    for down in dag.dependents(e.node):
+        known = nodes[down].reuse
+        if known.made is not None and known.made.unknown:
+            nodes = nodes.set(down, nodes[down]._replace(reuse=known._replace(made=completed(nodes, known.made))))
+    return nodes
 
 
 def results_sought(state: RunState, e: ev.ResultsSought) -> RunState:

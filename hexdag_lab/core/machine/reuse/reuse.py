@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from ...base.frozen import FrozenDict
+from ...dag.dag import Dag
 from ...dag.keys import never_reused, reusable
 from ...runs import reuse
 from ...runs.run import NodeRecord, NodeState
@@ -66,17 +67,30 @@ def _still(state: RunState, name: str, rec: NodeRecord, key: str) -> bool:
 def index(step: Step, names: Iterable[str]) -> None:
     """Make the results of some nodes findable, if they are stored and their recipes are complete."""
     for name in names:
-        rec = step.state.nodes[name]
-        made, result = rec.reuse.made, rec.result
-        if rec.state is not NodeState.SUCCEEDED or made is None or result is None or result.where == "pool":
+        _index(step, step.state.dag, name, step.state.nodes[name])
+
+
+def index_replaced(step: Step, before: RunState, node: str) -> None:
+    """Make the results of earlier versions findable that only waited for the result of a node to be stored."""
+    for old, version in zip(before.versions, step.state.versions, strict=True):
+        if old is version:
             continue
-        if rec.decisions or rec.reuse.origin or rec.rescue:  # it is not of code and inputs alone; or is found already
-            continue
-        if key := made.key:
-            code = step.state.dag.nodes[name].code
-            scheme = 2 if code.own or code.digest != made.code else 1
-            step.act(
-                ef.Index(
-                    key, name, rec.version, rec.seconds, rec.reuse.seq, made, rec.preview, rec.files, scheme, rec.output
-                )
+        for name in (node, *sorted(version.dag.dependents(node))):
+            if version.nodes[name] != old.nodes[name]:
+                _index(step, version.dag, name, version.nodes[name])
+
+
+def _index(step: Step, dag: Dag, name: str, rec: NodeRecord) -> None:
+    made, result = rec.reuse.made, rec.result
+    if rec.state is not NodeState.SUCCEEDED or made is None or result is None or result.where == "pool":
+        return
+    if rec.decisions or rec.reuse.origin or rec.rescue:  # it is not of code and inputs alone; or is found already
+        return
+    if key := made.key:
+        code = dag.nodes[name].code
+        scheme = 2 if code.own or code.digest != made.code else 1
+        step.act(
+            ef.Index(
+                key, name, rec.version, rec.seconds, rec.reuse.seq, made, rec.preview, rec.files, scheme, rec.output
             )
+        )
