@@ -74,9 +74,7 @@ def test_a_graph_that_is_started_again_is_not_shipped_again(ours: Shipping) -> N
     assert ours.dag(dag) == shipped
 
 
-def test_it_is_after_an_hour_and_where_not_all_that_it_reaches_is_known(
-    ours: Shipping, blobs: Counted, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_it_is_after_a_sweep_and_where_not_all_that_it_reaches_is_known(ours: Shipping, blobs: Counted) -> None:
     dag = hx.Dag.of(hx.NodeSpec("a", one), hx.NodeSpec("b", one, in_model=Model))
     ours.dag(dag)
     before = blobs.puts
@@ -85,7 +83,7 @@ def test_it_is_after_an_hour_and_where_not_all_that_it_reaches_is_known(
     dag = hx.Dag.of(hx.NodeSpec("a", one))
     ours.dag(dag)
     before = blobs.puts
-    monkeypatch.setattr(shipping, "FRESH", 0.0)
+    blobs.kept.clear()
     ours.dag(dag)
     assert blobs.puts == before + 1, "what nobody named may have been swept"
 

@@ -233,9 +233,8 @@ def test_blobs_that_cannot_be_listed_are_not_swept(tmp_path: Path) -> None:
         asyncio.run(work())
 
 
-def test_code_that_was_shipped_long_ago_is_put_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_code_that_was_swept_is_put_again(tmp_path: Path) -> None:
     """Nobody may have named it, and then it was swept."""
-    from hexdag_lab.runtime.artifacts import shipping
     from hexdag_lab.runtime.journal.hmac_key import Seal
 
     blobs = FileBlobs(tmp_path / "blobs")
@@ -243,7 +242,6 @@ def test_code_that_was_shipped_long_ago_is_put_again(tmp_path: Path, monkeypatch
     spec = hx.NodeSpec("large", large, params={"size": 1})
     name = str(ours.spec(spec).blob).partition(".")[0]
     blobs.remove(name)
-    monkeypatch.setattr(shipping, "FRESH", 0.0)
     ours.spec(spec)
     assert blobs.has(name)
 

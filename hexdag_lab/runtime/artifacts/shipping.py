@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import platform
 import threading
-import time
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from contextlib import suppress
@@ -35,7 +34,6 @@ from ...worker.ship import Loaded, classes_of, load, other_python, pack, pack_va
 from ..journal.hmac_key import Seal
 
 CODE_CACHE = 64 * 2**20  #: bytes of code that are kept in memory
-FRESH = 3600.0  #: seconds after which code is stored again, because the collection of unused blobs may have removed it
 FUNCTIONS = 2000  #: functions whose stored code is remembered
 TRIES = 3  #: attempts to read a function while another thread changes what it uses
 
@@ -47,10 +45,10 @@ class Shipping:
         self.blobs, self._seal = blobs, seal
         self.key = seal
         self.previews = True  #: False: only nodes with a `preview` function of their own have previews
-        self._known: OrderedDict[Content, tuple[KeptFunctions, str, float, NodeSource | None]] = OrderedDict()
+        self._known: OrderedDict[Content, tuple[KeptFunctions, str, NodeSource | None]] = OrderedDict()
         self._bytes: OrderedDict[str, bytes] = OrderedDict()
         self._size = 0
-        self._last: tuple[Dag, Dag, float] | None = None  # a graph, the same graph with shipped code, and the time
+        self._last: tuple[Dag, Dag, set[str]] | None = None  # a graph, the same with shipped code, and that code
         self._lock = threading.Lock()
 
     # -- code
@@ -58,24 +56,49 @@ class Shipping:
     def spec(self, spec: NodeSpec) -> NodeSpec:
         """Store the code of a spec, and return the spec with a reference to it. Raises `SchemaError` if the function
         cannot be pickled, or a parameter is too large."""
+        return self._specs([spec])[0]
+
+    def _specs(self, specs: Iterable[NodeSpec]) -> list[NodeSpec]:
+        checked = set[str]()
+        return [self._spec(spec, checked) for spec in specs]
+
+    def _spec(self, spec: NodeSpec, checked: set[str]) -> NodeSpec:
         check_params(spec.name, spec.params)
         if not self.previews and spec.preview is None and spec.fn is not None:
             spec = spec.but(preview=False)
         if spec.fn is None:
-            return self.with_classes(spec) if spec.blob else spec.shipped(self._put(pack(spec)))
+            if not spec.blob:
+                return spec.shipped(self._put(pack(spec)))
+            self._renew_code(spec.blob, checked)  # if it is lost, its node says so
+            return self.with_classes(spec)
         key = _content(spec)
         known = self._known.get(key) if key else None
-        if known is not None and time.monotonic() - known[2] < FRESH:
-            return spec.shipped(known[1], known[3])
+        if known is not None and self._renew_code(known[1], checked):
+            return spec.shipped(known[1], known[2])
         spec, data = _packed(spec)
         reference, key = self._put(data), _content(spec)
+        checked.add(reference)
         source = None if is_text(spec) else source_of_node(spec)  # text comes with its source
         if key:
             with self._lock:  # keeps the functions alive, so that their ids are not reused
-                self._known[key] = (_functions(spec), reference, time.monotonic(), source)
+                self._known[key] = (_functions(spec), reference, source)
                 while len(self._known) > FUNCTIONS:
                     self._known.popitem(last=False)
         return spec.shipped(reference, source)
+
+    def _renew_code(self, reference: str, checked: set[str]) -> bool:
+        """Keep collections from deleting code that was stored earlier, or store it again if one has. Returns whether
+        it is stored now. `checked` has the references for which this was just done."""
+        if reference in checked:
+            return True
+        digest = reference.partition(".")[0]
+        touch = self.blobs.touch if isinstance(self.blobs, FileBlobs) else self.blobs.has
+        if not touch(digest):
+            if (data := self._bytes.get(digest)) is None:
+                return False
+            self.blobs.put(data)
+        checked.add(reference)
+        return True
 
     def restoring(self, dag: Dag, fn: Any, change: Changeset) -> Changeset:
         """Extend a change so that it restores the lost or damaged code of a function's nodes.
@@ -129,21 +152,21 @@ class Shipping:
                 self._size -= len(self._bytes.popitem(last=False)[1])
 
     def dag(self, dag: Dag) -> Dag:
-        """A graph whose specs refer to their stored code. The result is cached for some time. It has the functions as
+        """A graph whose specs refer to their stored code. The last result is cached. It has the functions as
         they were when the graph was made; see `with_current_code` for later changes."""
         last = self._last
-        if last is not None and last[0] is dag and time.monotonic() - last[2] < FRESH:
+        if last is not None and last[0] is dag and all(self._renew_code(code, set()) for code in last[2]):
             return last[1]
-        now, specs = time.monotonic(), [self.spec(entry.spec) for entry in dag.entries.values()]
+        specs = self._specs(entry.spec for entry in dag.entries.values())
         wires = (entry.wires for entry in dag.entries.values())
         shipped = Dag.from_entries(zip(specs, wires, strict=True), dag.version)
-        self._last = (dag, shipped, now) if all(map(_content, specs)) else None
+        self._last = (dag, shipped, {str(spec.blob) for spec in specs}) if all(map(_content, specs)) else None
         return shipped
 
     def changeset(self, changeset: Changeset) -> Changeset:
         """A changeset whose new specs have the current code, and refer to it as stored."""
         new = {name: change.new for name, change in changeset.nodes.items() if change.new is not None}
-        shipped = dict(zip(new, map(self.spec, all_current(new.values())), strict=True))
+        shipped = dict(zip(new, self._specs(all_current(new.values())), strict=True))
         nodes = {name: NodeChange(change.old, shipped.get(name)) for name, change in changeset.nodes.items()}
         return replace(changeset, nodes=nodes, target=None, reason="", in_reply_to="")
 

@@ -150,14 +150,21 @@ class FileBlobs:
 
     def renew(self, sha256: str) -> bool:
         """Mark a blob as about to be used again, so that no collection deletes it. Returns whether it exists."""
+        self.touch(sha256)
+        return self.has(sha256)
+
+    def touch(self, sha256: str) -> bool:
+        """Give a blob the current time. Returns False if it is missing, or if its time cannot be set."""
         path = self._path(sha256)
         with self._failing(f"cannot look for blob {sha256}"):
             if self._local:
                 with suppress(OSError), _locked(Path(path).parent):
                     os.utime(path)
+                    return True
             elif self.has(sha256):
                 self._fs.pipe_file(path + _RENEWED, b"")
-        return self.has(sha256)
+                return True
+        return False
 
     def remove_unless_renewed(self, blob: ListedBlob) -> bool:
         """Delete a blob unless it was written or renewed since it was listed. Returns whether it was deleted.
