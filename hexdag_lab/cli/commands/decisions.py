@@ -8,7 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from ...core.base.errors import HexdagError
+from ...core.machine.proposals.renewal import renewal_id
+from ...lab.lab import connection_of
 from ...lab.proposal import Voted
+from ...lab.tools.saved_votes import count_saved_votes
 from ...text_files import read_text
 from ..parser import Commands, given, screen, watched
 
@@ -66,11 +69,17 @@ def _vote(options: argparse.Namespace) -> int:
         if options.renew:
             old = lab.proposal(options.proposal)
             new = old.renew(options.by or lab.owner, options.choice, options.reason, via="key", **limits)
-            print(f"{old.id}: {new}" if isinstance(new, Voted) else f"{new.id}: {new.state}, {new.tally}")
+            voted_on, said = renewal_id(old.id), new if isinstance(new, Voted) else None
+        else:
+            proposal = lab.proposal(options.proposal)
+            said = proposal.vote(options.by or lab.owner, options.choice, options.reason, via="key", **limits)
+            voted_on = proposal.id
+        run = voted_on.partition("/")[0]
+        if said and said.waits and not count_saved_votes(connection_of(lab), run, options.by or lab.owner.id):
+            print(f"{options.proposal}: {said}")
             return 0
-        said = lab.vote(options.proposal, options.by or lab.owner, options.choice, options.reason, via="key", **limits)
-        proposal = lab.proposal(options.proposal)
-        print(f"{proposal.id}: {said if said and said.waits else f'{proposal.state}, {proposal.tally}'}")
+        proposal = lab.proposal(voted_on)
+        print(f"{proposal.id}: {proposal.state}, {proposal.tally}")
         if said and not said.waits:
             print(said)
     return 0

@@ -9,6 +9,7 @@ from pathlib import Path
 from ...core.base.errors import Refused
 from ...core.base.safe_text import visible
 from ...lab.lab import connection_of
+from ...lab.tools.saved_votes import pending_approvals
 from ..parser import Commands, watched
 
 
@@ -25,6 +26,7 @@ def _pull(options: argparse.Namespace) -> int:
 
     with watched(options.store) as lab:
         state = lab.open_run(options.run).state
+        pending = pending_approvals(connection_of(lab), state)
         try:
             pulled = pull(connection_of(lab), state, Path(options.file), check=options.check)
         except Refused as refused:
@@ -34,12 +36,13 @@ def _pull(options: argparse.Namespace) -> int:
             return 1
     if pulled.diff:
         print("\n".join(map(visible, f"{pulled.diff}\n{pulled.message}".rstrip("\n").split("\n"))))
-    elif not pulled.left_out:
+    elif not (pulled.left_out or pending):
         print(f"{options.file} has all changes of run {options.run}")
     remarks = [*pulled.left_out, *pulled.notes]
     remarks += [f"your edits were kept, and are not in the run: {', '.join(pulled.kept)}"] if pulled.kept else []
+    remarks += [f"not pulled: {visible(sentence)}. Then pull again" for sentence in pending]
     if options.check and pulled.diff:
         remarks.append(f"{options.file} is behind run {options.run}; run without --check to write these changes")
     for remark in remarks:
         print(f"hexdag-lab: {remark}", file=sys.stderr)
-    return 1 if pulled.left_out or (options.check and pulled.diff) else 0
+    return 1 if pulled.left_out or pending or (options.check and pulled.diff) else 0

@@ -8,14 +8,22 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
+from ...core.base.encoding import composed
 from ...core.base.errors import HexdagError, Refused
-from ...core.dag.code_change import same_graph, with_current_code
+from ...core.base.safe_text import visible
+from ...core.dag.changeset import Changeset
+from ...core.dag.code_change import same_graph, same_node, with_current_code
 from ...core.dag.dag import Dag
+from ...core.machine.state import RunState
 from ...core.votes.study import parent_of
 from ...lab import Lab, Run
+from ...lab.file_check import checked_state
 from ...lab.inputs import read_inputs
+from ...lab.lab import connection_of
+from ...lab.results import listed
 from ...lab.run_index import GOING_ON
 from ...runtime.stores import where
+from ...worker.results import values
 from ..loading import load
 from ..parser import POOL, Commands, must_exist, pair, screen, watched
 
@@ -45,7 +53,7 @@ def _run(options: argparse.Namespace) -> int:
     dag = load(options.target, Dag, "dag")
     inputs = read_inputs(dag, dict(map(pair, options.input)))
     console, id_ = screen(), None if options.run_id is None else dated(options.run_id)
-    if id_ is not None and _has_ended(options, id_, console):
+    if id_ is not None and _has_ended(options, id_, dag, inputs, console):
         return 0
     with Lab(
         pool=options.pool, store=options.store
@@ -55,7 +63,7 @@ def _run(options: argparse.Namespace) -> int:
         except Refused as refused:
             if refused.rule != "run-exists" or id_ is None:
                 raise
-            run = _continued(lab, id_, dag, options.retry)
+            run = _continued(lab, id_, dag, inputs, options)
         _started(options, run, console)
         if follow_with_studies(lab, run, console, lab.owner.id):
             return 0
@@ -78,7 +86,7 @@ def dated(run_id: str) -> str:
     return run_id
 
 
-def _has_ended(options: argparse.Namespace, id_: str, console: Any) -> bool:
+def _has_ended(options: argparse.Namespace, id_: str, dag: Dag, inputs: dict[str, Any], console: Any) -> bool:
     """Whether the run exists and has succeeded. Raises `RunFailed` if it has failed and should not be retried.
 
     This needs no workers, so a schedule can call it often."""
@@ -91,21 +99,53 @@ def _has_ended(options: argparse.Namespace, id_: str, console: Any) -> bool:
         if any(parent_of(study.id) == id_ and not study.led for study in lab.open_studies()):
             return False
         run = lab.open_run(id_)
+        differs = _warn_if_different(lab, run, dag, inputs, options.target)
         _traces(run)
         run.wait()
-        console.print(f"run {id_} has already succeeded", soft_wrap=True)
+        text = "succeeded earlier, as it was then; nothing ran now" if differs else "has already succeeded"
+        console.print(f"run {id_} {text}", soft_wrap=True)
         return True
 
 
-def _continued(lab: Lab, id_: str, dag: Dag, retry: bool) -> Run:
+def _continued(lab: Lab, id_: str, dag: Dag, inputs: dict[str, Any], options: argparse.Namespace) -> Run:
     """An existing run. This process continues it if its own one has ended."""
     run = lab.attach(id_)
-    current = with_current_code(dag)
-    if not (same_graph(run.versions[0].dag, current) or same_graph(run.dag, current)):  # the latter after a pull
-        print(f"hexdag-lab: run {id_} was started with a different graph, and keeps it", file=sys.stderr)
-    if retry and run.resting and run.status != "SUCCEEDED":
+    _warn_if_different(lab, run, dag, inputs, options.target)
+    if options.retry and run.resting and run.status != "SUCCEEDED":
         run.retry()
     return run
+
+
+def _warn_if_different(lab: Lab, run: Run, dag: Dag, inputs: dict[str, Any], target: str) -> bool:
+    """Say how the graph, the inputs or the data files differ from those of an existing run. Returns whether they do."""
+    connection, current = connection_of(lab), with_current_code(dag)
+    state = checked_state(connection, run.id)
+    differences = []
+    if not any(same_graph(version.dag, current) for version in state.versions):  # a later one after a pull
+        nodes = listed(_different_nodes(state.dag, current))
+        differences.append(f"was started with a different graph, and keeps it: {target} differs in {nodes}")
+    if names := [name for name, value in sorted(inputs.items()) if not _had_input(state, name, value)]:
+        differences.append(f"was started with different inputs, and keeps them: {listed(names)}")
+    if changes := sorted({rec.changed_file for rec in state.nodes.values() if rec.changed_file}):
+        differences.append(f"has outdated results: {listed(changes)}")
+    for difference in differences:
+        print(f"hexdag-lab: run {run.id} {visible(difference)}", file=sys.stderr)
+    if differences:
+        print("hexdag-lab: to run it as it is now, pass another --run-id, or none", file=sys.stderr)
+    return bool(differences)
+
+
+def _different_nodes(stored: Dag, current: Dag) -> list[str]:
+    change = Changeset.between(stored, current)
+    changed = [name for name in change.changed if not same_node(stored.nodes[name], current.nodes[name])]
+    return sorted({*change.added, *change.removed, *changed, *(down for _, down in change.edges)})
+
+
+def _had_input(state: RunState, name: str, value: Any) -> bool:
+    """Whether any version of a run has this value for an input."""
+    digest = values.encode(value).sha256
+    given = (version.inputs.get(composed(name)) for version in state.versions)
+    return any(kept is not None and kept.sha256 == digest for kept in given)
 
 
 def _started(options: argparse.Namespace, run: Run, console: Any) -> None:

@@ -28,7 +28,7 @@ from ..journal.run_list import Deletion, deletions, listed_runs, no_such_run
 from .batch import Batch
 from .commands import KEYS
 from .inbox import Item
-from .leader_lease import Lead
+from .leader_lease import Lead, briefly
 
 PER_COMMIT = KEYS - 1  #: keys that are deleted at a time, beside the leader's mark
 
@@ -127,7 +127,7 @@ class Housekeeping:
     async def _values(self, ids: Sequence[str]) -> dict[str, float]:
         """The blobs of some runs, each with the time of its last use.
 
-        Code is left to the grace period, because processes remember for a while which code they have stored."""
+        Code is left to the grace period, because a process may hold a graph that only refers to it."""
         found = dict[str, float]()
         for id_ in ids:
             for row in await self._journal.rows(id_):
@@ -160,17 +160,13 @@ async def without_leader(
     store: Store, shipping: Shipping, owner: str, run: str, request: store_schema.PruneRun | store_schema.DeleteRun
 ) -> int | Refused | None:
     """Take the lead just for one request, and return the answer. None if another process leads."""
-    lead = Lead(store, owner)
-    if not await lead.take():
-        return None
-    keeping, work = asyncio.create_task(lead.keep()), Housekeeping(store, shipping, lead)
-    try:
+    async with briefly(store, owner) as lead:
+        if lead is None:
+            return None
+        work = Housekeeping(store, shipping, lead)
         if isinstance(request, store_schema.PruneRun):
             return await work.prune(run, request)
         if isinstance(deletion := await work.unlist(run, request.by), Refused):
             return deletion
         await work.clear(run)
         return True
-    finally:
-        keeping.cancel()
-        await lead.give_back()

@@ -192,6 +192,21 @@ class Lead:
 
 
 @asynccontextmanager
+async def briefly(store: Store, owner: str) -> AsyncIterator[Lead | None]:
+    """Hold the lead during the block, without a controller. Gives None if another process leads."""
+    lead = Lead(store, owner)
+    if not await lead.take():
+        yield None
+        return
+    keeping = asyncio.create_task(lead.keep())
+    try:
+        yield lead
+    finally:
+        keeping.cancel()
+        await lead.give_back()
+
+
+@asynccontextmanager
 async def holding(store: Store, name: str, owner: str, ttl: float) -> AsyncIterator[None]:
     """Hold a lease during the block, so that others can see that this process is alive.
 

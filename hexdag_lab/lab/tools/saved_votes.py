@@ -1,0 +1,50 @@
+"""The votes that are saved while no process leads their run."""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+
+from ...core.base.errors import LabInUse
+from ...core.machine import messages as ms
+from ...core.machine.state import RunState
+from ...core.votes.ballot import Choice
+from ...core.votes.proposal import ProposalState
+from ...core.votes.signed import LIFETIME
+from ...runtime.leader.saved_commands import decide_saved, saved_commands
+from ...runtime.stores import owner_id
+from ..connection.connection import Connection
+
+
+def count_saved_votes(connection: Connection, run: str, by: str) -> bool:
+    """Count a run's saved votes now, if no process leads and nothing has to run. Returns whether they are counted."""
+    if connection.led:
+        return False
+    with suppress(LabInUse):  # this process lacks the lab's key, or another one has taken the lead
+        connection.run(connection.check_key())
+        work = decide_saved(connection.store, connection.shipping, connection.keys, run, process=owner_id(), by=by)
+        if connection.run(work):
+            connection.read(run)
+            return True
+    return False
+
+
+def pending_approvals(connection: Connection, state: RunState) -> list[str]:
+    """Return a sentence for each approval whose change is not in the run yet, with what to do about it."""
+    saved = connection.run(saved_commands(connection.store, connection.shipping, state.run))
+    last = {(m.proposal, m.by): m for item in saved if isinstance(m := item.message, ms.CastBallot)}
+    attach = f"`hexdag-lab attach {state.run}`"
+    sentences = []
+    for ballot in last.values():
+        is_open = ballot.proposal in state.open or (ballot.renews and ballot.proposal not in state.proposals)
+        if ballot.choice is not Choice.APPROVE or not is_open:
+            continue
+        approval = f"the approval of {ballot.proposal} by {ballot.by}"
+        if time.time() - ballot.at > LIFETIME:
+            sentences.append(f"{approval} has expired, because no process led the run; vote again")
+        else:
+            sentences.append(f"{approval} is saved, but waits for a leader; {attach} counts it")
+    for proposal in state.open_proposals():
+        if proposal.state is ProposalState.APPROVED:
+            sentences.append(f"{proposal.id} is approved, but not applied yet; {attach} waits for that")
+    return sentences

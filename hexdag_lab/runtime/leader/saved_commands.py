@@ -1,0 +1,104 @@
+"""Decides the commands that were saved while nobody led their run, in a process without workers.
+
+They are decided as a leader would decide them. If that leaves anything to run, nothing is journaled, and they keep
+waiting for a real leader.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import time
+
+from ...core.base.errors import Refused
+from ...core.machine import messages as ms
+from ...core.machine.state import RunState
+from ...ports import Store
+from ..artifacts.shipping import Shipping
+from ..journal import store_schema
+from ..journal.agent_keys import Keys
+from ..journal.hash_chain import Link, begin, continued, last_link
+from ..journal.journal import Journal
+from .admission import admit
+from .batch import Batch
+from .commands import Consumer
+from .inbox import Item
+from .leader_lease import Lead, briefly
+
+
+async def saved_commands(store: Store, shipping: Shipping, run: str) -> list[Item]:
+    """Return the commands for a run that have no answer yet, oldest first."""
+    consumer = Consumer(store, shipping, put=lambda item: None, known=lambda run: False)
+    await consumer.open()
+    return [item for item in await consumer.waiting(run) if not isinstance(item.message, store_schema.REQUESTS)]
+
+
+async def decide_saved(store: Store, shipping: Shipping, keys: Keys, run: str, *, process: str, by: str) -> bool:
+    """Take the lead for a moment, and decide a run's saved commands. Returns whether they were journaled.
+
+    Args:
+        store: The lab's store.
+        shipping: Its blobs and its key.
+        keys: The keys of its agents.
+        run: The run's id.
+        process: The name of this process while it leads.
+        by: The person who continues the run.
+    """
+    async with briefly(store, process) as lead:
+        return lead is not None and await _Decision(store, shipping, keys).make(lead, run, by)
+
+
+class _Decision:
+    """One step for a run, and for the studies that it sends messages to."""
+
+    def __init__(self, store: Store, shipping: Shipping, keys: Keys) -> None:
+        self._store, self._shipping, self._keys = store, shipping, keys
+        self._journal = Journal(store, shipping.blobs, shipping.key)
+        self._loaded: dict[str, RunState] = {}
+        self._batch = Batch(self._loaded, sign=shipping.seal)
+
+    async def make(self, lead: Lead, run: str, by: str) -> bool:
+        batch, summary = self._batch, await self._store.get(store_schema.summary(run))
+        if summary is None:
+            return False
+        await self._decide(Item(run, ms.Attach(time.time(), by, ())))
+        for item in await saved_commands(self._store, self._shipping, run):
+            await self._decide(item)
+        while batch.sent or batch.touched:
+            if batch.sent:
+                await self._decide(batch.sent.pop(0))
+            else:
+                touched = next(iter(batch.touched))
+                batch.apply(touched, ms.Dispatch(time.time()), None)
+                del batch.touched[touched]
+        if any(_has_work(batch.state(id_)) for id_ in self._loaded):
+            return False
+        links = {id_: await self._link(id_) for id_ in batch.events}
+        last_leader = json.loads(summary.data).get("leader", "")  # this process does not lead the run
+        await lead.commit(*batch.writes(last_leader, links, self._shipping.key))
+        return True
+
+    async def _decide(self, item: Item) -> None:
+        if item.run not in self._loaded:
+            self._loaded[item.run], _ = await self._journal.state(item.run)
+            await asyncio.to_thread(self._shipping.know, self._loaded[item.run].policy)
+        message = item.message
+        if isinstance(message, ms.Message):
+            message = admit(message, item, self._batch.state(item.run), self._shipping, self._keys)
+        if isinstance(message, Refused):
+            self._batch.replies.append((item, message))
+        elif isinstance(message, ms.Message):
+            self._batch.apply(item.run, message, item)
+            if isinstance(message, ms.ANSWERS):
+                self._batch.replies.append((item, True))
+
+    async def _link(self, run: str) -> Link:
+        seq = self._loaded[run].seq
+        return continued(run, await last_link(self._store, run, seq), seq) if seq else begin(run)
+
+
+def _has_work(state: RunState) -> bool:
+    """Whether a run or a study needs workers."""
+    if state.study is not None:
+        return not state.resting
+    return state.left > 0 or any(not trial.over for trial in state.trials.values())
