@@ -112,6 +112,10 @@ class StoreAway(StoreUnavailable):
     """The server of a store is unreachable, perhaps only for a while. The leader of a lab waits for it."""
 
 
+class StoreFull(StoreUnavailable):
+    """A store has no room, and has written nothing of a commit. The leader of a lab continues once there is room."""
+
+
 @runtime_checkable
 class Store(Protocol):
     """A small linearizable store with one primitive, `commit`. All methods may raise `StoreUnavailable`.

@@ -119,7 +119,12 @@ class Run:
 
     @property
     def resting(self) -> bool:
-        """Whether all nodes are settled and no proposal is open. The run continues when something changes."""
+        """Whether all nodes are settled and no proposal is open. The run continues when something changes.
+
+        If it rests while large results are still being saved, this waits for them, so that they outlive this process.
+        """
+        if self.view.resting:
+            self._connection.keep_results_of(self.id)
         return self.view.resting
 
     @property

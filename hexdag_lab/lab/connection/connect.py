@@ -11,6 +11,7 @@ import socket
 import tempfile
 import warnings
 from collections.abc import Callable, Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -34,6 +35,7 @@ from ...runtime.stores import network_disk, owner_id, store_of
 from ...runtime.temporary_folders import remove_abandoned
 from .blob_place import BlobPlace, initial_blobs
 from .blob_users import sqlite_path
+from .depot import Depot, discard
 from .gitignore import OWN_FOLDER, ignore_keys
 from .launch import Launch
 from .paths import home_of, key_of
@@ -146,7 +148,10 @@ class Entrance(NamedTuple):
         )  # fmt: skip
         if hasattr(made, "blobs"):
             made.blobs = self.blobs
-        controller = Controller(self.store, made, self.shipping, self.owner, self.keys, self.ttl, site=self.site)
+        free = partial(discard, Depot(self.store, self.blobs, self.shipping.key, self.place))
+        controller = Controller(
+            self.store, made, self.shipping, self.owner, self.keys, self.ttl, site=self.site, discard=free
+        )
         pools = self.pool.values() if isinstance(self.pool, Mapping) else (self.pool,)
         wait = "dask" not in pools if wait_for_pool is None else wait_for_pool
         leads = False

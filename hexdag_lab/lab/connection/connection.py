@@ -21,10 +21,11 @@ from ...core.machine.state import RunState
 from ...core.votes.signed import LIFETIME
 from ...ports import Store, StoreAway
 from ...runtime.agents.agent_runner import Functions
-from ...runtime.artifacts.results import Tell
+from ...runtime.artifacts.results import Tell, being_stored
 from ...runtime.follower import Remote, Unanswered, sent
 from ...runtime.journal import store_schema
 from ...runtime.journal.journal import Journal
+from ...runtime.leader.controller import Controller
 from ...runtime.leader.regions import Outlook
 from ...runtime.leader.store_retry import Asked, StoreRetry
 from ...runtime.publish.feed import Feed
@@ -347,6 +348,14 @@ class Connection:
         """Wait until the current large results are saved, if this process leads and their place outlives it."""
         if self._entrance.keeps:
             self.run(self.client.keep_results(tell))
+
+    def keep_results_of(self, run: str) -> None:
+        """Wait until the large results of a run are saved, if they would be lost with this process."""
+        client = self.client
+        if not (self.open and self._entrance.keeps and isinstance(client, Controller)) or self.thread.here:
+            return
+        if being_stored(client.feed(run).state):
+            self.run(client.keep_results_of(run))
 
     def close(self) -> None:
         """Close everything that was opened here, and let another process lead."""

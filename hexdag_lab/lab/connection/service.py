@@ -17,7 +17,7 @@ from typing import Any
 
 from ...core.base.errors import HexdagError, LabInUse
 from ...core.machine.state import RunState
-from ...ports import StoreAway
+from ...ports import StoreAway, StoreFull
 from ...runtime.journal import store_schema
 from ...runtime.leader.controller import Controller
 from ...runtime.leader.leader_lease import SERVICE_SECONDS, holding
@@ -101,7 +101,7 @@ class Service:
                     if controller is not None:
                         return controller
                     away = False
-                except StoreAway as error:
+                except (StoreAway, StoreFull) as error:
                     if not away:
                         self._say(f"{error}")
                     away = True

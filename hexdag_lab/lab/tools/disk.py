@@ -10,9 +10,7 @@ from typing import Any
 
 from ...core.base.errors import Refused, StoreUnavailable
 from ...core.base.sizes import size
-from ...core.machine.execution.lost_results import lost
-from ...core.machine.state import RunState
-from ...runtime.artifacts.results import unkept
+from ...runtime.artifacts.results import being_stored
 from ...runtime.follower import Remote
 from ...runtime.journal import store_schema
 from ...runtime.journal.blob_collection import GRACE, swept
@@ -20,9 +18,9 @@ from ...runtime.journal.run_list import deletions
 from ...runtime.leader.housekeeping import without_leader
 from ...runtime.stores import owner_id
 from ..connection.connection import Connection
+from ..connection.depot import Depot, sharing_with
 from ..run_index import run_rows
 from ..waiting import answer
-from .storage_admin import Depot, sharing_with
 
 STORED_WITHIN = 30.0  #: seconds to wait for results that workers are still writing
 SETTLE = 2.0  #: seconds in which a process that has written a value also sends its command
@@ -66,17 +64,12 @@ def _depot(connection: Connection) -> Depot:
     return depot._replace(blobs=depot.swept)
 
 
-def _is_written(state: RunState) -> bool:
-    """Whether the workers have stored all results that they are going to store."""
-    return not state.unstored and {node for _, node, _ in unkept({state.run: state})} <= set(lost(state))
-
-
 def _await_writes(connection: Connection, run: str) -> None:
     if any(row.id == run and row.led for row in connection.run(run_rows(connection.store, None))):
         with suppress(TimeoutError):  # the others are freed all the same
             connection.read(run)
             connection.feed(run).wait(lambda state: not state.unstored, STORED_WITHIN)
-            connection.feed(run).wait(lambda state: not state.resting or _is_written(state), STORED_WITHIN)
+            connection.feed(run).wait(lambda state: not (state.resting and being_stored(state)), STORED_WITHIN)
 
 
 def _asked(connection: Connection, run: str, request: store_schema.PruneRun | store_schema.DeleteRun) -> Any:
@@ -125,6 +118,6 @@ async def _at_work(depots: Sequence[Depot]) -> bool:
         for row in await run_rows(depot.store, None, studies=True):
             if row.led:
                 state, _ = await depot.journal.state(row.id)
-                if not state.resting or not _is_written(state):
+                if not state.resting or being_stored(state):
                     return True
     return False

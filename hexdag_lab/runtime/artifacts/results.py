@@ -74,7 +74,7 @@ class Results:
             return Refused(f"the result of {node} cannot be stored: {error}", rule="not-kept")
 
     async def keep_all(
-        self, states: Callable[[], Mapping[str, RunState]], put: Callable[[str, Any], None], tell: Tell
+        self, states: Callable[[], Mapping[str, RunState]], put: Callable[[str, Any], None], tell: Tell | None = None
     ) -> None:
         """Wait until all large results that are only in the pool are stored and journaled.
 
@@ -83,7 +83,8 @@ class Results:
         wanted, tried, idle, give_up = unkept(states()), set[AttemptId](), False, 0.0
         refused: list[str] = []
         while self._ended is None and (left := wanted.keys() & unkept(states()).keys()):
-            tell(len(left), sum(wanted[attempt] for attempt in left))
+            if tell is not None:
+                tell(len(left), sum(wanted[attempt] for attempt in left))
             was_idle, idle = idle, not (isinstance(self._pool, Writing) and await self._pool.unwritten())
             if was_idle and idle:  # by now, the workers have reported all results that they stored
                 if not left - tried and time.monotonic() > give_up:
@@ -129,8 +130,13 @@ async def previews_made(states: Callable[[], Mapping[str, RunState]]) -> None:
             await asyncio.sleep(POLL_INTERVAL)
 
 
+def being_stored(state: RunState) -> bool:
+    """Whether a run has large results that are still going to be stored."""
+    return bool(unkept({state.run: state}))
+
+
 def unkept(states: Mapping[str, RunState]) -> dict[AttemptId, int]:
-    """The results that are only in the pool but should be stored, with their size in bytes."""
+    """The results that are only in the pool but should be stored, with their size in bytes; not the lost ones."""
     replaced = {(run, *item[:2]): item[2] for run, state in states.items() for item in state.unstored}
     return replaced | {
         (run, name, rec.fence): rec.result.size
@@ -139,5 +145,6 @@ def unkept(states: Mapping[str, RunState]) -> dict[AttemptId, int]:
         if rec.state is NodeState.SUCCEEDED
         and rec.result is not None
         and rec.result.where == "pool"
+        and state.lost.get(name) != rec.fence
         and state.dag.entries[name].spec.durable is not False
     }

@@ -1,10 +1,11 @@
-"""Removes blobs that are no longer used.
+"""Removes blobs that are no longer used. Nothing else deletes a blob.
 
 A blob is in use if its name occurs anywhere in the journals and archives of all runs, in drafts, or in waiting
 commands, unless that journal has given it up since. To be safe, every text that looks like a name counts.
 
 A blob is written before a journal names it. So an unused one is kept for a grace period, unless it was *released*: a
-person has pruned it or deleted its run, and nobody has written it since the last row that named it.
+person has pruned it or deleted its run, or its experiment has lost, and nobody has written it since the last row that
+named it.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ import asyncio
 import json
 import re
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from contextlib import suppress
 from math import inf
 from typing import NamedTuple
@@ -120,12 +121,17 @@ async def swept(
     grace: float,
     dry: bool,
     settled: Iterable[ListedBlob] = (),
+    *,
+    only: Container[str] | None = None,
 ) -> Swept:
     """Remove the blobs that none of these stores uses; with `dry`, only list them.
 
     A process that is about to use an old blob first renews it. So its time is checked again as it is removed.
-    `settled` are rewritten blobs of an earlier collection, whose writers are known to have ended."""
+    `settled` are rewritten blobs of an earlier collection, whose writers are known to have ended. With `only`, all
+    other blobs are left alone."""
     before = {blob.sha256: blob for blob in await asyncio.to_thread(lambda: list(blobs.listed()))}
+    if only is not None:
+        before = {name: blob for name, blob in before.items() if name in only}
     named, released, lists = set[str](), dict[str, float](), dict[str, dict[str, float]]()
     for store, journal in stores:
         named |= await names_in(store, journal, released)

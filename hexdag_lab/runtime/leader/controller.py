@@ -24,7 +24,7 @@ from ...core.runs.region import Region
 from ...core.runs.surroundings import RunNotice
 from ...core.runs.value import Kept
 from ...core.runs.worker import Worker
-from ...ports import Pool, Regional, Store
+from ...ports import Pool, Regional, Store, StoreFull
 from ...worker.context import Note, Notes
 from ...worker.failures import substitute
 from ..agents.agent_runner import Desk, Door, Functions
@@ -43,7 +43,7 @@ from ..thread import cancelled, submitted
 from .admission import ProposedCode, admit
 from .batch import Batch
 from .commands import Consumer
-from .effect_handlers import EffectHandlers
+from .effect_handlers import Discard, EffectHandlers
 from .health import keep_health, tell_health
 from .housekeeping import Housekeeping
 from .inbox import Inbox, Item, settle
@@ -57,6 +57,7 @@ from .timers import Timers
 
 BATCH_WINDOW = 0.016  #: seconds that reports wait for others while the workers are busy anyway
 LAST_STEP = 5.0  #: seconds that closing waits for the current step
+ROOM_INTERVAL = 0.5  #: seconds between two commits while the store is full
 _log = logging.getLogger(__name__)
 
 
@@ -68,17 +69,19 @@ class Controller:
 
     def __init__(
         self, store: Store, pool: Pool, shipping: Shipping, owner_id: str, keys: Keys | None = None,
-        ttl: float | None = None, *, site: Site,
+        ttl: float | None = None, *, site: Site, discard: Discard | None = None,
     ) -> None:  # fmt: skip
         self._store, self._pool, self._shipping, self._keys = store, pool, shipping, keys or Keys()
         self._journal = Journal(store, shipping.blobs, shipping.key)
         self._lead = Lead(store, owner_id, ttl)
-        self._site = site
+        self._site, self._discard = site, discard
         self._runs = LedRuns()
         self._timers = Timers()
         self._surroundings = RunSurroundings(store, pool, shipping.key)
         self._unanswered: set[Future[Any]] = set()
         self._tasks: set[asyncio.Task[None]] = set()
+        self._postponed: list[Item] = []  # the messages whose commit a full store has refused
+        self._full = False
         self._closing = False
         self._census: Census | None = None
         self._down: asyncio.Task[None] | None = None
@@ -100,7 +103,7 @@ class Controller:
         self._results = Results(self._pool, self._shipping, self._loop, lambda run: self.feed(run).state)
         cache = Cache(self._store, self._journal, self._shipping, self._site)
         self._effects = EffectHandlers(
-            self._pool, self.desk, self._shipping, cache, self.put, self._site, self._surroundings
+            self._pool, self.desk, self._shipping, cache, self.put, self._site, self._surroundings, self._discard
         )
         self._code = ProposedCode(self._shipping.accept, self._task, self._inbox.put_back)
         self._loader = RunLoader(
@@ -173,6 +176,10 @@ class Controller:
         """Wait until all current large results and slow previews are saved. `close` loses the others."""
         await self._results.keep_all(lambda: self._runs.states, self.put, tell)
         await previews_made(lambda: self._runs.states)
+
+    async def keep_results_of(self, run: str) -> None:
+        """Wait until the current large results of one run are saved."""
+        await self._results.keep_all(lambda: {run: self._runs.states.get(run, RunState())}, self.put)
 
     async def close(self) -> None:
         """Stop leading, after the current effects. Unfinished runs can be attached again."""
@@ -327,10 +334,7 @@ class Controller:
 
     async def _steps(self) -> None:
         while not self._closing:
-            items = await self._inbox.take(self._timers.until_due(self._runs.live))
-            if self._unhurried(items):
-                items += await self._inbox.linger(BATCH_WINDOW, _is_progress)
-            items = self._code.passed(items) + self._timers.ticks(self._runs.live)
+            items = await self._next_items()
             if not items:
                 continue
             try:
@@ -342,6 +346,18 @@ class Controller:
                 _log.exception("the controller stops")
                 return self.fail(error)
         return None
+
+    async def _next_items(self) -> list[Item]:
+        postponed, self._postponed = self._postponed, []
+        if postponed:
+            await asyncio.sleep(ROOM_INTERVAL)
+            items = self._inbox.drain()
+        else:
+            items = await self._inbox.take(self._timers.until_due(self._runs.live))
+        if self._unhurried(items):
+            items += await self._inbox.linger(BATCH_WINDOW, _is_progress)
+        ticks = [tick for tick in self._timers.ticks(self._runs.live) if not _has_tick(postponed, tick.run)]
+        return postponed + self._code.passed(items) + ticks
 
     def _unhurried(self, items: list[Item]) -> bool:
         """Whether nobody waits for these messages: reports of runs whose workers have more tasks than slots. A few
@@ -358,6 +374,8 @@ class Controller:
             await self._commit(batch)
         except GuardFailed as failed:  # another lab may have held a lease, so the results under it do not count
             await self._step([*self._lost_section(failed.key), *filter(_is_journaled, items)])
+        except StoreFull as full:
+            self._postpone(items, full)
         except SchemaError as unfit:
             if len(items) > 1:  # one of them cannot be journaled, as a graph that is too large: the others can
                 for item in filter(_is_journaled, items):
@@ -369,6 +387,17 @@ class Controller:
                 settle(items[0].reply, error)
         else:
             await self._done(batch)
+
+    def _postpone(self, items: list[Item], full: StoreFull) -> None:
+        """The store has no room. Callers in this process get the error; all other messages are decided again later."""
+        if not self._full:
+            _log.warning("runs are waiting, and will resume when their store has room: %s", full)
+        self._full = True
+        for item in filter(_is_journaled, items):
+            if item.reply is None or isinstance(item.message, ms.Attach):  # its run is loaded already
+                self._postponed.append(item._replace(reply=None))
+            is_answer = isinstance(item.message, Refused | int)
+            settle(item.reply, item.message if is_answer else full)
 
     async def _done(self, batch: Batch) -> None:
         """The decisions are in the journal: publish them, and act."""
@@ -490,7 +519,16 @@ class Controller:
         for run, nodes in results_of(batch.events).items():
             if self.has(run):
                 guards |= self._sections.guards(run, self._runs.states[run], nodes)
-        await self._lead.commit(puts, append, guards)
+        try:
+            await self._lead.commit(puts, append, guards)
+        except StoreFull:
+            for run in batch.events:  # their notices and output belong into the next commit
+                self._surroundings.write_again(run)
+                self.feed(run).log.kept = 0
+            raise
+        if self._full:
+            _log.warning("the store has room again, and runs have resumed")
+        self._full = False
         self._consumer.offset = max(self._consumer.offset, batch.offset)
         self._runs.links |= batch.links
 
@@ -504,6 +542,10 @@ class Controller:
 def _is_journaled(item: Item) -> bool:
     """Whether a message has to be decided again after a failed commit. The others have had their effect."""
     return not isinstance(item.message, (Note, Notes, RunNotice, *store_schema.REQUESTS))
+
+
+def _has_tick(items: list[Item], run: str) -> bool:
+    return any(item.run == run and isinstance(item.message, ms.Tick) for item in items)
 
 
 def _is_progress(item: Item) -> bool:

@@ -11,7 +11,7 @@ import asyncio
 import logging
 import time
 from collections import deque
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
 from functools import partial
 from typing import Any
 
@@ -36,6 +36,8 @@ _log = logging.getLogger(__name__)
 
 RunWork = Callable[[], Awaitable[Any] | None]
 """A call that does not raise. What it returns is awaited."""
+Discard = Callable[[Collection[str]], Awaitable[None]]
+"""Removes those of some blobs that nobody else uses."""
 
 
 class EffectHandlers:
@@ -50,9 +52,10 @@ class EffectHandlers:
         put: Callable[[str, Any], None],
         site: Site,
         surroundings: RunSurroundings,
+        discard: Discard | None = None,
     ) -> None:
         self._pool, self._desk, self._shipping, self._cache, self._put = pool, desk, shipping, cache, put
-        self._site, self._surroundings = site, surroundings
+        self._site, self._surroundings, self._discard = site, surroundings, discard
         self.queues = RunQueues()  #: a slow pool, cache or blob store delays only the run that needs it
 
     def begin(self, run: str, effects: Sequence[ef.Effect], state: RunState, events: Iterable[AnyEvent]) -> None:
@@ -90,8 +93,8 @@ class EffectHandlers:
                     await self._pool.answer(run, effect)
                 case ef.Forget():
                     await self._pool.forget(run, effect.attempts)
-                case ef.Discard() if isinstance(blobs := self._shipping.blobs, ListedBlobs):
-                    await asyncio.to_thread(_remove, blobs, effect.blobs)
+                case ef.Discard():
+                    await self._free(run, effect.blobs)
                 case ef.LookUp():
                     await self._look_up(run, effect)
         except Exception:  # a pool is the edge of the world
@@ -103,6 +106,14 @@ class EffectHandlers:
             await self._pool.end(run, only_in_pool(state))
         except Exception:  # a pool is the edge of the world
             _log.exception("run %s: the pool could not be told that it rests", run)
+
+    async def _free(self, study: str, blobs: Collection[str]) -> None:
+        if self._discard is None or not isinstance(self._shipping.blobs, ListedBlobs):
+            return
+        try:
+            await self._discard(frozenset(blobs))
+        except HexdagError as error:
+            _log.warning("study %s has ended, but `hexdag-lab gc` has to free its disk space: %s", study, error)
 
     async def _look_up(self, run: str, effect: ef.LookUp) -> None:
         await self._surroundings.update(run)
@@ -137,11 +148,6 @@ class EffectHandlers:
             self._put(run, ms.Failed(time.time(), task.node, task.fence, 0.0, failure_of(error)))
             return None
         return task
-
-
-def _remove(blobs: ListedBlobs, names: Iterable[str]) -> None:
-    for name in names:
-        blobs.remove(name)
 
 
 def only_in_pool(state: RunState) -> list[tuple[str, int]]:

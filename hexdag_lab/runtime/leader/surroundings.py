@@ -67,3 +67,8 @@ class RunSurroundings:
         if run in self._unwritten:
             self._unwritten.remove(run)
             puts[store_schema.notices(run)] = pack_notices(self._holders[run], self._notices[run].values())
+
+    def write_again(self, run: str) -> None:
+        """Undo `write`, because its commit has failed."""
+        if self._notices.get(run):
+            self._unwritten.add(run)

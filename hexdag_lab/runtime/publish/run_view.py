@@ -475,6 +475,9 @@ class RunView:
         if rec.result is None or rec.state is not NodeState.SUCCEEDED:
             reason = why(self.state, name)
             raise NotFinished(f"{name} has no result: it is {rec.state}" + (f" ({reason})" if reason else ""))
+        if rec.result.where == "pool" and self.state.lost.get(name) == rec.fence:
+            fix = "run.fork() computes it again" if self.state.finished else "run.wait() computes it again"
+            raise NotFinished(f"the result of {name} was only in the memory of workers that are gone; {fix}")
         return self._read(name, rec.fence, rec.result)
 
     def result_preview(self, name: str) -> Preview:

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import TypeVar, TypeVarTuple
 
 from ...core.base.errors import StoreUnavailable
-from ...ports import CommitRefused, Durability, Lease, Limits, Row, Value
+from ...ports import CommitRefused, Durability, Lease, Limits, Row, StoreFull, Value
 from .common import LARGEST, Wakeups, check_sizes, woken
 from .sqlite_file import BATCH, BUSY_TIMEOUT, SqliteFile
 
@@ -39,6 +39,8 @@ ADVICE = (
         f"another process has been writing for {BUSY_TIMEOUT} s; find it with `lsof FILE`, or try again",
     ),
 )
+#: A quota also fails a write, and a full disk the growth of the index. After other faults a commit may have been done.
+NO_ROOM = ("SQLITE_FULL", "SQLITE_IOERR_WRITE", "SQLITE_IOERR_SHMSIZE")
 
 
 class SqliteStore:
@@ -98,7 +100,8 @@ class SqliteStore:
     def _unavailable(self, error: sqlite3.Error) -> StoreUnavailable:
         name = getattr(error, "sqlite_errorname", "")
         advice = next((advice for start, advice in ADVICE if name.startswith(start)), "try again")
-        return StoreUnavailable(f"the store {self.path} does not work: {error} ({name}); {advice}")
+        kind = StoreFull if name in NO_ROOM else StoreUnavailable
+        return kind(f"the store {self.path} does not work: {error} ({name}); {advice}")
 
     # -- calls
 

@@ -150,6 +150,6 @@ def _drop_losers(step: Step) -> None:
 
 
 def _blobs(evaluation: Evaluation) -> list[str]:
-    """The blobs that only this study has: the sandbox marks their bytes with the study's id. Outputs always stay."""
+    """The blobs that a study gives up with an evaluation. Outputs always stay."""
     stored = (evaluation.result, evaluation.preview, evaluation.measure.values if evaluation.measure else None)
     return [name for kept in stored if kept is not None for name in kept.blobs]
