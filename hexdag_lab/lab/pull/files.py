@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import errno
 import json
 import os
 import stat
@@ -70,12 +71,13 @@ def _imported(document: Document, target: Path) -> Iterator[Path]:
 
 
 def write(new: Mapping[str, bytes], old: Mapping[str, bytes]) -> None:
-    """Give files new content. Links stay links, and modes stay.
+    """Give files new content. Their links, owners, modes and ACLs stay.
 
     Raises:
         Refused: If a file cannot be written, or no longer has its old content. Nothing is written then.
     """
     moves: list[list[str]] = []
+    in_place: list[str] = []
     try:
         for name, data in new.items():
             file = Path(name).resolve()
@@ -84,7 +86,9 @@ def write(new: Mapping[str, bytes], old: Mapping[str, bytes]) -> None:
             staged, backup = (file.with_name(f".{file.name}.hexdag-{kind}") for kind in ("new", "old"))
             moves.append([str(staged), str(file), str(backup)])
             _stage(staged, data, file)
-            if len(new) > 1:
+            if not _can_replace(staged, file):
+                in_place.append(str(file))
+            if len(new) > 1 or in_place:
                 _stage(backup, old[name], file)
         if changed := [name for name in new if Path(name).read_bytes() != old[name]]:
             raise _unwritten(f"{changed[0]} was saved during the pull", "pull again")
@@ -96,7 +100,7 @@ def write(new: Mapping[str, bytes], old: Mapping[str, bytes]) -> None:
         if isinstance(error, OSError):
             raise _unwritten(f"cannot write {name}: {error.strerror}", "check its folder and the disk") from error
         raise
-    _rename(moves)
+    _rename(moves, in_place)
 
 
 def _stage(path: Path, data: bytes, original: Path) -> None:
@@ -107,19 +111,52 @@ def _stage(path: Path, data: bytes, original: Path) -> None:
         file.flush()
         with suppress(OSError):
             os.fchown(file.fileno(), like.st_uid, like.st_gid)
-        os.fchmod(file.fileno(), stat.S_IMODE(like.st_mode))
+        with suppress(OSError):  # it then stays private, and only its content is used
+            _copy_attributes(original, path)
+            os.fchmod(file.fileno(), stat.S_IMODE(like.st_mode))
         os.fsync(file.fileno())
 
 
-def _rename(moves: list[list[str]]) -> None:
-    if len(moves) == 1:
+def _attributes(path: Path) -> dict[str, bytes]:
+    """Return the extended attributes of a file, which hold its ACL on Linux."""
+    if sys.platform != "linux":
+        raise OSError("only Linux shows a file's ACL")
+    try:
+        return {name: os.getxattr(path, name) for name in os.listxattr(path)}
+    except OSError as error:
+        if error.errno == errno.ENOTSUP:
+            return {}
+        raise
+
+
+def _copy_attributes(original: Path, copy: Path) -> None:
+    wanted, inherited = _attributes(original), _attributes(copy)
+    for name in inherited.keys() - wanted.keys():
+        os.removexattr(copy, name)
+    for name, value in wanted.items() - inherited.items():
+        os.setxattr(copy, name, value)
+
+
+def _can_replace(staged: Path, file: Path) -> bool:
+    """Return whether a new file can take the place of another, so that nothing but the content changes."""
+    new, old = staged.stat(), file.stat()
+    if old.st_nlink > 1 or (new.st_uid, new.st_gid, new.st_mode) != (old.st_uid, old.st_gid, old.st_mode):
+        return False
+    try:
+        return _attributes(staged) == _attributes(file)
+    except OSError:
+        return False
+
+
+def _rename(moves: list[list[str]], in_place: list[str]) -> None:
+    if len(moves) == 1 and not in_place:
         renaming.rename_all(moves)
         return
-    command = [sys.executable, "-I", "-S", renaming.__file__, json.dumps(moves)]
+    command = [sys.executable, "-I", "-S", renaming.__file__, json.dumps([moves, in_place])]
     child = subprocess.Popen(command, stderr=subprocess.PIPE, text=True, start_new_session=True)
     _, said = child.communicate()  # unlike `subprocess.run`, this does not kill the child after Ctrl-C
     if child.returncode:
-        raise _unwritten(f"cannot replace the files: {said.strip()}", "check their folders")
+        raise Refused(f"cannot replace the files: {said.strip()}", rule="pull-file", fix="check their folders")
 
 
 def _unwritten(what: str, fix: str) -> Refused:

@@ -58,7 +58,7 @@ class Helpers:
 
     def merge(self, history: NodeHistory, needed: Iterable[str], imports: Iterable[Piece] = ()) -> None:
         """Bring the names that a node uses up to date, and add the `needed` ones that the file lacks."""
-        names, pieces, todo = set(needed), [*imports, *history.last.code.pieces], dict[Piece, None]()
+        names, pieces, todo = set(needed), [*dict.fromkeys(imports), *history.last.code.pieces], dict[Piece, None]()
         for piece in (*reversed(pieces), *reversed(pieces)):  # twice, for helpers that call each other
             is_needed = piece.name.partition(".")[0] in names or piece.kind == "statement" or bool(piece.module)
             if piece not in todo and self._is_behind(history.name, piece, is_needed and bool(names or piece.name)):

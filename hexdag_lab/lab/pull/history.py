@@ -15,7 +15,16 @@ from ...core.dag.diff import diff_of
 from ...core.dag.node import CALLBACKS, DEFAULTS, MODELS, NodeSpec, part_of
 from ...core.dag.source.definitions import Definition, NodeSource
 from ...core.dag.source.literals import Literals
-from ...core.dag.source.pieces import NodeCode, Piece, code_in, global_names, parsed, value_identity
+from ...core.dag.source.pieces import (
+    NodeCode,
+    Piece,
+    bound_by,
+    code_in,
+    global_names,
+    identity_of,
+    parsed,
+    value_identity,
+)
 from ...core.dag.source.text_diff import FunctionText
 from ...core.dag.text.spec_data import PLAIN_FIELDS
 from ...core.machine.state import AS_IN, RunState, Version
@@ -151,15 +160,24 @@ def param_value(name: str, value: Any) -> SettingValue:
             return None
         module = named.__module__.partition("._")[0]
         member = "Path" if issubclass(named, PurePath) and "Pure" not in named.__name__ else named.__name__
+        if module == "numpy":  # its `bool` would hide Python's
+            imports.append(import_piece("import numpy as np"))
+            return "np.bool_" if member == "bool" else f"np.{member}"
         if module != "builtins":
-            text = f"from {module} import {member}"
-            imports.append(Piece("", member, "import", text, f"import {module}.{member}".encode(), proposed=True))
+            imports.append(import_piece(f"from {module} import {member}"))
         return member
 
     writer = Literals(imported)
     text = writer.write(value)
     lacks = "a secret" if masked(name, value) is not value else ", ".join(writer.hidden)
-    return expression_value(text)._replace(imports=tuple(imports), lacks=lacks)
+    return expression_value(text)._replace(imports=tuple(dict.fromkeys(imports)), lacks=lacks)
+
+
+def import_piece(text: str) -> Piece:
+    """Return the import of one name that a value needs."""
+    [statement] = parsed(text).body
+    [name] = bound_by(statement)
+    return Piece("", name, "import", text, identity_of(statement, name), proposed=True)
 
 
 def expression_value(text: str) -> SettingValue:

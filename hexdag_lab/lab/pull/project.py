@@ -14,12 +14,14 @@ from pathlib import PurePath
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.source_text import first_line, is_node
 from ...core.dag.source.pieces import Constants, Function, assigned, bound_by, identity_of, last_line, parsed
+from ...core.dag.source.statements import Statement
 from . import syntax
 from .cells import Position, SourceCell
 from .problems import MergeConflict
 
 PACKAGE = "hexdag_lab"
 _OWN_COMMENT = re.compile(r"#(?!!| ?%%|.*coding[:=])")  #: belongs to the statement below it
+_EMPTY_CELL = re.compile(r"\s*(%%.*)?\s*")  #: IPython refuses a cell magic without a body
 _MOST_IMPORTS = 20  #: that a name is followed through
 
 
@@ -59,6 +61,10 @@ class Project:
         found = [place for cell in cells for place in cell.bindings.get(name, ())]
         found = found or [cell.place(one) for cell in cells for one in cell.decorated if one.name == name]
         return found[-1:] if self.executed else found
+
+    def statements(self, file: str) -> list[tuple[Position, Statement]]:
+        """Return the top-level statements of a file, in order."""
+        return [pair for cell in self.files.get(file, []) for pair in cell.statements]
 
     def defined(self, file: str, name: str) -> list[Position]:
         """Return the statements that define a name, following imports from the project's own files."""
@@ -179,7 +185,8 @@ class Project:
         alike = [one for one in imports if _is_standard(_package_of(one)) == _is_standard(package)]
         imports = [one for one in imports if _package_of(one) == package] or alike or imports
         if package == "__future__":
-            first = before.cell.place(body[1 if ast.get_docstring(before.cell.tree) is not None else 0])
+            has_head = ast.get_docstring(before.cell.tree) is not None or before.cell.text.lstrip().startswith("%%")
+            first = before.cell.place(body[1 if has_head else 0])
             line = _first_with_comments(first.cell, first.top)
             return self.with_lines(first.cell, line, line - 1, text)
         return self.inserted_below(before.cell.place(imports[-1]), text) if imports else self.inserted(before, text)
@@ -215,7 +222,9 @@ class Project:
         text = "".join(above + below)
         if cell.in_notebook and not cell.text.endswith("\n"):
             text = text.rstrip("\r\n")
-        return self._with(cell) if cell.in_notebook and not text else self._with(cell, replace(cell, text=text))
+        if cell.in_notebook and _EMPTY_CELL.fullmatch(text):
+            return self._with(cell)
+        return self._with(cell, replace(cell, text=text))
 
     def _with(self, old: SourceCell, *new: SourceCell) -> Project:
         index = self.cells.index(old)

@@ -20,8 +20,9 @@ from . import files
 from .cells import SourceCell
 from .documents import Document
 from .history import NodeHistory, histories
-from .merge import merge
+from .merge import Merged, merge
 from .message import commit_message
+from .pairs import paired_with
 from .project import Project
 
 
@@ -43,33 +44,65 @@ class Pulled(NamedTuple):
     kept: tuple[str, ...]
 
 
+class _Edit(NamedTuple):
+    """A file as it was read, and its new cells."""
+
+    document: Document
+    cells: list[SourceCell]
+
+
 def pull(connection: Connection, state: RunState, target: Path, *, check: bool) -> Pulled:
     """Write a run's changes into a file, the modules that it imports, or a folder: see `Run.pull`."""
+    partners = paired_with(target)
+    notebook = next((path for path in (target, *partners) if path.suffix.lower() == ".ipynb"), None)
+    nodes = histories(state, notebook=notebook is not None, earlier=stored_functions(connection.shipping))
+    scripts = [path for path in partners if target == notebook and path.suffix == ".py"]
+    merges, edits = list[Merged](), dict[str, _Edit]()
+    for path in (target, *scripts):
+        merged, changed = _merged(path, nodes)
+        merges.append(merged)
+        edits |= {edit.document.name: edit for edit in changed}
+    new = {name: edit.document.with_cells(edit.cells) for name, edit in edits.items()}
+    if new and not check:
+        if notebook is not None:
+            _check_not_followed(connection, state.run, notebook)
+        old = {name: edit.document.data for name, edit in edits.items()}
+        # Jupyter refuses a pair whose notebook is the newer file.
+        rewritten = {str(path): path.read_bytes() for path in scripts if str(path) not in new}
+        files.write(new | rewritten, old | rewritten)
+    by_hand = [(name, rec.set_by) for name, rec in sorted(state.nodes.items()) if is_set_by_hand(rec)]
+    notes = [note for merged in merges for note in merged.notes]
+    notes += [f"{name} has a value that {who} set by hand, which cannot be written to a file" for name, who in by_hand]
+    left_out = [f"{name} is not pulled: {why}" for merged in merges for name, why in merged.left_out.items()]
+    if str(target) in edits:
+        remarks = left_out if target == notebook else notes  # Jupyter itself updates the notebook of a script
+        remarks += [_not_synced(target, path) for path in partners if path not in scripts]
+    versions = tuple(sorted({number for merged in merges for number in merged.versions}))
+    return Pulled(
+        diff="".join(line for edit in edits.values() for line in _diff(edit.document.cells, edit.cells)),
+        message=commit_message(state, versions) if edits else "",
+        left_out=tuple(dict.fromkeys(left_out)),
+        notes=tuple(dict.fromkeys(notes)),
+        kept=tuple(dict.fromkeys(name for merged in merges for name in merged.kept)),
+    )
+
+
+def _merged(target: Path, nodes: Mapping[str, NodeHistory]) -> tuple[Merged, list[_Edit]]:
+    """Merge the run into a file and its modules, or into a folder, and return the files that change."""
     documents = [document for document in files.read(target) if document.cells]
-    notebook = target.suffix.lower() == ".ipynb"
-    nodes = histories(state, notebook=notebook, earlier=stored_functions(connection.shipping))
     try:
-        _check_syntax(documents, nodes, strict=not notebook and not target.is_dir())
+        _check_syntax(documents, nodes, strict=target.suffix.lower() != ".ipynb" and not target.is_dir())
         merged = merge(Project(tuple(cell for document in documents for cell in document.cells)), nodes)
         cells = {document.name: merged.project.files.get(document.name, []) for document in documents}
         changed = [one for one in documents if _texts(one.cells) != _texts(cells[one.name])]
         _check_result(changed, cells)
     except Refused as error:
         raise Refused(f"cannot pull into {target}: {error.message}", rule=error.rule, fix=error.fix) from None
-    new = {document.name: document.with_cells(cells[document.name]) for document in changed}
-    if new and not check:
-        if notebook:
-            _check_not_followed(connection, state.run, target)
-        files.write(new, {document.name: document.data for document in changed})
-    by_hand = [(name, rec.set_by) for name, rec in sorted(state.nodes.items()) if is_set_by_hand(rec)]
-    notes = [f"{name} has a value that {who} set by hand, which cannot be written to a file" for name, who in by_hand]
-    return Pulled(
-        diff="".join(line for document in changed for line in _diff(document.cells, cells[document.name])),
-        message=commit_message(state, merged.versions) if changed else "",
-        left_out=tuple(f"{name} is not pulled: {why}" for name, why in merged.left_out.items()),
-        notes=(*merged.notes, *notes),
-        kept=merged.kept,
-    )
+    return merged, [_Edit(document, cells[document.name]) for document in changed]
+
+
+def _not_synced(target: Path, partner: Path) -> str:
+    return f"{partner} is paired with {target}, and lacks these changes; `jupytext --sync {target}` overwrites it"
 
 
 def _texts(cells: Sequence[SourceCell]) -> list[str]:

@@ -14,6 +14,7 @@ from .cells import Position
 from .history import OPTIONS, NodeHistory, NodeRevision, Setting, SettingValue, option_value, param_value
 from .problems import MergeConflict, Unwritable
 from .sites import UNWRAPPED, NodeSite, NodeSites, keywords
+from .spelling import respelled
 from .workspace import Workspace
 
 NodeSettings = dict[Setting, SettingValue]
@@ -71,10 +72,12 @@ def _entries(mapping: ast.expr) -> dict[str, ast.expr]:
 
 def merged_settings(space: Workspace, history: NodeHistory, mine: NodeSettings | None) -> NodeSettings:
     """Return the settings that the file should give a node. `mine`: those that it gives, or None for a new node."""
-    theirs = history.last.settings
+    site = space.sites.get(history.name)
+    assert site is not None
+    theirs = {key: respelled(space, site.place.cell.file, value) for key, value in history.last.settings.items()}
     found = dict(mine or {})
     for key in dict.fromkeys(key for state in history.states for key in state.settings):
-        if mine is None or _is_behind(space, history, key, mine):
+        if mine is None or (_identity(mine, key) != _identity(theirs, key) and _is_behind(space, history, key, mine)):
             found.pop(key, None)
             found |= {key: theirs[key]} if key in theirs else {}
     for key, value in found.items():

@@ -121,3 +121,23 @@ def test_going_back_to_the_old_text_of_a_pulled_cell_counts(behind):
     assert behind.get("fit.result()") == 11
     behind.cell("SCALE = 3", "c0")
     assert behind.get("fit.result()") == 16
+
+
+TIMED = [
+    "%%time\nhere = !echo a \\\n    b\nNOTE = '''\n%d items\n!important'''\n\nclass Unit:\n    def name(self):\n"
+    "        return 'items'\n\n@hx.node\ndef label():\n    return ('%d '\n        % 3) + Unit().name()\n\n"
+    "%time size = max(1, 2)\nsize;",
+    "%%time\n@hx.node\ndef spare():\n    return 1",
+]
+
+
+@pytest.mark.slow
+def test_nodes_of_timed_cells_are_pulled_and_the_magics_stay(notebook):
+    PATH.write_text(json.dumps(notebook_of(*TIMED)))
+    run_all(notebook, TIMED)
+    assert "class Unit:" in notebook.get("run.code()")
+    text = "def label():\n    return ('%d '\n        % 4) + Unit().name()"
+    approve(notebook, f"run.edit(code={{'label': {text!r}}}, remove=['spare'], by='claude')")
+    pull_and_restart(notebook)
+    assert sources_in(PATH) == [TIMED[0].replace("% 3", "% 4")]
+    assert notebook.get("run.result('label')") == "4 items"

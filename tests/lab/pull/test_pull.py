@@ -1,6 +1,6 @@
 """What a pull writes into Python files."""
 
-from datetime import date
+from datetime import date, datetime, time
 from pathlib import Path
 
 import pytest
@@ -85,6 +85,38 @@ def test_a_parameter_keeps_its_type(folder, value):
     run = folder.start(PIPELINE.replace("load():\n    return [1, 2, 3]", "load(x=0):\n    return [len(repr(x))]"))
     folder.approve(run.set_params("load", {"x": value}))
     folder.pulled()
+
+
+TYPED = PIPELINE.replace("load():\n    return [1, 2, 3]", "load(a=0, b=0):\n    return [len(repr((a, b, bool(a))))]")
+
+
+@pytest.mark.parametrize(
+    ("hers", "a", "b", "written"),
+    [
+        ("", Path("x"), Path("y"), '{"a": Path("x"), "b": Path("y")}'),
+        ("", date(2020, 1, 1), [date(2021, 1, 1)], '"b": [date.fromisoformat('),
+        ("import datetime", datetime.fromisoformat("2020-01-01"), 0, '"a": datetime.datetime.fromisoformat('),
+        ("import time", time(12), 0, '"a": datetime.time.fromisoformat('),
+        ("from datetime import datetime\nfor date in [1]: pass", date(2020, 1, 1), 0, '"a": date_.fromisoformat('),
+    ],
+)
+def test_the_class_of_a_value_is_imported_once_and_under_a_free_name(folder, hers, a, b, written):
+    run = folder.start(TYPED.replace("import math", f"import math\n{hers}"))
+    folder.approve(run.set_params("load", {"a": a, "b": b}))
+    folder.pulled()
+    assert written in folder.text
+
+
+def test_numpy_values_hide_no_builtin(folder):
+    import numpy as np
+
+    run = folder.start(TYPED)
+    folder.approve(run.set_params("load", {"a": np.True_, "b": np.float32(0.5)}))
+    folder.pulled()
+    assert '{"a": np.bool_(True), "b": np.float32(0.5)}' in folder.text
+    exported = {}
+    exec(run.code(), exported)
+    assert "bool" not in exported
 
 
 @pytest.mark.parametrize(

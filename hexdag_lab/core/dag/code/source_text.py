@@ -108,10 +108,24 @@ def _kept(owner: Any, state: Hashable, read: Callable[[], DefinitionSource | Non
 
 
 def _function_source(fn: FunctionType) -> DefinitionSource | None:
-    code = fn.__code__
-    file = _file(code.co_filename, fn.__globals__)
-    if file is None:
+    file = _file(fn.__code__.co_filename, fn.__globals__)
+    return None if file is None else _read_function(file, fn.__code__)
+
+
+def function_in(text: str, code: CodeType) -> DefinitionSource | None:
+    """The source of a function whose file has no name, if this text compiles to it; else None."""
+    try:
+        module = ast.parse(text)
+    except (SyntaxError, ValueError, RecursionError, MemoryError):
         return None
+    whole = compiled(module)
+    on_its_line = [one for one in codes_in(whole) if one.co_firstlineno == code.co_firstlineno] if whole else []
+    if shape_of(code) not in map(shape_of, on_its_line):
+        return None
+    return _read_function(_indexed(text.splitlines(keepends=True), module), code)
+
+
+def _read_function(file: _File, code: CodeType) -> DefinitionSource | None:
     tree: ast.AST | None
     if code.co_name == "<lambda>":
         tree = _lambda(file, code)

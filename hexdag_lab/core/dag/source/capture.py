@@ -135,6 +135,8 @@ class Capture:
             name = _name(value)
             if getattr(sys.modules["builtins"], name, None) is value and (module, name) not in self._values:
                 return name
+            if module_of(value) == "numpy" and name == "bool":  # it would hide Python's
+                name = "bool_"
             uses.append(self.bind(module, self._free(module, name, value), value))
             return uses[-1][1]
         if self.is_users(type(value)) and _is_its_attributes(value):

@@ -7,6 +7,7 @@ nodes get a copy of their module.
 from __future__ import annotations
 
 import ast
+import builtins
 import re
 import sys
 from collections import Counter
@@ -189,6 +190,8 @@ class _Project:
         module = value.__name__ if isinstance(value, ModuleType) else value.__module__.partition("._")[0]
         origin = (module, "" if isinstance(value, ModuleType) else value.__name__)
         name = origin[1] or module
+        if module != "builtins" and hasattr(builtins, name):  # as NumPy's `bool`
+            name += "_"
         while self._clashes(part := import_of(self._top, name, origin)._replace(origin=None)):
             name += "_"
         self._define(part)

@@ -96,7 +96,7 @@ def _pieces(definition: Definition, module: str) -> Iterator[Piece]:
     body, seen = parsed(definition.text).body, set[str]()
     values = {name: value for one in body for name in bound_by(one) if (value := assigned(one)) is not None}
     for statement in body:
-        if isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Constant):
+        if has_no_effect(statement):
             continue
         names = bound_by(statement)
         if isinstance(statement, ast.Import | ast.ImportFrom):
@@ -117,6 +117,13 @@ def _pieces(definition: Definition, module: str) -> Iterator[Piece]:
         mark = identity_of(statement, name, values.get)
         mark += text.encode() if by_value and definition.kind != "constant" else b""  # the comment describes data
         yield Piece(module, name, kind, text, mark, proposed, by_value, definition.lacks)
+
+
+def has_no_effect(statement: ast.stmt) -> bool:
+    """Return whether a statement of a proposed text does nothing. Such a text is never the main module."""
+    if isinstance(statement, ast.If):
+        return not statement.orelse and ast.unparse(statement.test) == "__name__ == '__main__'"
+    return isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Constant)
 
 
 def _text_of(statement: ast.stmt, lines: Sequence[str], whole: str) -> str:

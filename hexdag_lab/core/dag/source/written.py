@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 import sys
 from collections import ChainMap
 from collections.abc import Mapping, Sequence
@@ -15,24 +16,49 @@ from weakref import WeakKeyDictionary
 from ...base.safe_text import python_lines
 from ..code.content_digest import cells_of, scope_of_class
 from ..code.secrets import masked_code
-from ..code.source_text import DefinitionSource, class_in, first_line, is_node, source_of, tree_bytes
+from ..code.source_text import DefinitionSource, class_in, first_line, function_in, is_node, source_of, tree_bytes
 from .pieces import Function
 
 _TEXTS: WeakKeyDictionary[ast.AST, tuple[str, bool]] = WeakKeyDictionary()
+_TIMED: WeakKeyDictionary[FunctionType, DefinitionSource | None] = WeakKeyDictionary()
+_TIMING = re.compile(r"get_ipython\(\)\.run_cell_magic(\('(?:time|prun)', .*\))")
+_WITHOUT_FILE = ("<timed exec>", "<timed eval>", "<string>")
 
 
 def definition_of(value: FunctionType | type) -> DefinitionSource | None:
     """Return the source of a function or class; None if it has none."""
     found = source_of(value)
-    if found is not None or not isinstance(value, type):
+    if found is not None:
         return found
+    if not isinstance(value, type):
+        return _timed_function(value)
     names = vars(sys.modules[value.__module__]) if value.__module__ in sys.modules else {}
     cells = names.get("In") if names.get(value.__name__) is value else None
     if not isinstance(cells, list):
         return None
     # A class without methods does not tell where it was defined, but a notebook keeps its cells.
-    defining = (class_in(cell, value.__name__) for cell in reversed(cells) if f"class {value.__name__}" in str(cell))
-    return next(filter(None, defining), None)
+    texts = (_timed_body(cell, names) or cell for cell in reversed(cells) if f"class {value.__name__}" in str(cell))
+    return next(filter(None, (class_in(text, value.__name__) for text in texts)), None)
+
+
+def _timed_function(fn: FunctionType) -> DefinitionSource | None:
+    """Find a function of a `%%time` cell among the notebook's inputs. IPython compiles such a cell without a file."""
+    code, cells = fn.__code__, fn.__globals__.get("In")
+    if code.co_filename not in _WITHOUT_FILE or not isinstance(cells, list):
+        return None
+    if fn not in _TIMED:  # remembered, since a later cell may differ from this one only in its defaults
+        bodies = (_timed_body(cell, fn.__globals__) for cell in reversed(cells) if code.co_name.strip("<>") in cell)
+        _TIMED[fn] = next(filter(None, (function_in(body, code) for body in bodies)), None)
+    return _TIMED[fn]
+
+
+def _timed_body(cell: str, names: Mapping[str, Any]) -> str:
+    """Return the Python that a `%%time` or `%%prun` cell has run; "" for any other input."""
+    call = _TIMING.fullmatch(cell.strip())
+    if call is None or "get_ipython" not in names:
+        return ""
+    *_, body = ast.literal_eval(call[1])
+    return str(names["get_ipython"]().transform_cell(body))
 
 
 def text_of(source: DefinitionSource) -> tuple[str, bool]:

@@ -1,0 +1,151 @@
+"""What a top-level statement does to the global names: which it binds, changes and reads."""
+
+from __future__ import annotations
+
+import ast
+import builtins
+import symtable
+import warnings
+from collections.abc import Callable, Iterable, Iterator
+from functools import lru_cache
+from typing import NamedTuple
+
+from .pieces import Function, bound_by, global_names, has_no_effect, identity_of, parsed
+
+_OF_SHELLS = frozenset({"copyright", "credits", "display", "exit", "get_ipython", "help", "license", "quit"})
+BUILTINS = frozenset(name for name in vars(builtins) if not name.startswith("_")) - _OF_SHELLS
+_CHANGING_METHODS = frozenset(
+    {
+        "add",
+        "append",
+        "clear",
+        "discard",
+        "extend",
+        "insert",
+        "pop",
+        "remove",
+        "reverse",
+        "setdefault",
+        "sort",
+        "update",
+    }
+)
+
+
+class Statement(NamedTuple):
+    """A top-level statement.
+
+    Attributes:
+        text: Its text, without comments and in one layout.
+        binds: The names that it assigns, imports or deletes, also in a loop or a branch.
+        changes: The names of the containers and objects that it changes in place.
+        reads: The names that it reads, also later, when its functions are called.
+        needs: The names that it reads at once.
+        calls: The names that it calls at once.
+        stars: The modules from which it imports `*`.
+    """
+
+    text: str
+    node: ast.stmt
+    binds: frozenset[str]
+    changes: frozenset[str]
+    reads: frozenset[str]
+    needs: frozenset[str]
+    calls: frozenset[str]
+    stars: frozenset[str]
+
+    @property
+    def is_import(self) -> bool:
+        return isinstance(self.node, ast.Import | ast.ImportFrom)
+
+    @property
+    def is_definition(self) -> bool:
+        """Whether it is a plain `def`, `class`, import or assignment, which is of no use unless a name of it is."""
+        return bool(bound_by(self.node)) and not self.changes and not self.stars
+
+    def writes(self, name: str) -> bool:
+        return name in self.binds or name in self.changes
+
+    def meaning(self, name: str) -> bytes:
+        """Return something that is equal for statements which do the same to a name."""
+        if name in bound_by(self.node):
+            return identity_of(self.node, name)
+        return f"import {name}".encode() if self.is_import else self.text.encode()  # `import a.b` binds a
+
+
+def statements_in(source: str) -> list[Statement]:
+    """Return the statements of a valid proposed text that have an effect."""
+    return [statement_of(ast.unparse(node)) for node in parsed(source).body if not has_no_effect(node)]
+
+
+@lru_cache(maxsize=4096)
+def statement_of(text: str) -> Statement:
+    """Read one valid statement."""
+    [node] = parsed(text).body
+    parts = list(run_at_once(node))
+    reads = global_names(text) | {_root(part.target) for part in parts if isinstance(part, ast.AugAssign)}
+    called = [part.func for part in parts if isinstance(part, ast.Call)]
+    called += [decorator for part in parts for decorator in getattr(part, "decorator_list", ())]
+    stars = (part for part in parts if isinstance(part, ast.ImportFrom) and part.names[0].name == "*")
+    return Statement(
+        text,
+        node,
+        binds=_bound(text, node),
+        changes=reads.intersection(map(_changed, parts)),
+        reads=reads,
+        needs=reads.intersection(part.id for part in parts if isinstance(part, ast.Name)),
+        calls=reads.intersection(map(_root, called)),
+        stars=frozenset("." * part.level + (part.module or "") for part in stars),
+    )
+
+
+def run_at_once(node: ast.AST) -> Iterator[ast.AST]:
+    """Yield the parts of a statement, except the bodies of its functions, and annotations."""
+    stack = [node]
+    while stack:
+        part = stack.pop()
+        yield part
+        for field, value in ast.iter_fields(part):
+            is_later = field == "body" and isinstance(part, Function | ast.Lambda)
+            if not is_later and field not in ("annotation", "returns"):
+                children = value if isinstance(value, list) else [value]
+                stack += [child for child in children if isinstance(child, ast.AST)]
+
+
+def reached(names: Iterable[str], writers: Callable[[str], Iterable[Statement]]) -> list[str]:
+    """Return some names, and all that the statements which write them read in turn."""
+    found = sorted(names)
+    for name in found:  # grows during the loop
+        found += sorted({read for statement in writers(name) for read in statement.reads}.difference(found))
+    return found
+
+
+def _bound(text: str, node: ast.stmt) -> frozenset[str]:
+    if isinstance(node, ast.AnnAssign) and node.value is None:
+        return frozenset()
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            symbols = symtable.symtable(text, "<text>", "exec").get_symbols()
+    except SyntaxError:  # it parses, but does not compile
+        return frozenset(bound_by(node))
+    names = {symbol.get_name() for symbol in symbols if symbol.is_assigned() or symbol.is_imported()}
+    # From Python 3.12 on, the table also has the variables of comprehensions.
+    loops = (part.target for part in run_at_once(node) if isinstance(part, ast.comprehension))
+    inner = {part.id for target in loops for part in ast.walk(target) if isinstance(part, ast.Name)}
+    return frozenset(names - inner.difference(bound_by(node)))
+
+
+def _changed(part: ast.AST) -> str:
+    if isinstance(part, ast.Attribute | ast.Subscript) and not isinstance(part.ctx, ast.Load):
+        return _root(part)
+    if isinstance(part, ast.Expr) and isinstance(part.value, ast.Call):
+        method = part.value.func
+        return _root(method) if isinstance(method, ast.Attribute) and method.attr in _CHANGING_METHODS else ""
+    return ""
+
+
+def _root(expression: ast.expr) -> str:
+    """Return the name with which `a.b[0].c` begins; "" if it begins with something else."""
+    while isinstance(expression, ast.Attribute | ast.Subscript):
+        expression = expression.value
+    return expression.id if isinstance(expression, ast.Name) else ""
