@@ -106,7 +106,7 @@ def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], b
         known = state.tried
         for id_ in [id_ for id_ in running if state.experiments[id_].state is not NodeState.RUNNING]:
             running.remove(id_)
-            console.print(terminal_study.line(study.experiment(id_)), soft_wrap=True)
+            console.print(terminal_study.line(study, study.experiment(id_)), soft_wrap=True)
         left = f"{len(running)} running, {span(max(0, round(state.deadline - time.time())))} left"
         text = f"{terminal_study.scores(study)} · {'checking the holdout' if state.proposing else left}"
         bar.update(task, completed=known - len(running), description=text)

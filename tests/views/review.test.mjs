@@ -2,7 +2,7 @@
 
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { percent, score, signed } from "../../hexdag_lab/views/static/review/numbers.ts";
+import { score, typeset } from "../../hexdag_lab/views/static/review/numbers.ts";
 import { changedWords, rowsOf, sectionsOf } from "../../hexdag_lab/views/static/review/patch.ts";
 import { tokensOf } from "../../hexdag_lab/views/static/review/syntax.ts";
 import { EMPTY, entriesOf, received } from "../../hexdag_lab/views/static/study/ledger.ts";
@@ -48,10 +48,9 @@ test("tokens keep their places after markup characters, and a string spans lines
   deepEqual([of(1, "string"), of(1, "comment")], ["b'''", "# c"]);
 });
 
-test("a difference has the decimals of its score, and a small one is not shown as none", () => {
-  deepEqual([score(44237.6), score(0.912374), score(-3.1e-7)], ["44,238", "0.91237", "−3.1e-7"]);
-  deepEqual([signed(-394.208, 45609), signed(0.0312, 45609), signed(0.5)], ["−394", "+0.031", "+0.5"]);
-  deepEqual([percent(70943, 44238), percent(0, 1)], ["−38 %", ""]);
+test("an axis has short numbers, and only the sign of a number becomes a minus", () => {
+  deepEqual([44237.6, 0.912374, -3.1e-7, 1e19].map(score), ["44,238", "0.91237", "−3.1e-7", "1e+19"]);
+  equal(typeset("-1e-12"), "−1e-12");
 });
 
 const row = (number, parent, value) => {

@@ -164,7 +164,7 @@ def _experiments(options: argparse.Namespace) -> int:
         if options.json:
             _print_json(_as_data(lab, study) if one is None else _in_detail(one))
         elif one is not None:
-            screen().print(terminal_study.experiment(one), soft_wrap=True)
+            screen().print(terminal_study.experiment(study, one), soft_wrap=True)
         else:
             if not options.follow and study.state is not None:
                 screen().print(terminal_study.ledger(study))
@@ -196,7 +196,7 @@ def _submit(options: argparse.Namespace) -> int:
         if options.json:
             _print_json(_in_detail(one))
         else:
-            screen().print(terminal_study.experiment(one, with_diff=False), soft_wrap=True)
+            screen().print(terminal_study.experiment(study, one, with_diff=False), soft_wrap=True)
         return 1 if one.state is NodeState.FAILED else 0
 
 

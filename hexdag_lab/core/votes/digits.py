@@ -34,10 +34,15 @@ def rounded(value: float, margin: float | None, *, signed: bool = False) -> str:
     return _down_to(value, _power(margin), signed)
 
 
+def rounded_score(score: float, margin: float | None) -> str:
+    """Return a score as `rounded` does, but never as 0 only because the other side's score is far larger."""
+    return rounded(score, min(margin, abs(score)) if margin and score else margin)
+
+
 def rounded_pair(before: float, after: float, margin: float | None) -> tuple[str, str]:
-    """Return two scores as `rounded` does. Without a margin, they get the digits that tell them apart."""
+    """Return two scores as `rounded_score` does. Without a margin, they get the digits that tell them apart."""
     if margin:
-        return rounded(before, margin), rounded(after, margin)
+        return rounded_score(before, margin), rounded_score(after, margin)
     for digits in range(USUAL_DIGITS, MOST_DIGITS + 1):
         old, new = _significant(before, digits), _significant(after, digits)
         if old != new or before == after:

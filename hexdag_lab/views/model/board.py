@@ -7,20 +7,23 @@ from base64 import b64encode
 from collections.abc import Iterable, Mapping
 from typing import Any, Literal
 
-from ...core.base.safe_text import ANSI, safe
+from ...core.base.safe_text import ANSI, safe, safe_line
 from ...core.machine.state import RunState
+from ...core.machine.studies.control import describe_control, spread_of
 from ...core.machine.studies.ending import may_end
-from ...core.machine.studies.opening import openings
+from ...core.machine.studies.opening import evidence_now, openings
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE, ExperimentRecord
 from ...core.runs.run import NodeState
 from ...core.votes.proposal import ProposalState
 from . import wording
 from .evidence import terms_data
-from .study_data import ExperimentRow, OutputData, StudyHead
+from .figures import best_figures, figures
+from .study_data import ControlData, ExperimentRow, OutputData, StudyHead
 
 LONGEST_CELL = 160  #: characters of a reason or an error in the ledger
 LONGEST_TEXT = 30_000  #: characters of one output, reason or traceback
+LONGEST_CONTROL = 1200  #: characters of the control's finding, which may quote an error
 MOST_OUTPUT = 4_000_000  #: characters of all outputs of an experiment, with its images
 _BASE64 = re.compile(r"[A-Za-z0-9+/=\n]+")
 
@@ -36,6 +39,7 @@ def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
     is_person = viewer in own.seats and own.seats[viewer].human
     is_open = study is not None and not study.ended
     refused = opening.terminal and opening.state is not ProposalState.APPLIED
+    evidence = evidence_now(run, proposed) if proposed else None
     return {
         "id": id_,
         "run": run.run,
@@ -60,7 +64,22 @@ def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
         "proposal_state": proposed.state.value if proposed else "",
         "may_stop": may and is_open,
         "may_propose": may and (is_open or is_person) and not stands and not run.finished,
+        "figures": best_figures(study) if study else None,
+        "control": _control(study) if study else None,
+        "warnings": [safe_line(text) for text in terms.weaknesses],
+        "verdict": evidence.verdict if evidence else None,
     }
+
+
+def _control(study: StudyState) -> ControlData:
+    data: ControlData = {
+        "outcome": "stopped" if _status(study) == "ended" else "running",
+        "text": wording.clean(describe_control(study), LONGEST_CONTROL),
+        "spread": spread_of(study.terms, study.control),
+    }
+    if study.control is not None:
+        data["outcome"] = study.control.outcome
+    return data
 
 
 def _status(study: StudyState | None) -> Literal["waiting", "open", "proposing", "ended"]:
@@ -71,17 +90,18 @@ def _status(study: StudyState | None) -> Literal["waiting", "open", "proposing",
 
 def changed_rows(study: StudyState, before: StudyState | None) -> list[ExperimentRow]:
     """Return the rows that differ from those of an earlier state, or all rows, in the order of submission."""
-    records: Iterable[ExperimentRecord | None] = (
-        study.experiments.values()
-        if before is None
-        else (record for _, record, _ in study.experiments.diff(before.experiments))
-    )
-    return sorted((_row(one) for one in records if one and not one.look), key=lambda row: row["number"])
+    records: Iterable[ExperimentRecord] = study.experiments.values()
+    if before is not None and spread_of(before.terms, before.control) == spread_of(study.terms, study.control):
+        changed = {id_ for id_, _, _ in study.experiments.diff(before.experiments)}
+        if not changed:
+            return []
+        records = (record for record in records if record.id in changed or record.parent in changed)
+    return sorted((_row(study, record) for record in records if not record.look), key=lambda row: row["number"])
 
 
-def _row(record: ExperimentRecord) -> ExperimentRow:
+def _row(study: StudyState, record: ExperimentRecord) -> ExperimentRow:
     running = record.state is NodeState.RUNNING
-    return {
+    row: ExperimentRow = {
         "id": record.id,
         "number": 0 if record.id == BASELINE else int(record.id.removeprefix("e")),
         "parent": record.parent,
@@ -92,6 +112,9 @@ def _row(record: ExperimentRecord) -> ExperimentRow:
         "seconds": round(record.seconds, 3),
         "error": "" if record.failure is None else wording.clean(str(record.failure), LONGEST_CELL),
     }
+    if not running:
+        row["figures"] = figures(study, record)
+    return row
 
 
 def long_text(text: str) -> str:

@@ -2,35 +2,91 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from ...core.base.safe_text import safe_line
-from ...core.votes.evidence import Evidence
+from ...core.votes.digits import duration, margin_of, rounded, rounded_interval, rounded_pair, rounded_share
+from ...core.votes.evidence import Evidence, Gain
 from ...core.votes.study import PAUSES, UNCONFINED, StudyTerms
 from . import wording
-from .review_data import EvidenceData, StepData, TermsData
+from .figures import MOST_METRICS, plus_minus
+from .review_data import EvidenceData, ScoreChange, SideEffect, StepData, TermsData
 
 
 def evidence_data(evidence: Evidence) -> EvidenceData:
     """Return the evidence without its steps."""
-    before, after = evidence.holdout_before, evidence.holdout_after
     doubts = [f"Outdated: {evidence.outdated}."] if evidence.outdated else []
     doubts += [] if evidence.confined else [UNCONFINED]
     return {
         "study": evidence.study,
         "experiment": evidence.experiment,
         "best": evidence.best,
-        "objective": {"name": safe_line(evidence.objective), "before": evidence.before, "after": evidence.after},
+        "objective": _objective(evidence),
         "tried": evidence.tried,
         "is_best": evidence.is_best,
-        "holdout": None
-        if before is None or after is None
-        else {"name": evidence.holdout, "before": before, "after": after},
+        "holdout": _holdout(evidence),
         "holdout_uses": evidence.holdout_uses,
         "interval": evidence.interval,
         "verdict": evidence.verdict,
         "why": safe_line(evidence.why),
         "isolated": evidence.isolated,
         "doubts": [safe_line(text) for text in (*doubts, *evidence.cuts)],
+        "confidence": f"{100 * evidence.confidence:.10g} %",
+        "interval_text": None if evidence.interval is None else rounded_interval(*evidence.interval),
+        "basis": list(evidence.basis()),
+        "setbacks": [wording.clean(text, 300) for text in evidence.setbacks()],
+        "side_effects": _side_effects(evidence),
     }
+
+
+def _objective(evidence: Evidence) -> ScoreChange:
+    before, after = evidence.before, evidence.after
+    gain = before - after if evidence.best == "min" else after - before
+    tone: Literal["ok", "bad", "dim"] = "bad" if gain < 0 else "dim"
+    if gain > 0 and evidence.verdict == "better":
+        tone = "ok"
+    return _score_change(evidence.objective, before, after, margin_of(evidence.noise), evidence.best, tone)
+
+
+def _holdout(evidence: Evidence) -> ScoreChange | None:
+    before, after = evidence.holdout_before, evidence.holdout_after
+    if before is None or after is None:
+        return None
+    tones: dict[str, Literal["ok", "bad"]] = {"better": "ok", "worse": "bad"}
+    best = evidence.holdout_best or evidence.best
+    return _score_change(evidence.holdout, before, after, evidence.margin, best, tones.get(evidence.verdict, "dim"))
+
+
+def _score_change(
+    name: str,
+    before: float,
+    after: float,
+    margin: float | None,
+    best: Literal["min", "max"],
+    tone: Literal["ok", "bad", "dim"],
+) -> ScoreChange:
+    before_text, after_text = rounded_pair(before, after, margin)
+    return {
+        "name": safe_line(name),
+        "before": before,
+        "after": after,
+        "best": best,
+        "before_text": before_text,
+        "after_text": after_text,
+        "share": rounded_share(before, after, margin),
+        "tone": tone,
+    }
+
+
+def _side_effects(evidence: Evidence) -> list[SideEffect]:
+    effects: list[SideEffect] = []
+    for name in [name for name in evidence.metrics if name not in evidence.much_worse][:MOST_METRICS]:
+        before, after = rounded_pair(*evidence.metrics[name], None)
+        effects.append({"name": wording.clean(name, 40), "before": before, "after": after})
+    if any(evidence.seconds) and not evidence.much_slower:
+        before, after = map(duration, evidence.seconds)
+        effects.append({"name": "run time", "before": before, "after": after})
+    return effects
 
 
 def steps_data(evidence: Evidence) -> list[StepData]:
@@ -41,9 +97,18 @@ def steps_data(evidence: Evidence) -> list[StepData]:
             "by": wording.clean(step.by, 40),
             "reason": wording.clean(step.reason, 300),
             "gain": step.gain,
+            "change": _step_change(evidence, step),
+            "noise": "" if step.gain is None else plus_minus(step.noise),
         }
         for step in evidence.steps
     ]
+
+
+def _step_change(evidence: Evidence, step: Gain) -> str:
+    if step.gain is None:
+        return "no score"
+    change = -step.gain if evidence.best == "min" else step.gain
+    return rounded(change, margin_of(step.noise), signed=True)
 
 
 def terms_data(terms: StudyTerms, *, ended: bool = False) -> TermsData:

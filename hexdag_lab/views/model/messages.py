@@ -329,6 +329,7 @@ class BoardMessage(TypedDict):
     error: str
     head: NotRequired[StudyHead]
     selected: NotRequired[ExperimentData]
+    control: NotRequired[ExperimentData]
 
 
 class DoneMessage(TypedDict):

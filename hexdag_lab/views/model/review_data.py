@@ -18,15 +18,30 @@ class DiffData(TypedDict):
 
 
 class ScoreChange(TypedDict):
-    """A score of the baseline and of the proposed experiment."""
+    """A score of the baseline and of the proposed experiment, also as text. Only a confirmed gain has the tone "ok"."""
 
     name: str
     before: float
     after: float
+    best: Literal["min", "max"]
+    before_text: str
+    after_text: str
+    share: str
+    tone: Literal["ok", "bad", "dim"]
+
+
+class SideEffect(TypedDict):
+    """Another number or the run time, of the baseline and of the proposed experiment."""
+
+    name: str
+    before: str
+    after: str
 
 
 class EvidenceData(TypedDict):
-    """What a study has measured. `why` explains the verdict "unchecked"; `doubts` weaken all of it."""
+    """What a study has measured. `why` explains the verdict "unchecked" or "unclear"; `doubts` weaken all of it.
+
+    `basis` says what the verdict rests on. What got much worse is in `setbacks`, and not in `side_effects`."""
 
     study: str
     experiment: str
@@ -41,6 +56,11 @@ class EvidenceData(TypedDict):
     why: str
     isolated: bool
     doubts: Sequence[str]
+    confidence: str
+    interval_text: tuple[str, str] | None
+    basis: Sequence[str]
+    setbacks: Sequence[str]
+    side_effects: Sequence[SideEffect]
 
 
 class TermsData(TypedDict):
@@ -178,12 +198,16 @@ class CardData(DiffData):
 
 
 class StepData(TypedDict):
-    """An experiment on the way to the proposed one. `gain` is negative if it made the score worse."""
+    """An experiment on the way to the proposed one. `gain` is negative if it made the score worse.
+
+    `change` is that of the score as text, and `noise` its standard error."""
 
     experiment: str
     by: str
     reason: str
     gain: float | None
+    change: str
+    noise: str
 
 
 class RemarkData(TypedDict):

@@ -15,6 +15,8 @@ from ...core.machine.explain.story import seen_by, sentence
 from ...core.machine.state import RunState
 from ...core.runs.metrics import NodeMetrics, directed_objective, objective_of, rankings
 from ...core.runs.run import SETTLED, NodeState, RunStatus
+from ...core.votes.digits import margin_of, rounded_pair
+from ...core.votes.evidence import Evidence
 from ...core.votes.proposal import ProposalState
 from ...runtime.publish.node_output import Line
 from ...runtime.publish.receipts import Score
@@ -96,10 +98,13 @@ def _spent(used: Any, limits: Any) -> str:
     return " · ".join(parts)
 
 
-def receipt(found: Receipt) -> str:
-    """The outcome of a decision: "12 s of work, cost 5, best score 0.96 → 0.983"."""
+def receipt(found: Receipt, evidence: Evidence | None = None) -> str:
+    """The outcome of a decision: "12 s of work, cost 5, best score 0.96 → 0.983". `evidence` is that of its study."""
     parts = [f"{wording.duration(found.seconds)} of work"] + [f"cost {found.cost:g}"] * bool(found.cost)
-    if found.after is not None:
+    if evidence is not None and found.after is not None and found.before == evidence.before:
+        scores = rounded_pair(evidence.before, found.after, margin_of(evidence.noise))
+        parts.append(f"{found.label} {' → '.join(scores)}")
+    elif found.after is not None:
         before = "" if found.before is None else f"{wording.number(found.before)} → "
         value = "unchanged" if found.before == found.after else f"{before}{wording.number(found.after)}"
         if found.before is not None and before == f"{wording.number(found.after)} → " and value != "unchanged":
@@ -107,7 +112,8 @@ def receipt(found: Receipt) -> str:
         parts.append(f"{found.label} {value}")
     elif found.done and found.before is not None:
         parts.append(f"{found.label} {wording.number(found.before)} → no value")
-    return ", ".join(parts) + ("" if found.done else " so far")
+    text = ", ".join(parts) + ("" if found.done else " so far")
+    return text if evidence is None else f"{text}, verdict {evidence.verdict}"
 
 
 def results(view: RunView, found: NodeMetrics, search: str) -> dict[str, Any]:

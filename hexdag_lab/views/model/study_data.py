@@ -1,15 +1,35 @@
 """The data that a study's board draws. `make bundles` generates its TypeScript types."""
 
 from collections.abc import Sequence
-from typing import Literal
+from typing import Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
 from .review_data import DiffData, TermsData
 
 
+class BestFigures(TypedDict):
+    """The baseline's score and the best one, as text. `is_clear`: they differ by more than their noise explains."""
+
+    before: str
+    after: str
+    share: str
+    spread: str
+    is_clear: bool
+
+
+class ControlData(TypedDict):
+    """What the control has found. `spread` is the standard deviation of the baseline's score, for random code."""
+
+    outcome: Literal["running", "stopped", "faithful", "random", "changed"]
+    text: str
+    spread: float
+
+
 class StudyHead(TypedDict):
-    """A study without its experiments. `why` says why it has ended or was not opened. Times are in unix seconds."""
+    """A study without its experiments. `why` says why it has ended or was not opened. Times are in unix seconds.
+
+    `warnings` are those of `Study.warnings` that `control` does not say. `verdict` is that of its proposal."""
 
     id: str
     run: str
@@ -34,10 +54,36 @@ class StudyHead(TypedDict):
     proposal_state: str
     may_stop: bool
     may_propose: bool
+    figures: BestFigures | None
+    control: ControlData | None
+    warnings: Sequence[str]
+    verdict: Literal["better", "worse", "unclear", "unchecked"] | None
+
+
+class MetricFigure(TypedDict):
+    """One of the objective's other numbers. `is_much_worse` compares it with the baseline's."""
+
+    name: str
+    value: float
+    text: str
+    is_much_worse: bool
+
+
+class Figures(TypedDict):
+    """An experiment's figures as text. `change` is against its parent, and `is_clear` if `noise` cannot explain it."""
+
+    score: str
+    change: str
+    noise: str
+    is_clear: bool
+    time: str
+    metrics: Sequence[MetricFigure]
 
 
 class ExperimentRow(TypedDict):
-    """An experiment in the ledger, with shortened texts. The baseline has the number 0."""
+    """An experiment in the ledger, with shortened texts. The baseline has the number 0.
+
+    It has `figures` once it has ended."""
 
     id: str
     number: int
@@ -48,6 +94,7 @@ class ExperimentRow(TypedDict):
     score: float | None
     seconds: float
     error: str
+    figures: NotRequired[Figures]
 
 
 class OutputData(TypedDict):

@@ -42,7 +42,7 @@ def number(value: float) -> str:
         return str(value)
     if value == int(value) and abs(value) < 1e9:
         return f"{int(value):,}"
-    return f"{value:.3g}" if abs(value) < 1000 else f"{value:,.0f}"
+    return f"{value:.3g}" if not 1000 <= abs(value) < 1e15 else f"{value:,.0f}"
 
 
 def ago(passed: float) -> str:

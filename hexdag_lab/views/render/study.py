@@ -2,32 +2,26 @@
 
 from __future__ import annotations
 
+import textwrap
 from html import escape
 
+from ...core.machine.studies.control import describe_control
 from ...core.machine.studies.state import StudyState
-from ...core.votes.study import number
+from ...core.votes.study import better
 from ..model import wording
-from ..model.board import changed_rows
+from ..model.figures import best_figures, figures
 
 MOST_ROWS = 10
+MOST_NOTES = 6  #: lines of the control's finding
 WIDTH, LINE = 760, 20  #: pixels
+LONGEST_LINE = 110  #: characters
 
 
 def study_svg(title: str, study: StudyState | None) -> str:
-    """Return a table of the best experiments and the baseline, each with a bar for its gain."""
-    lines = [f'<text x="10" font-weight="600">{escape(wording.clean(title, 110))}</text>']
+    """Return the control's finding, and a table of the best experiments and the baseline with a bar for each gain."""
+    lines = [f'<text x="10" font-weight="600">{escape(wording.clean(title, LONGEST_LINE))}</text>']
     if study is not None:
-        terms = study.terms
-        scored = [(score, row) for row in changed_rows(study, None) if (score := row["score"]) is not None]
-        scored.sort(key=lambda found: -terms.gain(terms.baseline.mean, found[0]))
-        shown = scored[:MOST_ROWS] + [found for found in scored[MOST_ROWS:] if found[1]["number"] == 0]
-        gains = [max(0.0, terms.gain(terms.baseline.mean, score)) for score, _ in shown]
-        lines += [
-            f'<text x="10">{row["id"]}</text><text x="160" text-anchor="end">{number(score)}</text>'
-            f'<rect x="170" y="-9" width="{100 * gain / (gains[0] or 1):.1f}" height="9" fill="#0f7045"/>'
-            f'<text x="280">{escape(wording.clean(row["reason"], 70))}</text>'
-            for (score, row), gain in zip(shown, gains, strict=True)
-        ]
+        lines += [*_notes(study), *_rows(study)]
     height = LINE * len(lines) + 12
     body = "".join(f'<g transform="translate(0 {LINE * (k + 1)})">{line}</g>' for k, line in enumerate(lines))
     return (
@@ -35,3 +29,40 @@ def study_svg(title: str, study: StudyState | None) -> str:
         'font-family="system-ui,sans-serif" font-size="13" fill="#1f2328">'
         f'<rect width="100%" height="100%" rx="6" fill="#fff"/>{body}</svg>'
     )
+
+
+def _notes(study: StudyState) -> list[str]:
+    """Return the lines that say how to read the scores."""
+    text = wording.clean(describe_control(study), LONGEST_LINE * MOST_NOTES)
+    is_doubtful = study.control is not None and study.control.outcome != "faithful"
+    colour = "#8a5a00" if is_doubtful else "#59636e"
+    lines = [f'<text x="10" fill="{colour}">{escape(line)}</text>' for line in textwrap.wrap(text, LONGEST_LINE)]
+    hint = f"{better(study.terms.best).capitalize()} is better."
+    if count := len(study.terms.weaknesses):
+        hint += f" See study.warnings: {count} more {'thing weakens' if count == 1 else 'things weaken'} the evidence."
+    return [*lines, f'<text x="10" fill="#59636e">{hint}</text>']
+
+
+def _rows(study: StudyState) -> list[str]:
+    """Return a line for each of the best experiments. Its bar is not green, because a gain is no verdict."""
+    terms, best = study.terms, best_figures(study)
+    scored = [
+        (terms.gain(terms.baseline.mean, record.score), record)
+        for record in study.experiments.values()
+        if record.score is not None and not record.look
+    ]
+    scored.sort(key=lambda pair: (-pair[0], pair[1].at))
+    shown = scored[:MOST_ROWS] + [(gain, record) for gain, record in scored[MOST_ROWS:] if not record.parent]
+    lines = []
+    for gain, record in shown:
+        texts = figures(study, record)
+        score = f"{texts['score'] if record.parent else best['before']} {best['spread']}".strip()
+        others = [f"{metric['name']} {metric['text']}" for metric in texts["metrics"][:2]]
+        words = " · ".join(filter(None, (*others, record.reason)))
+        lines.append(
+            f'<text x="10">{record.id}</text><text x="190" text-anchor="end">{score}</text>'
+            f'<rect x="200" y="-9" width="{60 * max(0.0, gain) / (shown[0][0] or 1):.1f}" height="9" fill="#6b7f99"/>'
+            f'<text x="320" text-anchor="end">{texts["time"] if record.parent else ""}</text>'
+            f'<text x="334">{escape(wording.clean(words, 64))}</text>'
+        )
+    return lines

@@ -228,13 +228,18 @@ def card(
 
 def study_lines(state: RunState, proposal: Proposal) -> list[Text]:
     """The terms of the study that a proposal opens, or the evidence of the study that has made it."""
+    styles = {UNCONFINED: "bold red"}
     if proposal.opens is not None:
-        lines = proposal.opens.lines()
+        lines = list(proposal.opens.lines())
     elif (evidence := evidence_now(state, proposal)) is not None:
-        lines = (*evidence.lines(), handover(state, proposal))
+        lines = [*evidence.lines(), handover(state, proposal)]
+        verdict = next(line for line in lines if line.startswith(f"Verdict: {evidence.verdict}."))
+        lines.sort(key=lambda line: line != verdict)
+        styles[verdict] = {"better": "bold green", "worse": "bold red"}.get(evidence.verdict, "bold yellow")
+        styles |= dict.fromkeys(map(safe_line, evidence.setbacks()), "yellow")
     else:
         return []
-    return [Text(safe_line(line), "bold red" if line == UNCONFINED else "") for line in lines if line]
+    return [Text(safe_line(line), styles.get(line, "")) for line in lines if line]
 
 
 def _with_since(whole: tuple[str, ...], since: tuple[str, ...]) -> tuple[str, ...]:

@@ -8,53 +8,92 @@ from rich.text import Text
 
 from ...core.base.safe_text import safe, safe_line
 from ...core.machine.studies.control import describe_control
+from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.state import StudyState
-from ...core.votes.study import UNCONFINED, number
+from ...core.runs.experiment import BASELINE, ExperimentRecord
+from ...core.votes.digits import rounded
+from ...core.votes.study import better
 from ...lab import Experiment, Study
 from ..model import wording
+from ..model.figures import best_figures, figures, gain_of
+from ..model.study_data import Figures, MetricFigure
 from .terminal import diff
 
 LONGEST = 200  #: characters of a reason or an error in a list
+MOST_COLUMNS = 3  #: other numbers beside a score
 
 
 def ledger(study: Study) -> Table:
     """A row for the baseline and for each experiment. A star marks the best."""
-    table, best = Table(box=None, pad_edge=False), study.best.id
-    for head in ("id", "by", "from", "score", "gain", "time", "changed", "reason or error"):
+    state = study_of(study.feed.state)
+    best = best_figures(state)
+    names = [metric["name"] for metric in figures(state, state.experiments[state.best])["metrics"][:MOST_COLUMNS]]
+    table = Table(box=None, pad_edge=False)
+    for head in ("id", "by", "from"):
+        table.add_column(head, overflow="fold")
+    for head in (f"score {best['spread']}".strip(), "gain", *names, "time"):
+        table.add_column(Text(head), no_wrap=True)
+    for head in ("changed", "reason or error"):
         table.add_column(head, overflow="fold")
     for one in (study.baseline, *study.experiments):
-        gain = "" if one.gain is None else number(one.gain, signed=True)
+        record = state.experiments.get(one.id) or one.record
+        texts = figures(state, record)
+        metrics = {metric["name"]: metric for metric in texts["metrics"]}
+        gain = gain_of(state, record)
         cells = (
-            one.id + " *" * (one.id == best),
-            wording.clean(one.by, 40),
-            one.record.parent,
-            _score(one),
-            gain,
-            wording.seconds(one.seconds) if one.seconds else "",
-            wording.clean(", ".join(one.changed), 60),
-            wording.clean(one.error or one.reason, LONGEST),
+            Text(one.id + " *" * (one.id == state.best)),
+            Text(wording.clean(one.by, 40)),
+            Text(record.parent),
+            Text(_score(record, texts) if record.parent else best["before"]),
+            Text("" if gain is None else _gain(gain, texts, signed=True)),
+            *(_metric(metrics.get(name)) for name in names),
+            Text(texts["time"] if record.seconds else ""),
+            Text(wording.clean(", ".join(one.changed), 60)),
+            Text(wording.clean(one.error or one.reason, LONGEST)),
         )
-        table.add_row(*map(Text, cells), style="red" if one.error else "bold" if one.id == best else "")
+        table.add_row(*cells, style="red" if one.error else "bold" if one.id == state.best else "")
     return table
 
 
-def _score(one: Experiment) -> str:
-    return one.state.value.lower() if one.score is None else number(one.score)
+def _score(record: ExperimentRecord, texts: Figures) -> str:
+    return texts["score"] or record.state.value.lower()
 
 
-def line(one: Experiment) -> Text:
+def _gain(gain: float, texts: Figures, *, signed: bool) -> str:
+    """The size of a change with its noise. Its sign is that of the gain, whichever way is better."""
+    size = texts["change"].lstrip("+-")
+    if signed and size != texts["change"]:
+        size = f"+{size}" if gain > 0 else f"-{size}"
+    return f"{size} {texts['noise']}".strip()
+
+
+def _metric(metric: MetricFigure | None) -> Text:
+    if metric is None:
+        return Text()
+    return Text(f"{metric['text']} !", "yellow") if metric["is_much_worse"] else Text(metric["text"])
+
+
+def line(study: Study, one: Experiment) -> Text:
     """An experiment in one line, for logs."""
-    text = f"{one.id} by {wording.clean(one.by, 40)}: {_score(one)}"
-    if one.gain is not None:
-        text += f", {'gains' if one.gain >= 0 else 'loses'} {number(abs(one.gain))} against {one.record.parent}"
+    state, record = study_of(study.feed.state), one.record
+    texts, gain = figures(state, record), gain_of(state, record)
+    text = f"{one.id} by {wording.clean(one.by, 40)}: {_score(record, texts)}"
+    if texts["score"] and (spread := best_figures(state)["spread"]):
+        text += f" {spread}"
+    if gain is not None:
+        text += f", {'gains' if gain >= 0 else 'loses'} {_gain(gain, texts, signed=False)} against {record.parent}"
+    for metric in texts["metrics"][:MOST_COLUMNS]:
+        text += f", {metric['name']} {metric['text']}"
+        text += " (much worse)" if metric["is_much_worse"] else ""
+    text += f", {texts['time']}" if texts["score"] and record.seconds else ""
     text += f", {wording.clean(one.error, LONGEST)}" if one.error else ""
     text += f'  "{wording.clean(one.reason, LONGEST)}"' if one.reason else ""
     return Text(text, "red" if one.error else "")
 
 
-def experiment(one: Experiment, *, with_diff: bool = True) -> Group:
+def experiment(study: Study, one: Experiment, *, with_diff: bool = True) -> Group:
     """An experiment with the whole of its reason, diff, error and output."""
-    parts = [line(one)]
+    parts = [line(study, one)]
     if len(one.reason) > LONGEST:
         parts += _quoted("reason", one.reason)
     if with_diff and (text := one.diff):
@@ -76,22 +115,27 @@ def control(study: StudyState) -> Text:
 
 
 def scores(study: Study) -> str:
-    """The baseline's score and the best one so far."""
+    """The baseline's score and the best one so far, and which way is better."""
     terms, state = study.terms, study.state
-    text = f"{terms.label} {number(terms.baseline.mean)}"
-    if state is not None and (best := study.best) != study.baseline:
-        text += f" -> {_score(best)} ({best.id}, best of {state.tried})"
-    return safe_line(text)
+    if state is None:
+        text = rounded(terms.baseline.mean, None)
+    elif state.best == BASELINE:
+        text = "{before} {spread}".format_map(best_figures(state)).strip()
+    else:
+        text = "{before} -> {after} {spread}".format_map(best_figures(state)).strip()
+        text += f" ({state.best}, best of {state.tried})"
+    return safe_line(f"{terms.label} {text}, {better(terms.best)} is better")
 
 
 def summary(study: Study, status: str) -> Group:
-    """Where a study stands, the errors of its agents, and its proposal with the evidence."""
+    """Where a study stands, the errors of its agents, and its proposal's evidence or else what will weaken that."""
     state, proposal = study.state, study.proposal
     count = f"{0 if state is None else state.tried} of {study.terms.experiments} experiments"
     lines = [f"study {study.id}: {status}", f"{count}, {scores(study)}"]
     lines += [f"{agent} has failed: {wording.clean(why, LONGEST)}" for agent, why in study.errors.items()]
     if proposal is not None and proposal.evidence is not None:
         lines += [f"proposal {proposal.id} is {proposal.state}", *proposal.evidence.lines(steps=False)]
-    elif study.terms.sandbox is None:
-        lines.append(UNCONFINED)
+    else:
+        lines += study.terms.weaknesses
+        lines += [] if state is None else [describe_control(state)]
     return Group(*(Text(safe_line(text)) for text in lines))

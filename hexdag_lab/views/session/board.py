@@ -12,7 +12,7 @@ from ...core.machine.state import RunState
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE, ExperimentRecord
 from ...core.votes.study import parent_of
-from ...lab import Study
+from ...lab import Experiment, Study
 from ..model import board
 from ..model.messages import BoardMessage, DoMessage, ToPage, ToServer
 from ..model.shown_diff import shown
@@ -115,8 +115,13 @@ class BoardSession:
         if state is not None and state.study is not None:
             if (selected := self._details(state.study)) is not None:
                 message["selected"] = selected
+            control = state.study.control
+            is_new = self._sent is None or self._sent.control is None
+            if control is not None and control.outcome == "changed" and is_new:
+                message["control"] = _experiment_data(self._study.control, BASELINE)
             message["rows"], self._sent = board.changed_rows(state.study, self._sent), state.study
-        if not self._seq or message["rows"] or "head" in message or "selected" in message or error != self._error:
+        has_news = bool(message["rows"] or message.keys() & {"head", "selected", "control"})
+        if not self._seq or has_news or error != self._error:
             self._seq, self._error = self._seq + 1, error
             self._send(message)
 
@@ -126,15 +131,18 @@ class BoardSession:
         record = study.experiments.get(id_)
         if record is None or record.look or self._detailed == (record, against_baseline):
             return None
-        experiment, against = self._study.experiment(id_), BASELINE if against_baseline else record.parent
-        found: ExperimentData = {
-            "id": id_,
-            "against": against,
-            "reason": board.long_text(record.reason),
-            "error": board.long_text(experiment.error or ""),
-            "traceback": board.long_text(experiment.traceback),
-            "diff": shown(experiment.diff_against(against)).as_data(),
-            "outputs": board.outputs(experiment.displays()),
-        }
+        details = _experiment_data(self._study.experiment(id_), BASELINE if against_baseline else record.parent)
         self._detailed = record, against_baseline
-        return found
+        return details
+
+
+def _experiment_data(experiment: Experiment, against: str) -> ExperimentData:
+    return {
+        "id": experiment.id,
+        "against": against,
+        "reason": board.long_text(experiment.reason),
+        "error": board.long_text(experiment.error or ""),
+        "traceback": board.long_text(experiment.traceback),
+        "diff": shown(experiment.diff_against(against)).as_data(),
+        "outputs": board.outputs(experiment.displays()),
+    }

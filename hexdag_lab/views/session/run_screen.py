@@ -238,11 +238,12 @@ def receipt_of(run: Run, card: dict[str, Any]) -> str:
     key = f"{card['id']} {card['decided_at']}"
     if key in _RECEIPTS:
         return _RECEIPTS[key]
-    found = run.proposal(card["id"]).receipt
-    if found is None:
+    proposal = run.proposal(card["id"])
+    if (receipt := proposal.receipt) is None:
         return ""
-    if found.done:
+    text = run_panel.receipt(receipt, proposal.evidence)
+    if receipt.done:
         if len(_RECEIPTS) >= MOST_RECEIPTS:
             _RECEIPTS.clear()
-        _RECEIPTS[key] = run_panel.receipt(found)
-    return run_panel.receipt(found)
+        _RECEIPTS[key] = text
+    return text

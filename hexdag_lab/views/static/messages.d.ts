@@ -600,7 +600,9 @@ export interface CardData {
   receipt?: string;
 }
 /**
- * What a study has measured. `why` explains the verdict "unchecked"; `doubts` weaken all of it.
+ * What a study has measured. `why` explains the verdict "unchecked" or "unclear"; `doubts` weaken all of it.
+ *
+ * `basis` says what the verdict rests on. What got much worse is in `setbacks`, and not in `side_effects`.
  */
 export interface EvidenceData {
   study: string;
@@ -616,14 +618,32 @@ export interface EvidenceData {
   why: string;
   isolated: boolean;
   doubts: string[];
+  confidence: string;
+  interval_text: [string, string] | null;
+  basis: string[];
+  setbacks: string[];
+  side_effects: SideEffect[];
 }
 /**
- * A score of the baseline and of the proposed experiment.
+ * A score of the baseline and of the proposed experiment, also as text. Only a confirmed gain has the tone "ok".
  */
 export interface ScoreChange {
   name: string;
   before: number;
   after: number;
+  best: "min" | "max";
+  before_text: string;
+  after_text: string;
+  share: string;
+  tone: "ok" | "bad" | "dim";
+}
+/**
+ * Another number or the run time, of the baseline and of the proposed experiment.
+ */
+export interface SideEffect {
+  name: string;
+  before: string;
+  after: string;
 }
 /**
  * What approving a study's opening allows, and what the approver should know.
@@ -702,12 +722,16 @@ export interface ShareData {
 }
 /**
  * An experiment on the way to the proposed one. `gain` is negative if it made the score worse.
+ *
+ * `change` is that of the score as text, and `noise` its standard error.
  */
 export interface StepData {
   experiment: string;
   by: string;
   reason: string;
   gain: number | null;
+  change: string;
+  noise: string;
 }
 /**
  * An earlier revision, or a request for changes to one.
@@ -738,9 +762,12 @@ export interface BoardMessage {
   error: string;
   head?: StudyHead;
   selected?: ExperimentData;
+  control?: ExperimentData;
 }
 /**
  * An experiment in the ledger, with shortened texts. The baseline has the number 0.
+ *
+ * It has `figures` once it has ended.
  */
 export interface ExperimentRow {
   id: string;
@@ -752,9 +779,32 @@ export interface ExperimentRow {
   score: number | null;
   seconds: number;
   error: string;
+  figures?: Figures;
+}
+/**
+ * An experiment's figures as text. `change` is against its parent, and `is_clear` if `noise` cannot explain it.
+ */
+export interface Figures {
+  score: string;
+  change: string;
+  noise: string;
+  is_clear: boolean;
+  time: string;
+  metrics: MetricFigure[];
+}
+/**
+ * One of the objective's other numbers. `is_much_worse` compares it with the baseline's.
+ */
+export interface MetricFigure {
+  name: string;
+  value: number;
+  text: string;
+  is_much_worse: boolean;
 }
 /**
  * A study without its experiments. `why` says why it has ended or was not opened. Times are in unix seconds.
+ *
+ * `warnings` are those of `Study.warnings` that `control` does not say. `verdict` is that of its proposal.
  */
 export interface StudyHead {
   id: string;
@@ -780,6 +830,28 @@ export interface StudyHead {
   proposal_state: string;
   may_stop: boolean;
   may_propose: boolean;
+  figures: BestFigures | null;
+  control: ControlData | null;
+  warnings: string[];
+  verdict: ("better" | "worse" | "unclear" | "unchecked") | null;
+}
+/**
+ * The baseline's score and the best one, as text. `is_clear`: they differ by more than their noise explains.
+ */
+export interface BestFigures {
+  before: string;
+  after: string;
+  share: string;
+  spread: string;
+  is_clear: boolean;
+}
+/**
+ * What the control has found. `spread` is the standard deviation of the baseline's score, for random code.
+ */
+export interface ControlData {
+  outcome: "running" | "stopped" | "faithful" | "random" | "changed";
+  text: string;
+  spread: number;
 }
 /**
  * The selected experiment, with its diff against the experiment `against`.

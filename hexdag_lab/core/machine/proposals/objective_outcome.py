@@ -10,6 +10,7 @@ from ...dag.changeset import Changeset
 from ...runs.metrics import NodeMetrics
 from ...runs.result_metrics import journaled_metric
 from ...runs.run import NodeRecord, NodeState
+from ...votes.digits import margin_of, rounded_pair
 from ...votes.proposal import Effect, Proposal
 from ..explain.objective import objective_in, scored_in
 from ..explain.work import affected_in, current_results, ended_in, records_in
@@ -34,8 +35,9 @@ def reaches_objective(state: RunState, change: Changeset, effect: Effect) -> boo
 def measured(state: RunState, proposal: Proposal) -> ObjectiveOutcome | None:
     """Compare the objective before and after an applied proposal; None if it has no objective to be judged by."""
     if (evidence := proposal.evidence) is not None:
-        held = f", and the holdout was {evidence.verdict}" if evidence.verdict in ("better", "worse") else ""
-        return ObjectiveOutcome(evidence.good, _went(evidence.objective, evidence.before, evidence.after) + held)
+        before, after = rounded_pair(evidence.before, evidence.after, margin_of(evidence.noise))
+        change = f"stayed at {before}" if before == after else f"went from {before} to {after}"
+        return ObjectiveOutcome(evidence.good, f"{evidence.objective} {change}, and the holdout was {evidence.verdict}")
     number = proposal.version
     if number is None or number > state.version or not state.versions[number - 1].scored:
         return None

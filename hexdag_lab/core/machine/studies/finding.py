@@ -61,7 +61,7 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         repeats=max(1, len(fits.before)),
         noise=_noise_of_lineage(study, chosen),
         metrics=FrozenDict(metrics),
-        much_worse=tuple(name for name, values in metrics.items() if _is_much_worse(study, name, *values)),
+        much_worse=much_worse_in(study, chosen),
         seconds=_seconds(study, chosen, fits),
     )
 
@@ -97,6 +97,11 @@ def _metrics(study: StudyState, chosen: ExperimentRecord) -> dict[str, tuple[flo
     if not before and study.control is not None:  # the terms of 0.2 have none
         before = study.control.record.metrics
     return {name: (value, chosen.metrics[name]) for name, value in before.items() if name in chosen.metrics}
+
+
+def much_worse_in(study: StudyState, record: ExperimentRecord) -> tuple[str, ...]:
+    """Return the names of an experiment's other numbers that are much worse than the baseline's."""
+    return tuple(name for name, values in _metrics(study, record).items() if _is_much_worse(study, name, *values))
 
 
 def _is_much_worse(study: StudyState, name: str, before: float, after: float) -> bool:

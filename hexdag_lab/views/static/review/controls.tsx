@@ -2,6 +2,9 @@
 
 import { Lock, TriangleAlert } from "lucide-preact";
 import type { ComponentChildren } from "preact";
+import { typeset } from "./numbers.ts";
+
+const NUMBER = /((?<![\w.])[-+±]?\d[\d,.]{0,24}(?:e[-+]\d+)?(?: (?:%|s|min))?(?!\w))/;
 
 type ChoiceProps<T> = { label: string; options: [T, string][]; value: T; pick: (value: T) => void };
 
@@ -47,6 +50,16 @@ export const Barred = ({ why }: { why: string }) => (
   </p>
 );
 
+/** A number from the server. It is never broken across lines. */
+export const Figure = ({ text, tone = "" }: { text: string; tone?: string }) => (
+  <span class={`figure-text ${tone}`}>{typeset(text)}</span>
+);
+
+/** A sentence from the server. No line ends inside one of its numbers, such as "1e-12" or "2.5 s". */
+export const Prose = ({ text }: { text: string }) => (
+  <>{text.split(NUMBER).map((part, k) => (k % 2 ? <span class="figure-text">{part}</span> : part))}</>
+);
+
 /** Warnings. One that starts with a label, such as "Not isolated:", has it in bold. */
 export function Doubts({ texts }: { texts: readonly string[] }) {
   if (!texts.length) return null;
@@ -59,7 +72,7 @@ export function Doubts({ texts }: { texts: readonly string[] }) {
             <TriangleAlert size={15} aria-hidden="true" />
             <span>
               <b>{label}</b>
-              {text.slice(label.length)}
+              <Prose text={text.slice(label.length)} />
             </span>
           </li>
         );

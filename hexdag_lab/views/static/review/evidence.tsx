@@ -2,8 +2,8 @@
 
 import { Check, CircleHelp, Equal, X } from "lucide-preact";
 import type { EvidenceData, ScoreChange, TermsData } from "../messages.d.ts";
-import { Badge, Doubts } from "./controls.tsx";
-import { percent, score, signed, toneOf } from "./numbers.ts";
+import { Badge, Doubts, Figure, Prose } from "./controls.tsx";
+import { whichIsBetter } from "./numbers.ts";
 
 const VERDICTS = {
   better: { Icon: Check, word: "Better", tone: "ok" },
@@ -12,73 +12,106 @@ const VERDICTS = {
   unchecked: { Icon: CircleHelp, word: "Unchecked", tone: "warn" },
 };
 
+export function Verdict({ of, prefix = "" }: { of: EvidenceData["verdict"]; prefix?: string }) {
+  const { Icon, word, tone } = VERDICTS[of];
+  return (
+    <Badge tone={tone}>
+      <Icon size={13} aria-hidden="true" />
+      {prefix}
+      {word}
+    </Badge>
+  );
+}
+
 export function Evidence({ of }: { of: EvidenceData }) {
-  const { Icon, word, tone } = VERDICTS[of.verdict];
+  const { holdout, objective } = of;
   const times = of.holdout_uses === 1 ? "once" : `${of.holdout_uses} times`;
   const chosen = `${of.is_best ? "Best" : "One"} of ${of.tried.toLocaleString("en")}`;
+  const why = of.why && `${of.verdict === "unclear" ? "Unclear" : "No verdict"}: ${of.why}`;
+  const isolated = "Isolated: the objective got only plain data from changed code. Check the diff for leaks.";
+  const basis = [...of.basis, of.isolated ? isolated : ""].join(" ").trim();
   return (
     <div class="evidence" role="group" aria-label="Evidence">
       <div class="measures">
         <div>
           <p>
-            <b>Holdout</b> {of.holdout && <code>{of.holdout.name}</code>}{" "}
-            <Badge tone={tone}>
-              <Icon size={13} aria-hidden="true" />
-              {word}
-            </Badge>
+            <Verdict of={of.verdict} /> <b>Holdout</b> {holdout && <code>{holdout.name}</code>}
           </p>
-          {of.holdout ? <Change of={of.holdout} tone={of.interval ? tone : "dim"} /> : <p class="change dim">none</p>}
-          {of.holdout && <p class="dim">Computed {times} so far, by the run and its studies</p>}
+          {holdout ? <Change of={holdout} /> : <p class="change dim">none</p>}
+          {holdout && <p class="dim">Used {times} so far, by the run and its studies</p>}
         </div>
-        {of.interval && <Interval interval={of.interval} of={of.holdout?.after ?? 0} tone={tone} />}
+        <Interval of={of} />
         <div>
           <p>
-            <b>Objective</b> <code>{of.objective.name}</code>
+            <b>Objective</b> <code>{objective.name}</code>
           </p>
-          <Change of={of.objective} tone={toneOf(of.objective.after - of.objective.before, of.best)} />
+          <Change of={objective} />
           <p class="dim">
             {chosen}
             {of.tried > 1 && ", so probably too optimistic"}
           </p>
         </div>
       </div>
-      <Doubts texts={[...of.doubts, ...(of.why ? [`No verdict: ${of.why}`] : [])]} />
-      {of.isolated && (
-        <p class="dim isolated">
-          Isolated: the objective got only plain data from changed code. Check the diff for leaks.
+      <Doubts texts={[why, ...of.doubts, ...of.setbacks].filter(Boolean)} />
+      {of.side_effects.length > 0 && (
+        <p class="side-effects">
+          {of.side_effects.map(({ name, before, after }) => (
+            <span key={name}>
+              <span class="dim">{name}</span> <Figure text={before} /> → <Figure text={after} />
+            </span>
+          ))}
+        </p>
+      )}
+      {basis && (
+        <p class="dim basis">
+          <Prose text={basis} />
         </p>
       )}
     </div>
   );
 }
 
-const Change = ({ of: { before, after }, tone }: { of: ScoreChange; tone: string }) => (
+const Change = ({ of }: { of: ScoreChange }) => (
   <p class="change">
-    <span class="dim">{score(before)} →</span> <strong>{score(after)}</strong>{" "}
-    <span class={`share ${tone}`}>{percent(before, after)}</span>
+    <span class="dim">
+      <Figure text={of.before_text} /> →
+    </span>{" "}
+    <strong>
+      <Figure text={of.after_text} />
+    </strong>{" "}
+    <Figure text={of.share} tone={`share ${of.tone}`} /> <small class="dim">{whichIsBetter(of.best)}</small>
   </p>
 );
 
-/** The interval on an axis that has zero, so that one sees whether it includes "no change". */
-function Interval({ interval: [low, high], of, tone }: { interval: [number, number]; of: number; tone: string }) {
-  const from = Math.min(low, 0);
-  const length = Math.max(high, 0) - from;
-  const at = (value: number) => (length ? 14 + (72 * (value - from)) / length : 50);
+/** The interval on an axis that has zero, so that one sees whether it includes "no change", and on which side it is. */
+function Interval({ of: { interval, interval_text: texts, holdout, confidence, verdict } }: { of: EvidenceData }) {
+  if (!interval || !texts || !holdout) return null;
+  const [low, high] = interval;
+  const room = 0.45 * (Math.max(high, 0) - Math.min(low, 0)) || 1; // on each side of zero, for its label
+  const from = Math.min(low, -room);
+  const at = (value: number) => `${2 + (96 * (value - from)) / (Math.max(high, room) - from)}%`;
+  const [left, right] = holdout.best === "min" ? ["better", "worse"] : ["worse", "better"];
   return (
     <div>
       <p>
         <b>Change on the holdout</b>
       </p>
       <svg class="interval" aria-hidden="true">
-        <line class="axis" x1="0" x2="100%" y1="13" y2="13" />
-        <line class="zero" x1={`${at(0)}%`} x2={`${at(0)}%`} y1="2" y2="24" />
-        <line class={`range ${tone}`} x1={`${at(low)}%`} x2={`${at(high)}%`} y1="13" y2="13" />
-        <text x={`${at(0)}%`} y="37">
-          no change
+        <line class="axis" x1="0" x2="100%" y1="11" y2="11" />
+        <line class="zero" x1={at(0)} x2={at(0)} y1="1" y2="21" />
+        <line class={`range ${VERDICTS[verdict].tone}`} x1={at(low)} x2={at(high)} y1="11" y2="11" />
+        <text class="left" x={at(0)} dx="-10" y="33">
+          ← {left}
+        </text>
+        <text class="middle" x={at(0)} y="33">
+          0
+        </text>
+        <text x={at(0)} dx="10" y="33">
+          {right} →
         </text>
       </svg>
       <p class="dim">
-        95 % interval: {signed(low, of)} to {signed(high, of)}
+        <Figure text={confidence} /> interval: <Figure text={texts[0]} /> to <Figure text={texts[1]} />
       </p>
     </div>
   );

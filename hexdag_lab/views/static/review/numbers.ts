@@ -1,26 +1,20 @@
-// Scores as people read them.
+// Numbers as people read them. The server decides on the digits of a study's scores: core/votes/digits.py.
 
-/** Five significant digits, and all those before the point: "44,238", "0.91237", "3.1e-7". */
+/** A number on an axis, with five significant digits and all those before the point: "44,238", "0.91237", "3.1e-7". */
 export function score(value: number): string {
   const size = Math.abs(value);
   const text =
-    size !== 0 && (size < 1e-4 || size >= 1e12)
+    size !== 0 && (size < 1e-4 || size >= 1e8)
       ? Number(size.toPrecision(4)).toExponential()
       : size.toLocaleString("en", size >= 1000 ? { maximumFractionDigits: 0 } : { maximumSignificantDigits: 5 });
   return value < 0 ? `−${text}` : text;
 }
 
-/** A difference, with its sign. It has no more decimals than the score `of`, unless it would then be 0. */
-export function signed(value: number, of = 0): string {
-  const decimals = Math.abs(of) >= 1000 ? 0 : 4 - Math.floor(Math.log10(Math.abs(of)));
-  const rounded = decimals <= 20 ? Number(value.toFixed(decimals)) || Number(value.toPrecision(2)) : value;
-  return (value > 0 ? "+" : "") + score(rounded);
-}
+/** A number from the server, with a minus sign in place of its hyphen. */
+export const typeset = (text: string) => text.replace(/^-/, "−");
 
-/** The relative change: "−38 %"; empty from 0. */
-export function percent(before: number, after: number): string {
-  return before ? `${signed(Number(((100 * (after - before)) / Math.abs(before)).toPrecision(2)))} %` : "";
-}
+/** "lower is better". */
+export const whichIsBetter = (best: "min" | "max") => `${best === "min" ? "lower" : "higher"} is better`;
 
 /** The class for a difference of scores: "ok" if it is an improvement. */
 export function toneOf(change: number, best: "min" | "max"): string {

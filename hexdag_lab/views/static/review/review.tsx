@@ -4,13 +4,13 @@ import { useRef, useState } from "preact/hooks";
 import type { CardData, EvidenceData, RemarkData, ReviewData, StepData } from "../messages.d.ts";
 import type { Acts, Go } from "../pages/actions.d.ts";
 import { ago, countdown } from "../workbench/format.js";
-import { Badge, Doubts, Link, Said } from "./controls.tsx";
+import { Badge, Doubts, Figure, Link, Said } from "./controls.tsx";
 import { Buttons, isDecided, Limit, mayProposeAgain, Parameters, ProposeAgain, useDeciding } from "./deciding.tsx";
 import { Diff } from "./diff.tsx";
 import { Terms } from "./evidence.tsx";
 import { Changes, Checks, Facts, Objective, outcomeOf, Scores, Since, Votes, Waits } from "./facts.tsx";
 import { useSeen } from "./hooks.ts";
-import { counted, signed } from "./numbers.ts";
+import { counted } from "./numbers.ts";
 
 /** `pages`: the only pages that the host has, if it lacks some. */
 type Props = { data: ReviewData; acts: Acts; go: Go; pages?: string[] | null };
@@ -174,6 +174,7 @@ function Steps({ steps, evidence, to }: { steps: StepData[]; evidence: EvidenceD
   const toStudy = to({ page: "Studies", study: evidence.study });
   const hasSeveralAuthors = steps.some(({ by }) => by !== steps[0]?.by);
   const largest = steps.reduce((most, { gain }) => Math.max(most, Math.abs(gain ?? 0)), 0) || 1;
+  const gainTone = evidence.verdict === "better" ? "ok" : "dim";
   return (
     <>
       <div class="title-row">
@@ -182,7 +183,7 @@ function Steps({ steps, evidence, to }: { steps: StepData[]; evidence: EvidenceD
         {toStudy && <Link act={toStudy}>All experiments</Link>}
       </div>
       <ol class="steps">
-        {steps.slice(0, all ? undefined : MOST_STEPS).map(({ experiment, by, reason, gain }) => (
+        {steps.slice(0, all ? undefined : MOST_STEPS).map(({ experiment, by, reason, gain, change, noise }) => (
           <li key={experiment}>
             <span class="dim">{experiment}</span>
             <span>
@@ -190,11 +191,11 @@ function Steps({ steps, evidence, to }: { steps: StepData[]; evidence: EvidenceD
             </span>
             <span class="gain">
               {gain !== null && (
-                <i class={gain < 0 ? "bad" : "ok"} style={{ width: `${(100 * Math.abs(gain)) / largest}%` }} />
+                <i class={gain < 0 ? "bad" : gainTone} style={{ width: `${(100 * Math.abs(gain)) / largest}%` }} />
               )}
             </span>
             <span class="figure-cell">
-              {gain === null ? "no score" : signed(evidence.best === "min" ? -gain : gain, evidence.objective.after)}
+              <Figure text={change} /> <Figure text={noise} tone="dim" />
             </span>
           </li>
         ))}

@@ -2,15 +2,23 @@
 // The server's side is views/session/board.py.
 
 import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
-import type { BoardMessage, BoardRequest, ExperimentRequest, StudyHead } from "../messages.d.ts";
+import type {
+  BestFigures,
+  BoardMessage,
+  BoardRequest,
+  ExperimentData,
+  ExperimentRequest,
+  StudyHead,
+} from "../messages.d.ts";
 import type { Acts, Go } from "../pages/actions.d.ts";
-import { Badge, Doubts, Link, Said } from "../review/controls.tsx";
-import { Terms } from "../review/evidence.tsx";
+import { Badge, Doubts, Figure, Link, Said } from "../review/controls.tsx";
+import { Terms, Verdict } from "../review/evidence.tsx";
 import { useAction } from "../review/hooks.ts";
-import { counted, percent, score, toneOf } from "../review/numbers.ts";
+import { counted, whichIsBetter } from "../review/numbers.ts";
 import { ago, duration, now } from "../workbench/format.js";
 import { Twice, useClock } from "../workbench/parts.js";
 import { Chart } from "./chart.tsx";
+import { Control } from "./control.tsx";
 import { Experiment, type Tab } from "./experiment.tsx";
 import { Experiments } from "./experiments.tsx";
 import { EMPTY, entriesOf, type Entry, type Ledger, received } from "./ledger.ts";
@@ -39,7 +47,7 @@ const STATUS = {
   waiting: ["Waits for its vote", "warn"],
   refused: ["Not opened", ""],
   open: ["Running", "running"],
-  proposing: ["Computing the holdout", "running"],
+  proposing: ["Checking the holdout", "running"],
   ended: ["Ended", ""],
 };
 
@@ -61,7 +69,7 @@ function useLedger(channel: BoardChannel, study: string | undefined): Ledger {
 }
 
 export function Board({ channel, study, go, shown, selects, follows }: Props) {
-  const { head, rows, selected: details, error } = useLedger(channel, study);
+  const { head, rows, selected: details, control, error } = useLedger(channel, study);
   const entries = useMemo(() => entriesOf(rows, head?.best ?? ""), [rows, head?.best]);
   const [chosen, choose] = useState("");
   useEffect(() => choose(shown ?? ""), [shown]);
@@ -87,8 +95,9 @@ export function Board({ channel, study, go, shown, selects, follows }: Props) {
   };
   const stop = () => send({ act: "stop_study", study: head.id });
   const mayPropose = head.may_propose && entry?.state === "succeeded" && entry.number > 0 && entry.id !== head.best;
+  const isUnconfirmed = head.verdict ? head.verdict !== "better" : head.control?.outcome === "changed";
   return (
-    <div class="hx-part board">
+    <div class={isUnconfirmed ? "hx-part board unconfirmed" : "hx-part board"}>
       <header>
         <Title head={head} go={go} />
         <div class="board-buttons">
@@ -101,25 +110,26 @@ export function Board({ channel, study, go, shown, selects, follows }: Props) {
       <Doubts texts={[error, ...head.errors].filter(Boolean)} />
       {entry ? (
         <>
-          <Limits head={head} entries={entries} />
+          <Limits head={head} entries={entries} control={control} />
           <div class="board-columns">
             <div>
               <section class="panel">
                 <div class="title-row">
                   <h3>Best so far</h3>
-                  <span class="dim">{head.direction === "min" ? "lower" : "higher"} is better</span>
+                  <span class="dim">{whichIsBetter(head.direction)}</span>
                   <span class="legend dim">
                     <i class="ok">●</i> kept <i>○</i> dropped <i class="bad">○</i> failed
+                    {Boolean(head.control?.spread) && [<i class="spread" />, " spread"]}
                   </span>
                 </div>
                 <Chart head={head} entries={entries} selected={selected} select={select} />
               </section>
-              <Experiments entries={entries} direction={head.direction} selected={selected} select={select} />
+              <Experiments entries={entries} head={head} selected={selected} select={select} />
             </div>
             <Experiment
               {...{ entry, entries, tab, turn, select }}
               details={details?.id === selected ? details : undefined}
-              direction={head.direction}
+              head={head}
             >
               {mayPropose && propose(selected, `Propose ${selected}`, "")}
             </Experiment>
@@ -139,6 +149,7 @@ function Title({ head, go }: { head: StudyHead; go: Go | undefined }) {
       <div class="title-row">
         <h2>{head.title}</h2>
         <Badge tone={tone}>{word}</Badge>
+        {head.verdict && <Verdict of={head.verdict} prefix="Verdict: " />}
       </div>
       <p class="dim">
         A study of{" "}
@@ -167,15 +178,20 @@ function Decision({ head, go }: { head: StudyHead; go: Go | undefined }) {
   );
 }
 
-function Limits({ head, entries }: { head: StudyHead; entries: Entry[] }) {
+function Limits({
+  head,
+  entries,
+  control,
+}: {
+  head: StudyHead;
+  entries: Entry[];
+  control: ExperimentData | undefined;
+}) {
   useClock(head.status === "open");
-  const best = entries.find(({ id }) => id === head.best)?.score ?? head.baseline;
   const tried = entries.length - 1;
   const running = entries.filter(({ state }) => state === "running").length;
   const seconds = Math.min(head.most_seconds, (head.ended_at ?? now()) - (head.opened_at ?? 0));
-  const { doubts } = head.terms;
-  const labels = doubts.flatMap((text) => /^[\w ]{1,20}(?=:)/.exec(text) ?? []);
-  const others = doubts.length - labels.length;
+  const remarks = head.terms.doubts.filter((text) => !head.warnings.includes(text));
   return (
     <div class="limits">
       <div class="gauges">
@@ -183,15 +199,7 @@ function Limits({ head, entries }: { head: StudyHead; entries: Entry[] }) {
           <p class="dim">
             {head.objective} · {tried ? `best of ${tried.toLocaleString("en")}` : "baseline"}
           </p>
-          <p>
-            <strong>{score(best)}</strong>{" "}
-            {best !== head.baseline && (
-              <>
-                <b class={toneOf(best - head.baseline, head.direction)}>{percent(head.baseline, best)}</b>{" "}
-                <span class="dim">from {score(head.baseline)}</span>
-              </>
-            )}
-          </p>
+          {head.figures && <Best of={head.figures} />}
         </div>
         <Gauge label="Experiments" share={tried / head.most_experiments} used={tried.toLocaleString("en")}>
           {`of ${head.most_experiments.toLocaleString("en")}${running ? ` · ${running} running` : ""}`}
@@ -200,24 +208,35 @@ function Limits({ head, entries }: { head: StudyHead; entries: Entry[] }) {
           {`of ${duration(head.most_seconds)}`}
         </Gauge>
       </div>
+      {head.control && <Control of={head.control} details={control} />}
+      <Doubts texts={head.warnings} />
       <details>
         <summary>
           May change {head.may_change.join(", ")}
-          {doubts.length > 0 && (
-            <b class="warn">
-              {" "}
-              ·{" "}
-              {[...new Set(labels), others > 0 && counted(others, labels.length ? "more warning" : "warning")]
-                .filter(Boolean)
-                .join(" · ")}
-            </b>
-          )}
+          {remarks.length > 0 && <span class="dim"> · {counted(remarks.length, "note")}</span>}
         </summary>
-        <Terms of={head.terms} />
+        <Terms of={{ ...head.terms, doubts: remarks }} />
       </details>
     </div>
   );
 }
+
+const Best = ({ of }: { of: BestFigures }) => (
+  <p>
+    <strong>
+      <Figure text={of.after} />
+    </strong>{" "}
+    <Figure text={of.spread} />{" "}
+    <b>
+      <Figure text={of.share} tone={of.is_clear ? "ok" : "dim"} />
+    </b>{" "}
+    {(of.share || of.before !== of.after) && (
+      <span class="dim">
+        from <Figure text={of.before} />
+      </span>
+    )}
+  </p>
+);
 
 const Gauge = ({ label, used, share, children }: { label: string; used: string; share: number; children: string }) => (
   <div>

@@ -22,9 +22,10 @@ const DRAWN: Outcome[] = ["dropped", "failed", "running", "kept", "best"];
 export function Chart({ head, entries, selected, select }: Props) {
   const box = useRef<HTMLDivElement>(null);
   const width = useSize(box)?.width ?? 0;
+  const spread = head.control?.spread ?? 0;
   const { points, picture, step } = useMemo(
-    () => drawn(entries, head.direction, width),
-    [entries, head.direction, width],
+    () => drawn(entries, head.direction, spread, width),
+    [entries, head.direction, spread, width],
   );
   const pick = (event: MouseEvent & { currentTarget: Element }) => {
     const { left, top } = event.currentTarget.getBoundingClientRect();
@@ -34,8 +35,7 @@ export function Chart({ head, entries, selected, select }: Props) {
   };
   const chosen = points.find(({ entry }) => entry.id === selected);
   const band = Math.max(4, Math.min(step, 24));
-  const best = entries.find(({ id }) => id === head.best)?.score ?? head.baseline;
-  const label = `${head.objective} went from ${score(head.baseline)} to ${score(best)}. The table has all experiments.`;
+  const label = `${head.objective} went from ${head.figures?.before} to ${head.figures?.after}. The table has all experiments.`;
   return (
     <div ref={box}>
       <svg class="progress-chart" height={HEIGHT} role="img" aria-label={label} onClick={pick}>
@@ -46,8 +46,11 @@ export function Chart({ head, entries, selected, select }: Props) {
   );
 }
 
-function drawn(entries: Entry[], direction: "min" | "max", width: number) {
-  const [low, high] = domainOf(entries, direction);
+/** `spread` is that of random code. It is drawn as a band around the baseline's score. */
+function drawn(entries: Entry[], direction: "min" | "max", spread: number, width: number) {
+  const baseline = entries[0]?.score ?? 0;
+  const [lowest, highest] = domainOf(entries, direction);
+  const [low, high] = [Math.min(lowest, baseline - 1.2 * spread), Math.max(highest, baseline + 1.2 * spread)];
   const step = (width - LEFT - RIGHT - 12) / Math.max(entries.length - 1, 6);
   const y = (value: number) => BOTTOM - ((BOTTOM - TOP) * (Math.min(high, Math.max(low, value)) - low)) / (high - low);
   const onTrunk = ({ outcome }: Entry) => outcome === "kept" || outcome === "best";
@@ -65,6 +68,9 @@ function drawn(entries: Entry[], direction: "min" | "max", width: number) {
   const scored = (one: Point) => (one.y === null ? "" : (isOff(one) ? arrow : circle)(one.x, one.y, radius));
   const picture = (
     <g>
+      {spread > 0 && (
+        <path class="spread" d={`M${LEFT} ${y(baseline - spread)}H${width - RIGHT}V${y(baseline + spread)}H${LEFT}z`} />
+      )}
       {ticksOf(low, high).map((value) => [
         <line class="grid-line" x1={LEFT} x2={width - RIGHT} y1={y(value)} y2={y(value)} />,
         <text class="tick-label" x={LEFT - 6} y={y(value) + 4}>

@@ -1,11 +1,10 @@
 // The selected experiment. Its words and outputs come from unapproved code, so they are only ever text or an image.
 
 import type { ComponentChildren } from "preact";
-import type { ExperimentData, OutputData } from "../messages.d.ts";
-import { Choice, Link } from "../review/controls.tsx";
+import type { ExperimentData, OutputData, StudyHead } from "../messages.d.ts";
+import { Choice, Figure, Link } from "../review/controls.tsx";
 import { Diff } from "../review/diff.tsx";
-import { score, signed, toneOf } from "../review/numbers.ts";
-import { duration } from "../workbench/format.js";
+import { toneOf } from "../review/numbers.ts";
 import type { Entry } from "./ledger.ts";
 import { OutcomeMark } from "./outcome.tsx";
 
@@ -15,7 +14,7 @@ type Props = {
   entries: Entry[];
   /** Undefined while they are on their way. */
   details: ExperimentData | undefined;
-  direction: "min" | "max";
+  head: StudyHead;
   tab: Tab;
   turn: (tab: Tab) => void;
   select: (id: string) => void;
@@ -24,7 +23,7 @@ type Props = {
 
 const MOST_LINKED = 8;
 
-export function Experiment({ entry, entries, details, direction, tab, turn, select, children }: Props) {
+export function Experiment({ entry, entries, details, head, tab, turn, select, children }: Props) {
   const link = (id: string) => <Link act={() => select(id)}>{id}</Link>;
   const next = entries.filter(({ parent }) => parent === entry.id);
   const tabs: [Tab, string][] = [["parent", `Diff against ${entry.parent}`]];
@@ -47,18 +46,8 @@ export function Experiment({ entry, entries, details, direction, tab, turn, sele
         ]}
       </p>
       {reason && <blockquote tabIndex={0}>{reason}</blockquote>}
-      <Figures entry={entry} entries={entries} direction={direction} />
-      {details?.error && (
-        <div class="went-wrong">
-          <b class="bad">{details.error}</b>
-          {details.traceback && (
-            <details>
-              <summary>Traceback</summary>
-              <pre tabIndex={0}>{details.traceback}</pre>
-            </details>
-          )}
-        </div>
-      )}
+      <Figures entry={entry} entries={entries} head={head} />
+      {details && <WentWrong of={details} />}
       {entry.parent && (
         <>
           <Choice
@@ -78,28 +67,48 @@ export function Experiment({ entry, entries, details, direction, tab, turn, sele
   );
 }
 
-function Figures({ entry, entries, direction }: Pick<Props, "entry" | "entries" | "direction">) {
-  const own = entry.score;
+export const WentWrong = ({ of }: { of: ExperimentData }) =>
+  of.error ? (
+    <div class="went-wrong">
+      <b class="bad">{of.error}</b>
+      {of.traceback && (
+        <details>
+          <summary>Traceback</summary>
+          <pre tabIndex={0}>{of.traceback}</pre>
+        </details>
+      )}
+    </div>
+  ) : null;
+
+type Item = { label: string; text: string; tone?: string; note?: string | undefined };
+
+function Figures({ entry, entries, head }: Pick<Props, "entry" | "entries" | "head">) {
+  const { figures, score: own, parent } = entry;
+  if (!figures) return null;
   const scores = entries.slice(1).flatMap((other) => other.score ?? []);
-  const better = own === null ? 0 : scores.filter((other) => toneOf(other - own, direction) === "ok").length;
-  const figures = [
-    own !== null && ["Score", score(own), ""],
-    entry.change !== null && [
-      `Against ${entry.parent}`,
-      signed(entry.change, own ?? 0),
-      toneOf(entry.change, direction),
-    ],
-    own !== null && entry.number > 0 && ["Rank", `${better + 1} of ${scores.length}`, ""],
-    entry.parent !== "" && entry.state !== "running" && ["Time", duration(entry.seconds), ""],
-  ].filter((figure) => figure !== false);
+  const better = scores.filter((other) => toneOf(other - (own ?? 0), head.direction) === "ok").length;
+  const tone = figures.is_clear ? toneOf(entry.change ?? 0, head.direction) : "";
+  const items: Item[] = [
+    { label: "Score", text: parent ? figures.score : (head.figures?.before ?? ""), note: head.figures?.spread },
+    { label: `Against ${parent}`, text: figures.change, tone, note: figures.noise },
+    { label: "Rank", text: parent && own !== null ? `${better + 1} of ${scores.length}` : "" },
+    { label: "Time", text: parent && figures.time },
+    ...figures.metrics.map(({ name, text, is_much_worse: isWorse }) =>
+      isWorse ? { label: name, text, tone: "bad", note: "much worse" } : { label: name, text },
+    ),
+  ];
   return (
     <dl class="figures">
-      {figures.map(([label, text, tone]) => (
-        <div>
-          <dt class="dim">{label}</dt>
-          <dd class={tone}>{text}</dd>
-        </div>
-      ))}
+      {items
+        .filter(({ text }) => text)
+        .map(({ label, text, tone, note }) => (
+          <div>
+            <dt class="dim">{label}</dt>
+            <dd>
+              <Figure text={text} tone={tone ?? ""} /> {note && <small class="dim figure-text">{note}</small>}
+            </dd>
+          </div>
+        ))}
     </dl>
   );
 }
@@ -112,6 +121,10 @@ function Details({ of, tab, running }: { of: ExperimentData; tab: Tab; running: 
       <p class="dim">Its code and parameters are those of {of.against}.</p>
     );
   }
+  return <Outputs of={of} running={running} />;
+}
+
+export function Outputs({ of, running }: { of: ExperimentData; running: boolean }) {
   if (!of.outputs.length)
     return <p class="dim">{running ? "Its output comes when it ends." : "It printed nothing."}</p>;
   return (

@@ -6,7 +6,15 @@ export type Outcome = "best" | "kept" | "dropped" | "failed" | "running";
 /** `change` is the score minus that of the parent. */
 export type Entry = ExperimentRow & { outcome: Outcome; change: number | null };
 /** `rows` is indexed by the number of an experiment, and starts with the baseline. */
-export type Ledger = { seq: number; error: string; rows: ExperimentRow[]; head?: StudyHead; selected?: ExperimentData };
+export type Ledger = {
+  seq: number;
+  error: string;
+  rows: ExperimentRow[];
+  head?: StudyHead;
+  selected?: ExperimentData;
+  /** The control's error and output, if the sandbox changes the code. */
+  control?: ExperimentData;
+};
 
 export const EMPTY: Ledger = { seq: -1, error: "", rows: [] };
 
@@ -16,8 +24,8 @@ export function received(ledger: Ledger, message: BoardMessage): Ledger | undefi
   const base = message.seq === 0 ? EMPTY : ledger;
   const rows = message.rows.length ? [...base.rows] : base.rows;
   for (const row of message.rows) rows[row.number] = row;
-  const { seq, error, head = base.head, selected = base.selected } = message;
-  return { seq, error, rows, head, selected };
+  const { seq, error, head = base.head, selected = base.selected, control = base.control } = message;
+  return { seq, error, rows, head, selected, control };
 }
 
 /** The experiments with their outcomes. Those on the way to the best one are "kept". */

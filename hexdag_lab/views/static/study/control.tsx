@@ -1,0 +1,35 @@
+// What the control has found: whether the unchanged code gives the run's results in an experiment.
+
+import type { ControlData, ExperimentData } from "../messages.d.ts";
+import { Badge, Prose } from "../review/controls.tsx";
+import { Outputs, WentWrong } from "./experiment.tsx";
+
+const OUTCOMES = {
+  running: ["Control is running", "running"],
+  stopped: ["No control", ""],
+  faithful: ["Control agrees", ""],
+  random: ["Random code", "warn"],
+  changed: ["Control disagrees", "bad"],
+} as const;
+
+export function Control({ of, details }: { of: ControlData; details: ExperimentData | undefined }) {
+  const [word, tone] = OUTCOMES[of.outcome];
+  const finding = of.text.replace(/^Control: (.)/, (_, first: string) => first.toUpperCase());
+  return (
+    <div class="control" role="group" aria-label="Control">
+      <p>
+        <Badge tone={tone}>{word}</Badge>{" "}
+        <span class={of.outcome === "changed" ? "" : "dim"}>
+          <Prose text={of.outcome === "running" ? "The unchanged code runs in an experiment first." : finding} />
+        </span>
+      </p>
+      {details && (
+        <details>
+          <summary>{details.error ? "Its error and output" : "Its output"}</summary>
+          <WentWrong of={details} />
+          <Outputs of={details} running={false} />
+        </details>
+      )}
+    </div>
+  );
+}
