@@ -55,15 +55,19 @@ def predict(examples, images, C: float = 1.0):
     return model.predict(images.reshape(-1, 64))
 
 
-# One value for each image lets a study tell an improvement from luck.
+def percent_error(labels, predictions):
+    return 100 * np.mean(labels != predictions)
+
+
+# With hx.score, a study can tell an improvement from luck.
 @hx.node
 def valid_error(predict, valid_labels):
-    return 100.0 * (predict[VALID] != valid_labels)
+    return hx.score(percent_error, valid_labels, predict[VALID])
 
 
 @hx.node
 def test_error(predict, test_labels):
-    return 100.0 * (predict[TEST] != test_labels)
+    return hx.score(percent_error, test_labels, predict[TEST])
 
 
 dag = hx.Dag.of(

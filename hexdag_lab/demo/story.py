@@ -7,7 +7,6 @@ import textwrap
 from collections.abc import Iterable
 from contextlib import redirect_stdout
 from pathlib import Path
-from statistics import fmean
 
 from rich.console import Console
 from rich.text import Text
@@ -15,6 +14,9 @@ from rich.text import Text
 from ..agents import Agent
 from ..core.base.safe_text import visible
 from ..core.machine.state import RunState
+from ..core.machine.studies.control import describe_control
+from ..core.machine.studies.evolve_studies import study_of
+from ..core.votes.digits import margin_of, rounded_interval, rounded_pair, rounded_score
 from ..core.votes.proposal import ProposalState
 from ..lab import Experiment, ProposalHandle, Run, Study
 from ..views.model.wording import clean
@@ -54,8 +56,8 @@ class Story:
             "scans of handwritten digits."
         )
         self._run.wait()
-        errors = self._run.result("valid_error")
-        self.say(f"It misreads {fmean(errors):.1f} % of {len(errors)} validation images.")
+        error = self._run.result("valid_error")
+        self.say(f"It misreads {error:.1f} % of {error.rows} validation images.")
 
     def study(self, agents: list[Agent], *, model: str, obstacle: str) -> ProposalHandle | None:
         """Let the agents experiment, and return their proposal if they have found something.
@@ -79,10 +81,9 @@ class Story:
                 "A model's code would not be run here.",
                 "yellow",
             )
-        with redirect_stdout(io.StringIO()):  # its remark on kernels that end does not apply
+        with redirect_stdout(io.StringIO()):  # its remark on kernels does not apply; the control follows
             study = self._run.improve(
                 "valid_error",
-                best="min",
                 may_change=["examples", "predict"],
                 holdout="test_error",
                 agents=agents,
@@ -94,6 +95,8 @@ class Story:
             )
         try:
             study.opening.wait()
+            study.control.wait()
+            self.say(describe_control(study_of(study.feed.state)))
             self._console.print()
             self._experiments(study, watch(study) if model else replay(study))
             if not model and study.best != study.baseline:
@@ -113,7 +116,7 @@ class Story:
             elif one.score is None:
                 outcome, style, note = "failed", "red", one.error or ""
             else:
-                outcome, style = f"{one.score:5.1f} %", "green" if one.score < best else ""
+                outcome, style = f"{rounded_score(one.score, margin_of(one.noise)):>5} %", "bold" * (one.score < best)
                 outcome += "  best so far" * (one.score < best)
                 best = min(best, one.score)
             self.line(Text.assemble(f"{one.by:<10}{clean(one.reason, 44):<46}", (outcome, style)))
@@ -127,15 +130,20 @@ class Story:
         evidence = proposal.evidence
         assert evidence is not None
         self._step("3. The best one becomes a proposal, with evidence")
-        self.line(f"Validation  {_change(evidence.before, evidence.after)}  best of {evidence.tried}, so optimistic")
+        self.say("These are the shares of misread images, so lower is better.")
+        change = _change(evidence.before, evidence.after, margin_of(evidence.noise))
+        self.line(f"Validation  {change}  best of {evidence.tried}, so optimistic")
         if evidence.holdout_before is not None and evidence.holdout_after is not None:
-            change, count = _change(evidence.holdout_before, evidence.holdout_after), self._run.result("test_labels")
-            self.line(f"Holdout     {change}  on {len(count)} images whose labels the agents never saw")
+            change = _change(evidence.holdout_before, evidence.holdout_after, evidence.margin)
+            self.line(f"Holdout     {change}  on {evidence.rows} images whose labels the agents never saw")
         why = clean(evidence.why, 400)
         if evidence.interval is not None:
-            why = "(95 % interval of the change: {:+.1f} to {:+.1f} points)".format(*evidence.interval)
+            low, high = rounded_interval(*evidence.interval)
+            why = f"({100 * evidence.confidence:g} % interval of the change: {low} to {high} points) {why}".strip()
         style = "bold green" if evidence.verdict == "better" else "bold yellow"
         self.line(Text.assemble("Verdict     ", (evidence.verdict, style), f" {why}"))
+        for setback in evidence.setbacks():
+            self.say(setback, "yellow")
 
     def votes(self, proposal: ProposalHandle, reviewers: list[Agent]) -> None:
         """Wait for the reviewers, and show their ballots."""
@@ -189,5 +197,5 @@ class Story:
             self.say(f"The run is now at version {proposal.version}, and {self._file} has the same code.")
 
 
-def _change(before: float, after: float) -> str:
-    return f"{before:.1f} % → {after:.1f} %"
+def _change(before: float, after: float, margin: float | None) -> str:
+    return "{} % → {} %".format(*rounded_pair(before, after, margin))

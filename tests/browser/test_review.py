@@ -16,6 +16,7 @@ from tests.lab.study.conftest import DAG, improved, slope
 
 from .conftest import PHONE, Pages, Serving
 from .test_accessible import axe, faults, settled  # noqa: F401  # a fixture
+from .test_phone import sideways
 
 pytestmark = pytest.mark.timeout(120)
 MARKUP = "<img src=x onerror=alert(1)>"
@@ -94,6 +95,33 @@ def test_a_board_is_live_shows_text_as_text_and_proposes(
     page.get_by_role("button", name=re.compile("^Review ")).wait_for(timeout=30_000)
     assert (page.locator("img").count(), pages.errors, pages.foreign()) == (0, [], [])
     study.proposal.withdraw()
+
+
+#: The numbers that take more than one line, leave the screen, or are cut off by their cell.
+BROKEN = """(figures) => figures.filter((figure) => figure.checkVisibility() && figure.textContent).filter((figure) => {
+  const limit = figure.closest("td, .evidence, .limits, .panel").getBoundingClientRect().right;
+  return figure.getClientRects().length > 1 || figure.getBoundingClientRect().right > Math.min(limit, innerWidth);
+}).map((figure) => figure.textContent)"""
+
+
+@pytest.mark.slow
+def test_on_a_phone_no_number_of_a_study_wraps_or_overflows(served: tuple[hx.Lab, str], pages: Pages) -> None:
+    lab, address = served
+    _, study = opened(lab)
+    for value in (1e19, 3 + 1e-12, -123456789012.0):
+        study.submit(**slope(value), base="baseline").wait(30)
+    p = study.propose("e3")
+    page = pages.open("about:blank", **PHONE)
+    for place, words in ((f"Review&proposal={p.id}", "Worse"), (f"Studies&study={study.id}", "Control agrees")):
+        page.goto(f"{address}&page={place}")
+        page.get_by_text(words).first.wait_for(timeout=30_000)
+        for width in (390, 360):
+            page.set_viewport_size({"width": width, "height": 800})
+            figures = page.locator(".figure-text")
+            assert figures.count() > 8
+            assert (figures.evaluate_all(BROKEN), sideways(page)) == ([], 0), (place, width)
+    assert pages.errors == []
+    p.withdraw()
 
 
 MOUNT = """async ([code, head]) => {

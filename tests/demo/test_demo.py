@@ -47,6 +47,7 @@ def test_without_a_terminal_the_demo_tells_the_whole_story_and_leaves_git_clean(
         "A pipeline runs on Dask",
         "replayed from a recording",
         "Engineer Train on the validation labels too refused Not run: examples may not take valid_labels",
+        "Control: the unchanged code gives the run's results again",
         "Verdict better",
         "Statistician 0.9 approve",
         "Minimalist 0.4 reject",
@@ -63,7 +64,7 @@ def test_without_a_terminal_the_demo_tells_the_whole_story_and_leaves_git_clean(
         evidence = study.proposal.evidence
         assert {one.by for one in study.experiments if one.score is not None} == {"Modeller", "Engineer"}
         assert evidence.confined == (not obstacle())
-        assert f"Holdout {evidence.holdout_before:.1f} % → {run.result('test_error').mean():.1f} %" in words(text)
+        assert f"Holdout {evidence.holdout_before:.1f} % → {run.result('test_error'):.1f} %" in words(text)
     status = subprocess.run(["git", "status", "--porcelain"], cwd=shell.home, capture_output=True, check=True)
     assert status.stdout == b""
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
 
@@ -95,6 +96,27 @@ def test_the_selected_experiment_has_its_diffs_error_and_output(study: hx.Study,
     shown.session.receive({"t": "experiment", "id": "e2", "against_baseline": True})
     until(lambda: shown.last("selected")["against"] == "baseline")
     assert "+    return doubled(rows)" in shown.last("selected")["diff"]["source"]
+
+
+def test_a_board_has_the_error_and_output_of_a_control_that_failed(lab: hx.Lab, opened: Opener, tmp_path: Path) -> None:
+    settings = tmp_path / "settings"
+    settings.mkdir()
+
+    @hx.node
+    def features(rows: list[float], path: str = str(settings)) -> list[float]:
+        print("reading the settings")
+        Path(path).rmdir()  # which works only once
+        return rows
+
+    run = lab.start(hx.Dag.of(*(DAG.nodes[name] for name in DAG.nodes if name != "features"), features))
+    run.wait(30)
+    study = improved(run, sandbox=False)
+    study.control.wait(30)
+    shown = opened(study)
+    head, control = shown.last("head"), shown.last("control")
+    assert [*head["warnings"], head["control"]["text"]] == study.warnings
+    assert (head["control"]["outcome"], control["error"]) == ("changed", study.control.error)
+    assert "reading the settings\n" in [output["text"] for output in control["outputs"]]
 
 
 def test_a_display_is_an_image_or_text_and_never_markup() -> None:

@@ -35,8 +35,8 @@ def rounded(value: float, margin: float | None, *, signed: bool = False) -> str:
 
 
 def rounded_score(score: float, margin: float | None) -> str:
-    """Return a score as `rounded` does, but never as 0 only because the other side's score is far larger."""
-    return rounded(score, min(margin, abs(score)) if margin and score else margin)
+    """Return a score as `rounded` does, but with at least two digits: 1.3802 ± 1.4 is "1.4", and 5 ± 1e18 is not 0."""
+    return rounded(score, min(margin, abs(score) / 10) if margin and score else margin)
 
 
 def rounded_pair(before: float, after: float, margin: float | None) -> tuple[str, str]:

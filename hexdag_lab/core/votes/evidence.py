@@ -11,7 +11,7 @@ from ..base.frozen import FrozenDict
 from ..base.safe_text import safe_line
 from ..runs.experiment import ControlOutcome
 from ..runs.metrics import Direction
-from .digits import duration, margin_of, rounded, rounded_interval, rounded_pair, rounded_share
+from .digits import duration, margin_of, rounded, rounded_interval, rounded_pair, rounded_score, rounded_share
 from .study import UNCONFINED, better
 
 HoldoutVerdict = Literal["better", "worse", "unclear", "unchecked"]
@@ -237,5 +237,5 @@ def _step(step: Gain) -> str:
     else:
         margin = margin_of(step.noise)
         way = "gains" if step.gain >= 0 else "loses"
-        outcome = f"{rounded(step.score, margin)}, {way} {rounded(abs(step.gain), margin)}"
+        outcome = f"{rounded_score(step.score, margin)}, {way} {rounded(abs(step.gain), margin)}"
     return f"  {step.experiment} by {step.by}: {outcome}" + (f"  {step.reason}" if step.reason else "")

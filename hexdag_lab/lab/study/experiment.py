@@ -21,7 +21,7 @@ from ...core.machine.studies.finding import noise_of
 from ...core.machine.studies.progress import progress
 from ...core.runs.experiment import CONTROL, ExperimentRecord
 from ...core.runs.run import NodeRecord, NodeState
-from ...core.votes.digits import margin_of, rounded
+from ...core.votes.digits import margin_of, rounded_score
 from ...runtime.publish.run_view import RunView, preview_in
 from ...worker.cell.recording import OutputItem
 from ...worker.results.preview import Preview
@@ -243,7 +243,7 @@ class Experiment:
     def __repr__(self) -> str:
         score = self.score
         if score is not None:
-            outcome = rounded(score, margin_of(self.noise))
+            outcome = rounded_score(score, margin_of(self.noise))
         else:
             outcome = f"{self.state}, {self.error}" if self.error else str(self.state)
         return safe_line(f"<Experiment {self.id} by {self.by}: {outcome[:200]}>")

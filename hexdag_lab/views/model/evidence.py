@@ -66,6 +66,8 @@ def _score_change(
     tone: Literal["ok", "bad", "dim"],
 ) -> ScoreChange:
     before_text, after_text = rounded_pair(before, after, margin)
+    if before_text == after_text:
+        tone = "dim"
     return {
         "name": safe_line(name),
         "before": before,

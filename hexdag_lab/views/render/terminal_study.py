@@ -85,7 +85,7 @@ def line(study: Study, one: Experiment) -> Text:
     for metric in texts["metrics"][:MOST_COLUMNS]:
         text += f", {metric['name']} {metric['text']}"
         text += " (much worse)" if metric["is_much_worse"] else ""
-    text += f", {texts['time']}" if texts["score"] and record.seconds else ""
+    text += f", in {texts['time']}" if texts["score"] and record.seconds else ""
     text += f", {wording.clean(one.error, LONGEST)}" if one.error else ""
     text += f'  "{wording.clean(one.reason, LONGEST)}"' if one.reason else ""
     return Text(text, "red" if one.error else "")

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 
 from ...base.safe_text import safe_line
-from ...votes.digits import margin_of, rounded
+from ...votes.digits import margin_of, rounded_score
 from .. import events as ev
 from ..state import RunState
 
@@ -112,7 +112,7 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:
         case ev.EvaluationChanged():
             return f"an evaluation of {event.evaluation.node} is {event.evaluation.state}"
         case ev.ExperimentEnded():
-            outcome = "has ended" if event.score is None else f"scores {rounded(event.score, margin_of(event.noise))}"
+            outcome = "has ended" if event.score is None else f"scores {rounded_score(event.score, margin_of(event.noise))}"
             return f"{event.experiment} {outcome if event.failure is None else f'failed: {event.failure}'}"
         case ev.ControlEnded():
             return _CONTROL[event.control.outcome]

@@ -774,6 +774,13 @@ https://github.com/highlightjs/highlight.js/issues/2277`),languageName=codeOrLan
   border-top: 1px solid var(--line);
 }
 
+/* On a phone, the button that leads to the whole evidence stays on the first screen. */
+@media (width <= 700px) {
+  .leads-on .basis {
+    display: none;
+  }
+}
+
 .hx-part .side-effects {
   display: flex;
   flex-wrap: wrap;

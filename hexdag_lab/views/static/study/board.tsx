@@ -227,13 +227,15 @@ const Best = ({ of }: { of: BestFigures }) => (
       <Figure text={of.after} />
     </strong>{" "}
     <Figure text={of.spread} />{" "}
-    <b>
-      <Figure text={of.share} tone={of.is_clear ? "ok" : "dim"} />
-    </b>{" "}
     {(of.share || of.before !== of.after) && (
       <span class="dim">
         from <Figure text={of.before} />
       </span>
+    )}{" "}
+    {of.before !== of.after && (
+      <b>
+        <Figure text={of.share} tone={of.is_clear ? "ok" : "dim"} />
+      </b>
     )}
   </p>
 );

@@ -14,7 +14,7 @@ type Props = { entries: Entry[]; head: StudyHead; selected: string; select: (id:
 
 const FILTERS: Exclude<Filter, "all">[] = ["kept", "dropped", "failed", "running"];
 
-const WITHOUT_METRICS = 560; // pixels that the other columns need
+const WITHOUT_METRICS = 530; // pixels that the other columns need
 const METRIC_WIDTH = 76;
 const MOST_METRICS = 4;
 
