@@ -141,7 +141,7 @@ def test_the_card_the_notice_and_the_commit_message_have_the_evidence(at):
     shell = at("proposed")
     shell.environment["COLUMNS"] = "200"
     card = " ".join(shell("inbox").replace("│", "").split())
-    assert card.index("7.7 -> 3.8") < card.index("Verdict: better") < card.index("slope=2")
+    assert card.index("Verdict: better") < card.index("7.7 -> 3.8") < card.index("slope=2")
     assert "takes over the study's results of predict, final and loss. report will run" in card
     with hx.Lab(pool="inline", store=store_in(shell.home)) as lab:
         run = lab.attach("fit")

@@ -172,4 +172,6 @@ def test_the_page_shows_the_latest_study_and_names_an_unknown_one(lab: hx.Lab, s
 def test_a_saved_notebook_has_a_picture_of_the_best_experiments(study: hx.Study) -> None:
     study.submit(**slope(3.0), reason=f"{MARKUP}\x00").wait(30)
     picture = ElementTree.fromstring(study._repr_mimebundle_()["image/svg+xml"])
-    assert list(picture.itertext())[1:5] == ["e1", "0", MARKUP, "baseline"]
+    _, control, direction, id_, score, _, reason, last, *_ = picture.itertext()
+    assert (control[:8], direction[:16]) == ("Control:", "Lower is better.")
+    assert (id_, score, reason, last) == ("e1", "0", MARKUP, "baseline")

@@ -97,8 +97,17 @@ def test_a_review_has_the_evidence_the_steps_the_votes_and_the_whole_diff(lab: h
     shown, evidence = page["card"], page["card"]["evidence"]
     assert "\n".join(shown["source"]) + "\n" == p.diff
     assert (evidence["verdict"], evidence["tried"], evidence["holdout_uses"]) == ("better", 3, 3)
-    assert evidence["objective"] == {"name": "mean of loss", "before": p.evidence.before, "after": 0.0}
-    assert evidence["holdout"] == {"name": "final", "before": p.evidence.holdout_before, "after": 0.0}
+    assert evidence["objective"] == {
+        "name": "mean of loss",
+        "before": p.evidence.before,
+        "after": 0.0,
+        "best": "min",
+        "before_text": "7.7",
+        "after_text": "0.0",
+        "share": "-100 %",
+        "tone": "ok",
+    }
+    assert evidence["holdout"].items() >= {"name": "final", "before": p.evidence.holdout_before, "after": 0.0}.items()
     assert (evidence["interval"], evidence["doubts"]) == (p.evidence.interval, [UNCONFINED])
     assert [(step["experiment"], step["reason"]) for step in page["steps"]] == [("e1", "try 2.0"), ("e3", "try 3.0")]
     assert [(one["voter"], one["trust"], one["reason"]) for one in shown["ballots"]] == [("lea", 0.5, "it holds")]

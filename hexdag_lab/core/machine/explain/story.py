@@ -112,7 +112,8 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:
         case ev.EvaluationChanged():
             return f"an evaluation of {event.evaluation.node} is {event.evaluation.state}"
         case ev.ExperimentEnded():
-            outcome = "has ended" if event.score is None else f"scores {rounded_score(event.score, margin_of(event.noise))}"
+            score = None if event.score is None else rounded_score(event.score, margin_of(event.noise))
+            outcome = "has ended" if score is None else f"scores {score}"
             return f"{event.experiment} {outcome if event.failure is None else f'failed: {event.failure}'}"
         case ev.ControlEnded():
             return _CONTROL[event.control.outcome]

@@ -105,7 +105,11 @@ function metricColumn(name: string): Column<Entry> {
 }
 
 function columnsOf(direction: "min" | "max", scoreHead: string, metrics: string[]): Column<Entry>[] {
-  const column = (field: Exclude<keyof Entry, "figures">, head: string, cell: Column<Entry>["cell"]): Column<Entry> => ({
+  const column = (
+    field: Exclude<keyof Entry, "figures">,
+    head: string,
+    cell: Column<Entry>["cell"],
+  ): Column<Entry> => ({
     head,
     cell,
     kind: `of-${field}${["score", "change", "seconds"].includes(field) ? " number" : ""}`,
