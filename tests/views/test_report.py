@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 import re
 
@@ -9,6 +10,9 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.views.model.decision import decision
+from hexdag_lab.views.render.terminal import SafeConsole, card
+from tests.lab.study.conftest import DAG, improved, slope
 
 
 def frame(seed: int = 0):
@@ -55,3 +59,23 @@ def test_the_report_of_40_versions_with_a_photo_each_is_below_5_mb(tmp_path):
     assert file.stat().st_size < 5_000_000
     assert sum(preview["kind"] == "image" for preview in previews_in(text)) == 40
     assert all(f'["row-{seed}"]' in text for seed in range(40))
+
+
+@pytest.mark.slow
+def test_a_report_and_a_terminal_show_every_moment_of_a_run_that_has_approved_a_study(tmp_path):
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        run = lab.start(DAG)
+        run.wait(30)
+        study = improved(run)
+        study.submit(**slope(3.0)).wait(30)
+        study.propose().vote("dana", "approve")
+        run.wait(30)
+        page = run.report(tmp_path / "run.html").read_text("utf-8")
+        for event in run.events():  # also between the proposal's end and its version
+            state = run.at(event.seq).state
+            cards = [decision(state, proposal, state.at) for proposal in state.proposals.values()]
+            SafeConsole(io.StringIO()).print(
+                *(card(state, proposal, state.at) for proposal in state.proposals.values())
+            )
+    assert f"{run.id}: SUCCEEDED, v2" in page
+    assert "since the study was opened" not in json.dumps(cards)

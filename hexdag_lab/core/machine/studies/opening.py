@@ -117,7 +117,7 @@ def evidence_now(state: RunState, proposal: Proposal) -> Evidence | None:
     if proposal.evidence is None:
         return None
     terms = terms_of(state, proposal.evidence.study)
-    if proposal.version is not None:
+    if proposal.version is not None and proposal.version <= state.version:  # its version is the next event
         last = state.versions[proposal.version - 2]
         state = state._replace(dag=last.dag, nodes=last.nodes, inputs=last.inputs)
     why = next(_changes(state, terms, everything=False), "")
