@@ -300,8 +300,9 @@ class _Pickler(Pickler):
         if isinstance(obj, ModuleType) and (parts := _own_parts(obj)):
             return inner.dynamic_subimport, (obj.__name__, parts)
         reduced = super().reducer_override(obj)
-        self.imported.update(_imported_for(obj, by_value=reduced is not NotImplemented))
-        if isinstance(obj, FunctionType) and isinstance(reduced, tuple):  # cloudpickle only takes the names it loads
+        by_value = reduced is not NotImplemented and reduced[0] is not getattr
+        self.imported.update(_imported_for(obj, by_value=by_value))
+        if isinstance(obj, FunctionType) and by_value:  # cloudpickle only takes the names it loads
             _, slots = reduced[2]
             slots["__globals__"].update(sorted(hidden_globals(obj, self._given).items()))
             self._variables += slots["__globals__"].items()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import pickle
 from typing import Any
 
 import numpy as np
@@ -15,6 +16,7 @@ from hexdag_lab.core.runs.inputs import differing
 from hexdag_lab.runtime.journal.hmac_key import Seal
 from hexdag_lab.worker.results import parts, stored, values
 from hexdag_lab.worker.results.blobs import FileBlobs
+from hexdag_lab.worker.results.original import original
 from tests.worker.attempts import Blobs
 
 ROWS = 20_000
@@ -193,3 +195,31 @@ def test_an_input_that_an_earlier_release_stored_as_one_blob_has_not_changed():
     old, new = stored.as_blob(values.encode(matrix(3)), Blobs().put), stored.keep(matrix(3), Blobs().put)
     assert not differing({"x": old}, {"x": new})
     assert differing({"x": old}, {"x": stored.keep(matrix(4), Blobs().put)})
+
+
+@pytest.mark.parametrize("rows", [10, 400_000])
+@pytest.mark.parametrize(
+    "make",
+    [
+        lambda rows: pd.Series(range(rows), dtype=float).to_numpy(),
+        lambda rows: pd.DataFrame(np.zeros((rows, 2))).values,
+        lambda rows: pd.DataFrame(np.zeros((rows, 2))).iloc[::2].values,
+        lambda rows: pd.Series(range(rows), dtype="Int64").values,
+        lambda rows: pd.Series(range(rows), dtype="M8[s]").values,
+        lambda rows: pd.Series([0, 1] * rows, dtype="category").values,
+    ],
+)
+def test_each_reader_may_change_its_copy_of_a_read_only_array(make, rows):
+    value, blobs = make(rows), Blobs()
+    made, kept = original({"values": value}), stored.keep({"values": value}, blobs.put)
+    for read in (made.copy, made.sealed().copy, lambda: stored.read(kept, blobs.get)):
+        copy = read()["values"]
+        copy[0] = copy[1] if np.any(copy[0] != copy[1]) else 7
+        assert np.any(copy[0] != value[0])
+        assert np.all(read()["values"][0] == value[0])
+
+
+def test_a_read_only_array_keeps_the_hash_of_its_plain_pickle():
+    """So the cache still finds what an earlier release has stored below it."""
+    value = np.frombuffer(bytes(80))
+    assert original(value).kept().inline == pickle.dumps(value, protocol=5)

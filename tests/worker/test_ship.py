@@ -20,6 +20,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.worker import ship
+from hexdag_lab.worker.results import pickling
 from hexdag_lab.worker.ship import Loaded, load, pack, pack_value, unpack
 
 OFFSET = 10
@@ -272,3 +273,33 @@ def test_two_threads_that_load_the_same_code_get_the_same_function() -> None:
     for thread in threads:
         thread.join()
     assert len({id(fn) for fn in found}) == 1
+
+
+@pytest.mark.slow
+def test_a_class_that_a_library_exports_under_another_name_stays_the_librarys() -> None:
+    client = pytest.importorskip("openai").DefaultHttpxClient  # its own name is _DefaultHttpxClient
+
+    def timeout() -> Any:
+        with client(timeout=7) as http:
+            return type(http), http.timeout.read
+
+    data = pack(hx.NodeSpec("timeout", timeout))
+    assert load(data, sha256(data).hexdigest()).fn() == (client, 7)
+
+
+def test_a_renamed_class_or_function_of_a_library_is_named_in_code_and_in_results(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "site-packages").mkdir()
+    (tmp_path / "site-packages" / "renaming.py").write_text(
+        "def _made():\n    class Inner: ...\n    return Inner\n\nPublic = _made()\ndouble = lambda n: 2 * n\n"
+    )
+    monkeypatch.syspath_prepend(tmp_path / "site-packages")
+    library = importlib.import_module("renaming")
+    try:
+        data = pack_value((library.Public, library.double), "it")
+        assert b"Inner" not in data
+        assert unpack(data, sha256(data).hexdigest()) == (library.Public, library.double)
+        assert type(pickling.loads(pickling.dumps(library.Public()))) is library.Public
+    finally:
+        del sys.modules["renaming"]

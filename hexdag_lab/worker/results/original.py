@@ -48,6 +48,10 @@ class Original(NamedTuple):
         """The value in the memory of the buffers. Changing it changes this original."""
         return values.loaded(self.codec, self.data, self.buffers)
 
+    def as_written(self) -> Any:
+        """Like `itself`, but read-only arrays stay so, and the value has the same pickle again."""
+        return values.loaded(self.codec, self.data, self.buffers, writable=False)
+
     def sealed(self) -> Original:
         """The same with buffers that `copy` maps, where the system can do that. It is good for nothing else."""
         if not self.buffers:
@@ -60,7 +64,7 @@ class Original(NamedTuple):
         """The value in encoded form, as from `values.encode`."""
         if not self.buffers:
             return values.kept(self.codec, self.data)
-        return values.encode(self.itself())
+        return values.encode(self.as_written())
 
     def apart(self) -> Original:
         """The same with copies of the buffers that other code still refers to: the node may have kept an array and

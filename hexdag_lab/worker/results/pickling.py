@@ -3,6 +3,9 @@
 - Code keeps the name of its file, so that tracebacks show the user's lines.
 - `cached_property` and `singledispatchmethod` leave out their locks and caches, which cannot be pickled.
 - The members of an enum keep their attributes.
+- A class or function of a library is named, also if the library exports it under another name than its own. Cloudpickle
+  would copy it, and `super()` fails in the copy.
+- Arrays are read back writable, since each reader has its own copy. pandas 3 hands out read-only ones.
 - An open file raises an error. Cloudpickle would replace it by a copy of its text.
 - The pickle of a value includes its class if that was defined in a notebook. On reading, an existing class with that
   name is used instead, as for classes in modules. So `result.phase == Phase.READY` also holds after a restart of the
@@ -19,22 +22,23 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from enum import Enum
-from functools import cached_property, reduce, singledispatchmethod
+from functools import cached_property, partial, reduce, singledispatchmethod
 from operator import or_
-from types import CodeType, FunctionType
+from types import CodeType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 from uuid import uuid4
 
 import cloudpickle
 from cloudpickle import cloudpickle as inner
 
-from .. import sent_modules
+from .. import module_files, sent_modules
 
 Classes = Mapping[tuple[str, str], type]
 """Classes by module and qualified name."""
 
 _DEFINITIONS: Any = (type, FunctionType)
 _BY_VALUE = b"_make_skeleton_"  #: appears in each pickle that includes a class
+_FROM_BUFFER = "_frombuffer"  #: the function of numpy that makes an array of a pickle
 _MEMBERS = "members"  #: the key of the attributes of an enum's members
 _COPY = "copy:"  #: begins the id of a class that was made from the text of one of the owner's
 _reading = threading.RLock()  #: so that no other thread uses a class before it is complete
@@ -55,19 +59,23 @@ def dumps(value: Any) -> bytes:
     return file.getvalue()
 
 
-def loads(data: bytes, buffers: Iterable[Any] = ()) -> Any:
-    """The value of a pickle, with existing classes where possible. `buffers`: those that were left out."""
+def loads(data: bytes, buffers: Iterable[Any] = (), *, writable: bool = True) -> Any:
+    """The value of a pickle, with existing classes where possible. `buffers`: those that were left out.
+
+    Without `writable`, arrays that were read-only stay so."""
     of_code, earlier = _classes.get() or _NodeClasses({}, {})
     modules = {module for module, _ in of_code} - {"__main__"}  # a pickle may only name the classes of these
     if _BY_VALUE not in data and not any(module.encode() in data for module in modules):
+        if writable and _FROM_BUFFER.encode() in data:
+            return _ArrayUnpickler(io.BytesIO(data), buffers, writable=True).load()
         return pickle.loads(data, buffers=buffers)
     separate = list(buffers)
     with _reading:
         try:
-            unpickler = Unpickler(io.BytesIO(data), separate, _named, earlier=earlier)
+            unpickler = Unpickler(io.BytesIO(data), separate, _named, earlier=earlier, writable=writable)
             value = unpickler.load()
         except Exception:  # the existing class does not fit any more, such as an enum without that member
-            return Unpickler(io.BytesIO(data), separate).load()
+            return Unpickler(io.BytesIO(data), separate, writable=writable).load()
     earlier |= unpickler.made
     return value
 
@@ -103,7 +111,29 @@ def _named(module: str, name: str) -> Any:
     return found
 
 
-class Unpickler(pickle.Unpickler):
+class _ArrayUnpickler(pickle.Unpickler):
+    """Can drop the read-only flag of arrays. If the pickler did that, results would get new hashes."""
+
+    def __init__(self, file: io.BytesIO, buffers: Iterable[Any], *, writable: bool) -> None:
+        super().__init__(file, buffers=buffers)
+        self._writable = writable
+
+    def find_class(self, module: str, name: str) -> Any:
+        member = super().find_class(module, name)
+        if self._writable and name == _FROM_BUFFER and module.startswith("numpy."):
+            return partial(_writable_array, member)
+        return member
+
+
+def _writable_array(from_buffer: Any, buffer: Any, *layout: Any) -> Any:
+    view = memoryview(buffer)
+    if view.readonly:
+        memory = memoryview(view.obj)  # pickle puts a read-only view around a buffer that was left out
+        buffer = bytearray(view) if memory.readonly or memory.nbytes != view.nbytes else memory
+    return from_buffer(buffer, *layout)
+
+
+class Unpickler(_ArrayUnpickler):
     """Reads pickles that include classes. `named` returns an existing class to use instead of an included one, or None.
 
     `made`: the included classes that were created, by module and qualified name. A class is created once for each
@@ -117,8 +147,9 @@ class Unpickler(pickle.Unpickler):
         *,
         scope: str = "",
         earlier: Classes | None = None,
+        writable: bool = False,
     ) -> None:
-        super().__init__(file, buffers=buffers)
+        super().__init__(file, buffers, writable=writable)
         self._scope, self._earlier = scope, earlier or {}
         self._named = named or (lambda *_: None)
         self._found: set[type] = set()
@@ -178,6 +209,19 @@ def _own_attributes(member: Enum) -> dict[str, Any]:
     return {name: value for name, value in vars(member).items() if not (name.startswith("_") and name.endswith("_"))}
 
 
+def _exported(definition: Any) -> Any:
+    """Reduce a class or function to the name that its library has for it; None if it has none there."""
+    name = definition.__module__
+    module = sys.modules.get(name) if isinstance(name, str) else None
+    members = vars(module) if type(module) is ModuleType else {}
+    if name == "__main__" or not module_files.is_library_file(str(members.get("__file__") or "")):
+        return None
+    aliases = [alias for alias, member in list(members.items()) if member is definition]
+    if not aliases or not inner._should_pickle_by_reference(module):
+        return None
+    return getattr, (module, min(aliases, key=lambda alias: (alias.startswith("_"), alias)))
+
+
 def _code(code: CodeType) -> Any:
     make, parts = _reduce_code(code)
     return make, tuple(code.co_filename if part == "<dynamic-code>" else part for part in parts)
@@ -217,10 +261,14 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no 
 
     def reducer_override(self, obj: Any) -> Any:
         if not isinstance(obj, _DEFINITIONS):
+            if getattr(type(obj), "_readonly", None) is False and obj._readonly:  # one of pandas' own kinds of arrays
+                return obj.copy().__reduce_ex__(5)
             return NotImplemented
         if sent := sent_modules.reduced(obj):
             return sent
         reduced = super().reducer_override(obj)
+        if reduced is not NotImplemented and (exported := _exported(obj)):
+            return exported
         if not isinstance(reduced, tuple) or reduced[0] not in (inner._make_skeleton_class, inner._make_skeleton_enum):
             return reduced
         make, (*parts, id_, extra), *rest = reduced

@@ -29,7 +29,7 @@ def write(made: Original | Handle, put: WriteBlob) -> Kept:
 
     names = parts.write(made.data, made.buffers, made.layouts, put)
     # A value has the hash of its whole pickle however it is stored, so cached results of earlier releases are found.
-    size, digest = values.measured(made.itself())
+    size, digest = values.measured(made.as_written())
     return Kept(made.codec, size, digest, where="blob", parts=tuple(names))
 
 

@@ -55,8 +55,8 @@ def written(value: Any, buffers: list[PickleBuffer] | None = None) -> tuple[str,
     return ("pickle", pickled(value, buffers)) if data is None else ("json", data)
 
 
-def loaded(codec: str, data: bytes, buffers: Iterable[Any] = ()) -> Any:
-    """The value that was written. Raises `SchemaError` if it cannot be read in this process."""
+def loaded(codec: str, data: bytes, buffers: Iterable[Any] = (), *, writable: bool = True) -> Any:
+    """The value that was written, see `pickling.loads`. Raises `SchemaError` if it cannot be read in this process."""
     if codec == "plain":
         from . import plain  # loads numpy, which is slow
 
@@ -65,7 +65,7 @@ def loaded(codec: str, data: bytes, buffers: Iterable[Any] = ()) -> Any:
         if codec == "json":
             return from_json(data)
         with figures_closed(data):
-            return loads(data, buffers)
+            return loads(data, buffers, writable=writable)
     except (Exception, SystemExit) as error:  # unpickling runs any class's own code
         raise SchemaError(
             f"cannot read a stored value ({type(error).__name__}: {error}); "
