@@ -240,3 +240,36 @@ def test_a_huge_table_is_not_read_for_its_ranges(monkeypatch):
         assert "max" in small["columns"][0]
         assert "max" not in huge["columns"][0]
         assert huge["rows"][0] == [1, 1]
+
+
+class Bundled:
+    def __init__(self, bundle: Any) -> None:
+        self.bundle = bundle
+
+    def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
+        return self.bundle() if callable(self.bundle) else self.bundle
+
+
+@pytest.mark.parametrize("form", ["png", "jpeg"])
+@pytest.mark.parametrize("encoded", [bytes, lambda data: base64.b64encode(data).decode()])
+def test_the_picture_of_a_mime_bundle(form, encoded):
+    image, file = pytest.importorskip("PIL.Image"), io.BytesIO()
+    image.new("RGB", (3, 2)).save(file, form)
+    value = Bundled(({"text/html": "<b>", f"image/{form}": encoded(file.getvalue())}, {"metadata": 1}))
+    shown = preview_of(value)
+    assert (shown.kind, image.open(io.BytesIO(base64.b64decode(shown.data["base64"]))).size) == ("image", (3, 2))
+    assert [part.kind for _, part in parts_of(preview_of({"plot": value}))] == ["image"]
+
+
+def test_the_chart_or_the_text_of_a_mime_bundle_but_not_its_html():
+    chart = preview_of(Bundled({"application/vnd.vegalite.v6+json": {"mark": "bar"}}))
+    assert (chart.kind, chart.data) == ("chart", {"type": "vega-lite", "specification": {"mark": "bar"}})
+    text = preview_of(Bundled({"text/plain": "\x1b[1m3 folds", "text/html": "<script>"}))
+    assert (text.kind, text.text) == ("text", "3 folds")
+    assert "script" not in json.dumps(text.data)
+
+
+@pytest.mark.parametrize("bundle", [None, {}, {"text/html": "<b>"}, "no dict", lambda: 1 / 0])
+def test_a_mime_bundle_with_nothing_to_use_leaves_the_repr(bundle):
+    value = Bundled(bundle)
+    assert preview_of(value).text == repr(value)

@@ -24,7 +24,7 @@ from ..timeout import Stopped
 from . import preview_tables
 from .outline import outline_of
 from .preview_html import html_of
-from .preview_pictures import MOST_IMAGE, png_of_figure, png_of_image, png_of_repr, scaled
+from .preview_pictures import MOST_IMAGE, bundle_of, png_of_bundle, png_of_figure, png_of_image, png_of_repr, scaled
 from .preview_tables import CELL, COLUMNS, TABLES, shortened
 
 TEXT = 1000  #: characters that are shown of a text
@@ -63,6 +63,7 @@ class Preview(NamedTuple):
 
 
 _CHARTS = {"vega-lite": "application/vnd.vegalite.v5+json", "plotly": "application/vnd.plotly.v1+json"}
+_DRAW_PAGES = frozenset({"sklearn", "panel", "holoviews"})  #: their bundles are web pages, and slow to make
 NONE = Preview("none")
 
 
@@ -163,6 +164,8 @@ def _maker_of(value: Any) -> Callable[[Any], Preview] | None:
         return lambda v: _figure(v.figure)
     if ("altair", "TopLevelMixin") in bases:
         return lambda v: _chart("vega-lite", json.dumps(v.to_dict(), default=str))
+    if callable(getattr(kind, "_repr_mimebundle_", None)) and _DRAW_PAGES.isdisjoint(library for library, _ in bases):
+        return _bundled
     return None
 
 
@@ -254,6 +257,22 @@ def _figure(figure: Any) -> Preview:
 def _png(value: Any) -> Preview:
     data = png_of_repr(value)
     return _structure(value) if data is None else _image(data, f"a picture, {type(value).__name__}")
+
+
+def _bundled(value: Any) -> Preview:
+    """The picture, the chart or the text that a value gives to Jupyter in a bundle."""
+    bundle = bundle_of(value)
+    if (png := png_of_bundle(bundle)) is not None:
+        return _image(png, f"a picture, {type(value).__name__}")
+    for kind, mime in _CHARTS.items():
+        for given, specification in bundle.items():
+            if given.split(".")[:2] == mime.split(".")[:2]:  # in any version
+                return _chart(kind, json.dumps(specification, default=str))
+    if _has_parts(value, 1):
+        return _parts(value, 1)
+    text = bundle.get("text/plain") or bundle.get("text/markdown")
+    shown = _structure(value)
+    return shown._replace(text=shortened(safe(text), TEXT)) if isinstance(text, str) else shown
 
 
 def _image(data: bytes, text: str) -> Preview:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from base64 import b64decode
+from collections.abc import Mapping
 from importlib import import_module
 from io import BytesIO
 from typing import Any
@@ -20,13 +21,34 @@ def png_of_figure(figure: Any) -> bytes:
 
 def png_of_repr(value: Any) -> bytes | None:
     """Return the picture that a value gives to Jupyter; None if it gives none."""
-    for method in ("_repr_png_", "_repr_jpeg_"):
+    for kind in ("png", "jpeg"):
+        method = f"_repr_{kind}_"
         data = getattr(value, method)() if hasattr(type(value), method) else None
-        data = data[0] if isinstance(data, tuple) else data
+        if (png := png_of_bundle({f"image/{kind}": _without_metadata(data)})) is not None:
+            return png
+    return None
+
+
+def bundle_of(value: Any) -> dict[str, Any]:
+    """Return the data of a value's `_repr_mimebundle_` by MIME type; nothing if that fails."""
+    try:
+        return dict(_without_metadata(value._repr_mimebundle_(include=None, exclude=None)) or {})
+    except Exception:  # it may need a program or a kernel; the value still has a `repr`
+        return {}
+
+
+def png_of_bundle(bundle: Mapping[str, Any]) -> bytes | None:
+    """Return the picture among data by MIME type; None if there is none."""
+    for mime in ("image/png", "image/jpeg"):
+        data = bundle.get(mime)
         data = b64decode(data) if isinstance(data, str) else data
         if isinstance(data, bytes):
-            return scaled(data, MOST_IMAGE) if method == "_repr_png_" else png_of_image(_opened(data))
+            return scaled(data, MOST_IMAGE) if mime == "image/png" else png_of_image(_opened(data))
     return None
+
+
+def _without_metadata(shown: Any) -> Any:
+    return shown[0] if isinstance(shown, tuple) else shown
 
 
 def scaled(png: bytes, most: int) -> bytes:
