@@ -13,7 +13,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.base import canon
 from hexdag_lab.core.base.serial import dumps, loads
-from hexdag_lab.core.dag.code import content_digest, packages, reading
+from hexdag_lab.core.dag.code import content_digest, function_code, packages, reading
 from hexdag_lab.core.dag.code.content_digest import ContentDigest
 from hexdag_lab.core.dag.code.function_code import code_of
 from hexdag_lab.core.dag.code.reached_names import MOST_NAMES
@@ -339,3 +339,23 @@ def test_a_large_constant_is_hashed_once_for_all_nodes(large: Any, monkeypatch: 
     assert sum(size > 50_000 for size in sizes) == 1
     large[7] = 1
     assert all(new != old for new, old in zip(all_current(specs), specs, strict=True))
+
+
+def test_an_update_of_ipython_does_not_change_a_node_that_opens_a_file(monkeypatch: pytest.MonkeyPatch) -> None:
+    from IPython.core.interactiveshell import _modified_open
+
+    notebook = Notebook()
+    notebook.names["open"] = _modified_open
+    notebook.run("def f(path):\n    with open(path) as file:\n        return file.read()\n")
+    codes = []
+    try:
+        for release in ("9.18.1", "10.0.0"):
+            monkeypatch.setattr("IPython.__version__", release)
+            monkeypatch.setattr(function_code, "_CODES", {})
+            content_digest._release.cache_clear()
+            codes.append(notebook.code())
+    finally:
+        content_digest._release.cache_clear()
+    before, after = codes
+    assert (before.digest, before.reached) == (after.digest, after.reached)
+    assert (after.digest.hex()[:16], dict(after.reached)["open"]) == ("85ec63465b589a1a", "c69ca70d"), "as it is stored"

@@ -2,7 +2,8 @@
 
 It adds the order in dicts, imports inside functions (see `module_text`), own modules that are used as a whole, globals
 that are named in strings (see `lookups`), views of dicts, docstrings that are read, and the releases of packages that
-have no `__version__`. It leaves out Python's caches. Where there is none of this, both schemes give the same digest.
+have no `__version__`. It leaves out Python's caches, and the release of IPython behind a notebook's `open`. Where there
+is none of this, both schemes give the same digest.
 """
 
 from __future__ import annotations
@@ -26,6 +27,8 @@ from .reading import Plain, Reading, is_plain
 from .source_text import DefinitionSource, source_of
 
 IMPORT = "import "  #: the start of the name of something that a function imports itself
+SHELL, _SHELL_OPEN = "IPython.core.interactiveshell", "_modified_open"  #: what `open` is in a notebook
+_SHELL_RELEASE = "9.18.1"  #: never change it: stored digests contain it
 _MOST_TEXTS, _LONGEST_TEXT = 1000, 10_000  #: values that are searched for names; larger ones are data
 
 
@@ -84,6 +87,17 @@ class FullDigest(ContentDigest):
             self.extended = True
             parts.append(canonical(keys))
         return parts
+
+    def function(self, fn: FunctionType) -> list[bytes]:
+        if (module_of(fn), fn.__code__.co_qualname) != (SHELL, _SHELL_OPEN):
+            return super().function(fn)
+        return [b"named", _SHELL_OPEN.encode() + b"@" + self.shell_release()]
+
+    def shell_release(self) -> bytes:
+        """The same for every release of IPython, because what `open` returns does not depend on it."""
+        pinned = f"{SHELL}=={_SHELL_RELEASE}".encode()
+        self.extended |= super().release(SHELL) != pinned
+        return pinned
 
     def held_by(self, cls: type) -> dict[str, Any]:
         held, fields = super().held_by(cls), vars(cls).get("__dataclass_fields__", {})

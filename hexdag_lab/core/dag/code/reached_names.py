@@ -14,7 +14,7 @@ from typing import Any
 
 from ...base.canon import digest
 from .content_digest import cells_of, module_of, plain_function
-from .full_digest import IMPORT, FullDigest
+from .full_digest import IMPORT, SHELL, FullDigest
 from .source_text import source_of
 
 OWN_SIZE, NAMED_SIZE = 8, 4  #: bytes of the short digests
@@ -101,6 +101,9 @@ class _Alone(FullDigest):
         if package not in sys.stdlib_module_names and not self.is_own_module(sys.modules.get(module)):
             self.found.append((package, super().release(package)))
         return module.encode()
+
+    def shell_release(self) -> bytes:
+        return SHELL.encode()
 
     def describe(self, value: Any) -> list[bytes]:
         if value is not self.start and isinstance(value, FunctionType | type) and self.is_own(value):
