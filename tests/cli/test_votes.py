@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 import pytest
 
 import hexdag_lab as hx
@@ -69,3 +71,10 @@ def test_judge_and_trust_from_another_terminal(shell: Shell) -> None:
         "critic 0.67 from 1 ballot\n  +1 r/p1: voted no, and dana calls it bad: as she said\n"
     )
     assert "may judge a proposal, not 'critic'" in shell("judge", p.id, "good", "--by", "critic", code=2)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("arguments", [[], ["right=0.8"]])
+def test_the_advice_of_simulate_votes_works_when_it_is_typed(shell: Shell, arguments: list[str]) -> None:
+    advice = shell("simulate-votes", *arguments, code=2).rpartition(": hexdag-lab ")[2]
+    assert "false accepts" in shell(*shlex.split(advice))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import shlex
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +17,8 @@ from ...text_files import read_text
 from ..parser import Commands, given, screen, watched
 
 VOTER = 'one or several voters: "right=0.6 count=4 name=bot trust=0.5 family=gpt together=0.8"; repeatable'
+_SIMULATE_ONE = "hexdag-lab simulate-votes --voter"
+SIMULATE = f'{_SIMULATE_ONE} "name=ann right=0.8" --voter "name=bot right=0.6 count=4"'
 
 
 def add(commands: Commands) -> None:
@@ -122,6 +125,8 @@ def _simulate(options: argparse.Namespace) -> int:
 
     from ...testing.simulate import cast_of, policies, simulate_votes
 
+    if not (options.file or options.voter):
+        raise ValueError(f"there are no voters; describe them, as in: {SIMULATE}")
     rows = _cast_file(options.file) if options.file else []
     cast = cast_of(
         [*rows, *(dict(given(word, "each word of --voter") for word in words.split()) for words in options.voter)]
@@ -138,6 +143,8 @@ def _cast_file(file: str) -> list[Any]:
     """The voters that a file describes."""
     import yaml
 
+    if "=" in file and not Path(file).exists():
+        raise ValueError(f"there is no file {file!r}; to describe a voter: {_SIMULATE_ONE} {shlex.quote(file)}")
     try:
         data = yaml.safe_load(read_text(Path(file)))  # JSON is YAML
     except (yaml.YAMLError, RecursionError) as error:
