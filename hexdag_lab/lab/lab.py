@@ -65,6 +65,7 @@ from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of, shell
 from .notebook.live_inputs import LiveInputs
 from .notebook.own_run import own_run
 from .notifiers import Notifiers
+from .panel_apps import keep_app_globals
 from .plumbing import public_names
 from .proposal import BallotOptions, ProposalHandle, Voted
 from .question import QuestionHandle
@@ -161,6 +162,7 @@ class Lab:
         capabilities: Iterable[str] = (),
     ) -> None:
         check_system()
+        keep_app_globals()
         store = checked_store(store)
         workers = None if workers is None else checked_count("workers", workers)
         threads, standby = checked_count("threads", threads), checked_count("standby", standby)

@@ -32,6 +32,7 @@ from .agents.shared_catalog import share_catalog
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
 from .file_check import check_files
+from .panel_apps import keep_app_globals
 from .run_index import GOING_ON, checked_id, free_id, lessons_of, summary_of
 
 
@@ -56,6 +57,7 @@ def start(
     if run_id is not None and connection.run(connection.store.get(store_schema.summary(checked_id(run_id)))):
         raise Refused(f"run {run_id} already exists", rule="run-exists", fix="choose another run_id, or attach it")
     fence = 0 if run_id is None else _after_deleted(connection, run_id)
+    keep_app_globals()
     seat_guests(connection)
     with suppress(SchemaError):  # only invited assistants need it, and `invite` warns
         share_catalog(connection)

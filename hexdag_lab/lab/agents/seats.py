@@ -13,6 +13,7 @@ from ...runtime.agents.agent_runner import Functions
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.journal.agent_keys import Keys
 from ..connection.connection import Connection
+from ..panel_apps import keep_app_globals
 
 EXECUTOR = "executor"  #: the lab's own agent, which proposes for nodes that do not name one
 
@@ -32,6 +33,7 @@ def seats_of(connection: Connection) -> tuple[Seat, ...]:
 def seated(connection: Connection, agent: Agent) -> Seat:
     """Make an agent one of a lab's, whose functions are called in this process. Returns its seat."""
     connection.must_be_led("add an agent")
+    keep_app_globals()
     seat = seat_of(agent, connection.shipping, connection.keys, connection.client.desk_id)
     connection.agents[agent.id] = agent
     connection.register(agent.id, Functions(agent.vote, agent.on_event, agent.seconds, agent.answer))
