@@ -29,6 +29,7 @@ from .session.updates import Gone
 from .session.workbench import SendToPage
 
 PATIENCE = 5.0  #: seconds between two checks whether the page of an unsent message is still open
+_USE_REPORT = "To share a run as a file, use <code>run.report(path)</code>."
 _pushing = threading.Lock()  # the components of one output share a document
 
 
@@ -72,6 +73,10 @@ class Component(JSComponent):
         """Return the values of the parameters that the viewer has set with a message."""
         return {}
 
+    def _saved(self) -> str:
+        """Return the HTML that stands for the component in a saved page."""
+        return f"<p>{type(self).__name__} is live, so it needs a server or a notebook. {_USE_REPORT}</p>"
+
     def _selected(self, *_: Any) -> None:
         if (asked := self._asked()) is not None:
             for bench in [*(each.bench for each in list(self._renderings.values())), *self._in_cells]:
@@ -88,6 +93,8 @@ class Component(JSComponent):
     # -- in a Bokeh document
 
     def _get_model(self, doc: Document, root: Any = None, parent: Any = None, comm: Any = None) -> Any:
+        if type(comm).__name__ == "Comm":  # `save` gives this base class, which connects to nothing
+            return pn.pane.HTML(self._saved(), margin=self.margin)._get_model(doc, root, parent, comm)
         model = super()._get_model(doc, root, parent, comm)
         send = partial(_push, doc, comm, model) if comm else partial(_dispatch, doc, model)
         self._renderings[model.id] = _Rendering((root or model).ref["id"], doc, send)

@@ -11,6 +11,7 @@ from ..agents import Agent, name_of
 from ..lab import Lab, Run
 from ..views.component import Component
 from ..views.model.messages import GoMessage
+from ..views.render.svg import run_svg
 from ..views.session.bench import Bench
 from ..views.session.user_session import Identity
 from ..views.session.workbench import PageAddress, Scope, SendToPage, Workbench
@@ -91,6 +92,9 @@ class RunPanel(RunComponent):
     def _open(self, send: SendToPage, *, served: bool) -> Bench:
         identity = self._voter.identity(served=served, owner=self._lab.owner.id)
         return Workbench(self._lab, identity, send, only=self._run())
+
+    def _saved(self) -> str:
+        return run_svg(self._run().feed.state) + super()._saved()
 
     def _asked(self) -> GoMessage:
         return {"t": "go", "node": self.selected or ""}

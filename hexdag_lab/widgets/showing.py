@@ -9,6 +9,7 @@ import param
 from ..core.dag.node import Node, NodeSpec, name_of
 from ..lab import Run
 from ..views.model.messages import GoMessage
+from ..views.render.svg import run_svg
 from ..views.session.bench import Bench
 from ..views.session.run_parts import DiffPart, NodeResultPart, WavesPart
 from ..views.session.workbench import SendToPage
@@ -50,6 +51,9 @@ class Waves(NodeComponent):
 
     def _open(self, send: SendToPage, *, served: bool) -> Bench:
         return WavesPart(self._lab, self._run(), send)
+
+    def _saved(self) -> str:
+        return run_svg(self._run().feed.state) + super()._saved()
 
 
 class NodeResult(NodeComponent):

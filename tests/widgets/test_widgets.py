@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import io
+import sys
 import threading
 from collections.abc import Iterator
-from types import SimpleNamespace
+from functools import partial
+from types import ModuleType, SimpleNamespace
 from typing import Any
 
 import pytest
@@ -208,3 +211,55 @@ def test_a_widget_says_what_it_takes(widgets: Any, lab: hx.Lab, run: hx.Run) -> 
     with pytest.raises(TypeError, match="Approvals shows a Lab, not Run"):
         widgets.Approvals(run)
     assert widgets.NodeResult(run, fit).node == "fit"
+
+
+def test_a_saved_layout_has_a_picture_of_the_run_and_says_what_needs_a_server(
+    widgets: Any, lab: hx.Lab, run: hx.Run
+) -> None:
+    import panel as pn
+
+    for widget, pictured in ((widgets.Waves(run), True), (pn.panel(run), True), (widgets.Approvals(lab), False)):
+        page = io.StringIO()
+        pn.Column(widget).save(page)
+        assert "needs a server" in page.getvalue()
+        assert ("score: SUCCEEDED" in page.getvalue()) is pictured
+
+
+APP = """
+import hexdag_lab as hx
+import panel as pn
+
+MOST = 3
+
+def limit():
+    return MOST
+
+def start():
+    lab = hx.Lab(pool="inline", store="memory://")
+    lab.add_agent(hx.Agent("checker", vote=lambda context: limit()))
+    return lab
+
+pn.state.as_cached("lab", start)
+"""
+
+
+def test_the_agents_of_a_cached_lab_outlive_the_session_that_made_them() -> None:
+    import panel as pn
+    from bokeh.document import Document
+    from panel.io.document import _destroy_document
+    from panel.io.state import set_curdoc
+
+    document, module = Document(), ModuleType("bokeh_app_of_a_visitor")
+    context = SimpleNamespace(request=None)
+    document._session_context = lambda: context  # type: ignore[assignment,return-value]
+    document.destroy = partial(_destroy_document, document)  # type: ignore[method-assign]  # as Panel's server does
+    document.modules.add(module)
+    with set_curdoc(document):
+        exec(APP, vars(module))
+    with pn.state.as_cached("lab", lambda: None) as lab:
+        pn.state.clear_caches()
+        for callback in document.session_destroyed_callbacks:
+            callback(context)  # type: ignore[arg-type]
+        document.destroy(None)
+        assert module.__name__ not in sys.modules
+        assert lab.agents["checker"].vote(None) == 3
