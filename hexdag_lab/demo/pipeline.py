@@ -50,8 +50,8 @@ def examples(images, train_labels):
 @hx.node
 def predict(examples, images, C: float = 1.0):
     x, y = examples
-    model = LogisticRegression(C=C, max_iter=1000)
-    model.fit(x.reshape(-1, 64), y)
+    model = LogisticRegression(max_iter=1000)
+    model.fit(x.reshape(-1, 64), y, sample_weight=C)  # a larger C regularises less
     return model.predict(images.reshape(-1, 64))
 
 
