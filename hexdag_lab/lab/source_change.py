@@ -14,6 +14,7 @@ from typing import Any
 
 from ..core.base.errors import DagError, HexdagError, SchemaError, UnboundParameter
 from ..core.base.frozen import FrozenDict
+from ..core.base.limits import limited_nesting
 from ..core.dag.changeset import Changeset, Handling
 from ..core.dag.code.annotations import hints
 from ..core.dag.code.params import objects_in, params_of
@@ -85,6 +86,7 @@ class TextEditor:
         modules = Counter(source.module for source in sources) or Counter(module for module, _ in offered)
         self._home = next((module for module, _ in modules.most_common(1)), "__main__")
 
+    @limited_nesting()
     def edited(
         self,
         code: Mapping[str, str],

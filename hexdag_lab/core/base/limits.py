@@ -4,7 +4,8 @@ to do. `docs/guarantees.md` has them as a table."""
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from math import ceil
 from typing import Any
 
@@ -81,8 +82,22 @@ def _length(value: Any) -> int:
     return max(items, characters)
 
 
-def long_reason(reason: str) -> Refused | None:
-    """Why a reason is refused; None if it is short enough."""
+@contextmanager
+def limited_nesting() -> Iterator[None]:
+    """Raise `SchemaError` if proposed code is nested deeper than Python lets its readers go. Also a decorator."""
+    try:
+        yield
+    except RecursionError:
+        raise SchemaError(
+            "the code is nested too deeply; split its longest expression into several statements"
+        ) from None
+
+
+def long_reason(reason: object) -> Refused | None:
+    """Why a reason is refused; None if it is text, and short enough."""
+    if not isinstance(reason, str):
+        text = f"the reason must be text, not {type(reason).__name__}"
+        return Refused(text, rule="not-text", fix='write reason="…", or leave it out')
     if len(reason) <= MOST_REASON:
         return None
     text = f"the reason has {len(reason):,} characters; the limit is {MOST_REASON:,}"

@@ -11,7 +11,7 @@ from textwrap import dedent
 from typing import Any
 
 from ...core.base.errors import HexdagError, Refused, SchemaError
-from ...core.base.limits import check_params
+from ...core.base.limits import check_params, limited_nesting
 from ...core.dag.changeset import Changeset, NodeChange
 from ...core.dag.code_text import own_params
 from ...core.dag.dag import Dag
@@ -28,6 +28,7 @@ from ...runtime.artifacts.shipping import Shipping
 from ..source_change import TextEditor, source_of
 
 
+@limited_nesting()
 def change_for(
     state: RunState,
     shipping: Shipping,

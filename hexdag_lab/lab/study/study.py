@@ -11,7 +11,7 @@ from typing import Any
 
 from ...agents import Agent, name_of
 from ...core.base import screens
-from ...core.base.encoding import composed
+from ...core.base.encoding import composed, text_of
 from ...core.base.errors import AlreadyDecided, DagError, HexdagError, Refused, RunFailed
 from ...core.base.safe_text import safe_line
 from ...core.dag.node import NodeRef, names_of
@@ -114,8 +114,8 @@ class Study:
         """Where it stands, in a few words: "waits for its vote", "open", or why it has ended."""
         state, opening = self.state, self._opening
         if state is None:
-            return f"not opened: {opening.why}" if opening.terminal else "waits for its vote"
-        return f"ended: {state.ended}" if state.ended else "open"
+            return safe_line(f"not opened: {opening.why}") if opening.terminal else "waits for its vote"
+        return safe_line(f"ended: {state.ended}") if state.ended else "open"
 
     @property
     def isolated(self) -> bool:
@@ -240,7 +240,7 @@ class Study:
             >>> study.submit(code={"model": source}, params={"model": {"depth": 6}}, reason="boosted trees")
         """
         texts, values = _by_node(code, "code"), _by_node(params, "params")
-        texts = {name: text.lstrip("\n") if isinstance(text, str) else text for name, text in texts.items()}
+        texts = {name: text_of(text).lstrip("\n") if isinstance(text, str) else text for name, text in texts.items()}
         gone = names_of([remove] if isinstance(remove, str) else remove)
         if not (texts or values or gone):
             raise Refused("this experiment changes nothing", rule="no-change", fix="give code=, params= or remove=")

@@ -198,3 +198,20 @@ def test_new_code_keeps_a_parameter_s_value_unless_it_has_a_new_default(study):
     other = study.submit(code={"predict": text.format(3.0)}, base=same)
     assert (same.params, other.params) == ({"predict": {"slope": 2.0}}, {})
     assert other.wait(30).score == 0
+
+
+def test_code_that_is_too_deep_and_a_reason_that_is_no_text_are_refused(run, study):
+    chain = "def predict(features):\n    return features" + ".copy()" * 400
+    with pytest.raises(hx.Refused, match="nested too deeply; split"):
+        study.submit(code={"predict": chain})
+    with pytest.raises(hx.Refused, match="nested too deeply; split"):
+        study.inspect(chain.replace("predict", "look"))
+    for reason in (None, 3, ["why"]):
+        with pytest.raises(hx.Refused, match="the reason must be text"):
+            study.submit(**slope(2.0), reason=reason)
+    assert not study.experiments
+
+
+def test_code_that_was_read_with_its_byte_order_mark_is_accepted(study):
+    code = "\ufeffdef predict(features):\n    return [3 * value for value in features]\n"
+    assert study.submit(code={"predict": code}).wait(30).score == 0
