@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 
 from .core.base.encoding import text_of
@@ -16,3 +17,11 @@ def read_text(path: Path) -> str:
         return text_of(path.read_bytes())
     except SchemaError as error:
         raise SchemaError(f"{path}: {error}") from error
+
+
+def read_stdin() -> str:
+    """The text of the standard input, in the same encodings. Raises `SchemaError`."""
+    try:
+        return text_of(getattr(sys.stdin, "buffer", sys.stdin).read())
+    except SchemaError as error:
+        raise SchemaError(f"stdin: {error}") from error

@@ -1,5 +1,6 @@
 """The tools of agents as commands."""
 
+import io
 import json
 from contextlib import nullcontext
 
@@ -47,3 +48,20 @@ def test_code_that_was_written_for_an_earlier_version_is_a_conflict(shell, lab):
     words = ("tool", "propose_code", "--node", "predict", "--source", PREDICT.replace("1.0", "3.0"), "--reason", "3")
     assert "read the current code" in shell(*words, "--base", str(read), code=2)
     assert "accepted: true" in shell(*words, "--base", str(read + 1))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_files_and_stdin_may_have_a_byte_order_mark(shell, lab, monkeypatch, encoding):
+    lab.invite("claude", None)
+    study = improved(lab.attached("fit"))
+    (shell.home / "predict.py").write_text(PREDICT.replace("1.0", "3.0"), encoding, newline="\r\n")
+    shell("experiment", "--code", "predict=predict.py")
+    assert study.best.score == 0
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(PREDICT.encode(encoding))))
+    assert tools._text("-") == PREDICT
+    key = shell.home / "my.key"
+    key.write_text("ab" * 32)
+    public = shell("key", "my.key")
+    key.write_text("ab" * 32 + "\r\n", encoding)
+    assert shell("key", "my.key") == public

@@ -8,16 +8,17 @@ import base64
 import json
 import os
 import re
-import sys
 import tempfile
 from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from ...core.base.safe_text import quoted, safe
 from ...lab import Lab
 from ...lab.agents.invitation import Guest, invited, with_password
 from ...lab.lab import connection_of
+from ...text_files import read_stdin, read_text
 from ..parser import STORE, Commands, given, watched
 
 if TYPE_CHECKING:
@@ -30,6 +31,7 @@ SHORT = {
     "inspect": "as an agent: look at the data of a study with a function of your own",
 }
 _CODE = ("code", "source")  #: arguments whose text comes from a file
+_OF_AGENTS = ("by", "goal", "reason", "error", "output")  #: fields of answers whose text others wrote
 
 
 def add(commands: Commands) -> None:
@@ -166,8 +168,8 @@ def _of_objects(schema: Mapping[str, Any]) -> bool:
 def _text(word: str) -> str:
     """The text of stdin or of a file; or the word itself, if that defines a function."""
     if word == "-":
-        return sys.stdin.read()
-    return word if "def " in word and "(" in word else Path(word).read_text("utf-8")
+        return read_stdin()
+    return word if "def " in word and "(" in word else read_text(Path(word))
 
 
 def _json(key: str, text: str) -> Any:
@@ -185,4 +187,10 @@ def _saved(image: str) -> str:
 
 def _plain(data: Mapping[str, Any]) -> str:
     texts = {key: item if isinstance(item, str) else json.dumps(item, default=str) for key, item in data.items()}
-    return "\n".join(f"{key}:\n{text}" if "\n" in text else f"{key}: {text}" for key, text in texts.items())
+    return "\n".join(_field(key, safe(text)) for key, text in texts.items())
+
+
+def _field(key: str, text: str) -> str:
+    if "\n" not in text:
+        return f"{key}: {text}"
+    return f"{key}:\n{quoted(text) if key in _OF_AGENTS else text}"

@@ -13,6 +13,7 @@ ANSI = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]")  #: colours and cursor movements
 #: control characters except tab and newline, direction marks, and halves of characters, which cannot be printed
 UNSAFE = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
 _LINE_END = re.compile(r"\r\n?|[\x0b\x0c\x85\u2028\u2029]")
+_GAP = re.compile(r"[\s\u115f\u1160\u2800\u3164\uffa0]{9,}|\t\s*\t\s*")
 _PYTHON_LINE_END = re.compile(r"\r\n?|\n")
 #: letters and marks that draw nothing: fillers, joiners and variation selectors
 _BLANK_LETTERS = re.compile(
@@ -26,8 +27,15 @@ def safe(text: str) -> str:
 
 
 def safe_line(text: str) -> str:
-    """Like `safe`, but in one line, so that the text cannot imitate the lines around it."""
-    return safe(text).replace("\n", " ")
+    """Like `safe`, but in one line, so that the text cannot imitate the lines around it.
+
+    A wide gap is closed, because in a terminal it would push the rest to the start of the next row."""
+    return _GAP.sub(" ", safe(text).replace("\n", " "))
+
+
+def quoted(text: str) -> str:
+    """Like `safe`, with a bar before each line, so that no line can pass for the lab's own."""
+    return "\n".join(f"│ {line}" for line in safe(text).splitlines())
 
 
 def python_lines(text: str) -> list[str]:

@@ -13,6 +13,7 @@ from functools import lru_cache
 from hashlib import sha256
 from pathlib import Path
 
+from ...core.base.encoding import text_of
 from ...core.base.errors import NotAllowed, SchemaError
 from ...core.runs.value import DATA_CODECS, Kept
 
@@ -93,7 +94,7 @@ def secret_of(path: Path, what: str) -> bytes:
     try:
         if os.name == "posix" and path.stat().st_mode & 0o077:
             path.chmod(0o600)
-        secret = bytes.fromhex(path.read_text().strip())
+        secret = bytes.fromhex(text_of(path.read_bytes()).strip())
     except (ValueError, OSError) as error:
         raise SchemaError(f"{what} in {path} cannot be read: {error}; move it elsewhere to get a new one") from error
     if len(secret) != 32:
