@@ -9,6 +9,7 @@ from itertools import groupby
 from typing import Any
 
 from ..agents.prompt_context import framed, framed_lines
+from ..core.base.safe_text import safe_line
 from ..core.dag.code.secrets import masked
 from ..core.dag.code_text import SOURCE, own_params
 from ..core.dag.dag import Dag
@@ -223,7 +224,8 @@ def _line(experiment: Experiment) -> str:
     if experiment.error is not None:
         outcome = f"failed ({_cut(experiment.error, REASON // 2)})"
     said = f" | {_cut(record.reason, REASON)}" if record.reason.strip() else ""
-    return f"{record.id} on {record.parent} by {record.by}: {outcome} | {_cut(_change(experiment), 2 * REASON)}{said}"
+    by = safe_line(record.by)
+    return f"{record.id} on {record.parent} by {by}: {outcome} | {_cut(_change(experiment), 2 * REASON)}{said}"
 
 
 def _change(experiment: Experiment) -> str:

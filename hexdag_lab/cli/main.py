@@ -10,6 +10,7 @@ import threading
 from collections.abc import Sequence
 
 from ..core.base.errors import HexdagError, RunFailed
+from ..core.base.safe_text import safe
 from ..runtime.process_ids import check_system
 from .commands import (
     audit,
@@ -73,13 +74,13 @@ def _execute(options: argparse.Namespace) -> int:
         if not sys.stdout.closed:  # release 1 of `mcp` closes it
             sys.stdout.flush()
     except RunFailed as error:
-        print(f"hexdag-lab: {error}", file=sys.stderr)
+        _print_error(error)
         return 1
     except BrokenPipeError:  # the reader of the output has closed it, as `head` does
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 0
     except (HexdagError, ValueError, TimeoutError, OSError) as error:
-        print(f"hexdag-lab: {error}", file=sys.stderr)
+        _print_error(error)
         return 2
     except ModuleNotFoundError as error:
         if (package := LEFT_OUT.get(error.name or "")) is None:
@@ -92,3 +93,8 @@ def _execute(options: argparse.Namespace) -> int:
         print(f"\nhexdag-lab: interrupted; {how}", file=sys.stderr)
         return 130
     return code
+
+
+def _print_error(error: Exception) -> None:
+    """Further lines are indented, because a message may quote a node or an agent."""
+    print("hexdag-lab: " + safe(str(error)).replace("\n", "\n    "), file=sys.stderr)

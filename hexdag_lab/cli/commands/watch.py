@@ -149,7 +149,7 @@ def _inbox(options: argparse.Namespace) -> int:
                 continue
             state = lab.open_run(proposal.id.rpartition("/")[0]).view.state
             terminal.print_card(console, state, state.proposals[proposal.id], lab.owner.id)
-            if words := card_model.whole(state, state.proposals[proposal.id], lab.owner.id):
+            if words := card_model.whole(state, state.proposals[proposal.id], lab.owner.id, mark="│ "):
                 text = words if options.full else "the text is shortened; hexdag-lab inbox --full shows all of it"
                 console.print(text, soft_wrap=True)
             console.print(f"hexdag-lab vote {proposal.id} approve|reject|abstain|request_changes", style="dim")

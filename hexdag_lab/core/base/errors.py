@@ -32,7 +32,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from .safe_text import safe
+from .safe_text import safe, safe_line
 
 
 class HexdagError(Exception):
@@ -132,16 +132,25 @@ def _rebuild_refused(kind: type[Refused], message: str, rule: str, fix: str) -> 
     return kind(message, rule=rule, fix=fix)
 
 
+def _in_one_line(refused: Refused) -> str:
+    """The text of a refusal that names agents, whose names must not begin a line."""
+    return safe_line(Refused.__str__(refused))
+
+
 class NotAllowed(Refused):
     """The agent is unknown, an observer or the proposer, or its signature is invalid.
 
     Call `lab.add_agent(…)`, ask an orchestrator, or use the right key."""
+
+    __str__ = _in_one_line
 
 
 class AlreadyDecided(Refused):
     """The proposal or the run has ended, or a resting run has nothing to pause, move or cancel.
 
     Propose the change again; `run.fork()` continues a finished run as a new one."""
+
+    __str__ = _in_one_line
 
 
 class StaleBase(Refused):
@@ -166,6 +175,8 @@ class WouldBlock(Refused):
     """The wait would never end, because it blocks the click of the person who must decide.
 
     End the cell and use `await`, or vote in code."""
+
+    __str__ = _in_one_line
 
 
 class RunFailed(HexdagError):

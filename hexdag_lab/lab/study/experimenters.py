@@ -17,6 +17,7 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from ...core.base.errors import HexdagError, Refused, StoreUnavailable
+from ...core.base.safe_text import safe_line
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.opening import opened, terms_of
@@ -123,7 +124,7 @@ class Experimenters:
                     why = message_of(error) if isinstance(error, Refused) else f"{type(error).__name__}: {error}"
                     study.report_error(why)
                     if failures == MOST_FAILURES:
-                        _log.warning("%s is no longer asked for experiments: %s", name, why)
+                        _log.warning("%s is no longer asked for experiments: %s", safe_line(name), safe_line(why))
                         self._given_up[id_, name] = function
                         _rest(study, idle, study.terms.experiments)
                         return

@@ -13,6 +13,7 @@ from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.machine.explain.conversation import Remark, previous, requests_in, rivals, thread
 from ...core.machine.explain.review import ObjectiveNote
+from ...core.machine.explain.work import records_in
 from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.state import RunState
 from ...core.runs.plan import plan
@@ -195,7 +196,7 @@ def _dropped(state: RunState, proposal: Proposal) -> list[str]:
     """The results that people have set and that it drops."""
     if proposal.effect is None:
         return []
-    nodes = state.nodes if proposal.version is None else state.versions[proposal.version - 2].nodes
+    nodes = state.nodes if proposal.version is None else records_in(state, proposal.version - 1)
     again = {*proposal.effect.rerun, *proposal.changeset.results, *proposal.changeset.removed}
     return [
         f"drops the value that {wording.clean(rec.set_by, 40)} has set for {name}"
@@ -401,12 +402,14 @@ def _deadline(state: RunState, proposal: Proposal, now: float) -> tuple[float | 
     return max(0.0, at - now), outcomes.get(verdict, "")
 
 
-def whole(state: RunState, proposal: Proposal, viewer: str = "") -> str:
-    """The full text of the reasons that a proposal's card had to shorten, line by line; empty if it shortened none."""
+def whole(state: RunState, proposal: Proposal, viewer: str = "", *, mark: str = "") -> str:
+    """The full text of the reasons that a proposal's card had to shorten, line by line; empty if it shortened none.
+
+    `mark` begins each line, so that none can pass for the lab's own."""
     earlier = _earlier(state, proposal, viewer)
     texts = [(one.by, one.text, 0) for one in earlier[:-MOST_REMARKS]]
     texts += [(one.by, one.text, LONGEST_REASON) for one in earlier[-MOST_REMARKS:]]
     texts += [(proposal.by, proposal.reason, LONGEST_REASON)]
     texts += [(ballot.voter, ballot.reason, LONGEST_VOTE) for ballot in proposal.seen_by(viewer, state.policy)]
     cut = [f"{by}: {text}" for by, text, most in texts if len(text) > most]
-    return "\n".join(wording.plain(line) for text in cut for line in text.splitlines())
+    return "\n".join(mark + wording.plain(line) for text in cut for line in text.splitlines())
