@@ -64,6 +64,7 @@ class ProposalOptions(TypedDict, total=False):
     apply_from: str
     raises: Budget | None
     steers: Steer | None
+    notebook: str
 
 
 class ProposalHandle(ProposalView):
@@ -317,6 +318,7 @@ class ProposalHandle(ProposalView):
             steers=old.steers,
             priority=old.priority,
             apply_from=old.apply_from,
+            notebook=old.follows if who == old.by else "",
         )
 
     def withdraw(self, by: Agent | str | None = None) -> None:

@@ -253,7 +253,7 @@ class RunContext:
         if decided is None:
             shipped, priority = self._shipped(changeset), max(-100, min(priority, 100))
             by, node = self.task.proposer, self.task.node
-            self._say(Propose(time.time(), id_, shipped, by, why, priority, in_reply_to=old, cause=node))
+            self._say(Propose(time.time(), id_, shipped, by, why, priority, in_reply_to=old, cause=node, node=node))
         return Proposed(id_, decided)
 
     def _shipped(self, changeset: Changeset) -> Changeset:

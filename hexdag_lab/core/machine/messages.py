@@ -86,6 +86,7 @@ class Propose:
     steers       ask that a node moves, the run ends, or a study opens, instead; the changeset is empty then
     in_reply_to  the proposal that this one takes the place of
     cause        the node or the proposal that moved its proposer, or `proposals.REST`
+    notebook     the name of the notebook whose cells it follows;  node  the running node that proposes it
     """
 
     at: float
@@ -100,6 +101,8 @@ class Propose:
     cause: str = ""
     proof: Proof | None = None
     steers: Steer | None = None
+    notebook: str = ""
+    node: str = ""
 
 
 @record

@@ -32,8 +32,6 @@ from ..votes.question import Question
 from ..votes.trust import Trust
 from .studies.state import StudyState
 
-AS_IN = "as in "  #: how the reasons of changes begin that come from a notebook's cells
-
 
 class Version(NamedTuple):
     """One version of a run's graph.
@@ -48,6 +46,7 @@ class Version(NamedTuple):
         nodes: The outcomes of its nodes when the next version replaced it; empty for the latest version.
         remade: The first outcomes of nodes that ran again within this version, because their results were lost.
         scored: Whether the voters on its change are judged by the objective.
+        from_cells: Whether it follows the cells of a person's notebook.
     """
 
     number: int
@@ -60,6 +59,7 @@ class Version(NamedTuple):
     inputs: FrozenDict[Kept] = FrozenDict()
     remade: Overlay[NodeRecord] = Overlay({})
     scored: bool = False
+    from_cells: bool = False
 
     @property
     def digest(self) -> bytes:

@@ -23,6 +23,8 @@ from .signed import Proof
 from .steer import End, Steer
 from .study import StudyTerms
 
+AS_IN = "as in "  #: begins the reason of a change that follows the cells of a notebook
+
 
 @enum
 class ProposalState(StrEnum):
@@ -264,6 +266,8 @@ class Proposal:
     first        the changeset as it was first put to the vote, if it has been revised since
     renews       the expired proposal that it is a copy of
     evidence     what a study has measured;  made  the study's results, not signed before the proposal is applied
+    notebook     the name of the notebook whose cells it follows;  node  the running node that made it. Each is empty
+                 if there is none, and None in the journals of releases that did not record it
     """
 
     id: str
@@ -300,6 +304,17 @@ class Proposal:
     renews: str = ""
     evidence: Evidence | None = None
     made: tuple[Evaluation, ...] = ()
+    notebook: str | None = None
+    node: str | None = None
+
+    @property
+    def follows(self) -> str:
+        """The name of the notebook whose cells it follows; empty if it comes from elsewhere."""
+        if self.notebook is not None:
+            return self.notebook
+        if self.evidence is None and self.reason.startswith(AS_IN):  # all that an earlier release has recorded
+            return self.reason.removeprefix(AS_IN)
+        return ""
 
     @property
     def changes_graph(self) -> bool:

@@ -17,7 +17,7 @@ from ...core.dag.node import NodeSpec
 from ...core.dag.source.capture import definitions_of
 from ...core.dag.source.proposed import bindings, names_in
 from ...core.dag.text.spec_data import PLAIN_FIELDS
-from ...core.machine.state import AS_IN, RunState, Version
+from ...core.machine.state import RunState, Version
 from ...runtime.artifacts.shipping import Shipping
 from ...worker.ship import function_text
 from ..source_change import rescoped, source_of
@@ -62,7 +62,7 @@ def _histories(state: RunState, name: str) -> Iterator[tuple[Version, History]]:
         if spec == before:
             continue
         before = spec
-        if not _is_notebooks(state, version):
+        if not _is_notebooks(version):
             found = History(base, True, spec, found.since if spec is None else (*found.since, spec))
         elif not _is_merged(found, spec):
             found, base = History(spec), spec
@@ -78,12 +78,11 @@ def wired_by_cells(state: RunState, up: str, down: str) -> bool:
         if down not in version.dag or up not in version.dag.dependencies(down):
             break
         added = version
-    return added.number > 1 and _is_notebooks(state, added)
+    return added.from_cells
 
 
-def _is_notebooks(state: RunState, version: Version) -> bool:
-    seat = state.seats.get(version.by)
-    return version.number == 1 or (version.reason.startswith(AS_IN) and seat is not None and seat.human)
+def _is_notebooks(version: Version) -> bool:
+    return version.number == 1 or version.from_cells
 
 
 def _is_merged(past: History, spec: NodeSpec | None) -> bool:

@@ -85,8 +85,10 @@ def _shipped_with(state: RunState, name: str, version: int) -> dict[str, str]:
     if proposal is None:
         return {}
     base = next((one.dag.nodes for one in state.versions if one.number == proposal.base), {})
-    proposer = max((node for node in base if f"/{node}-" in proposal.id), key=len, default=None)
-    if proposer is None:
+    proposer = proposal.node
+    if proposer is None:  # an earlier release has recorded it only in the id
+        proposer = max((node for node in base if proposal.id.startswith(f"{state.run}/{node}-")), key=len, default="")
+    if proposer not in base:
         return {}
     code = base[proposer].code
     return ({} if code.known else _shipped_with(state, proposer, proposal.base)) or dict(code.reached)

@@ -23,9 +23,9 @@ from ...core.dag.followers import FollowingRun, followers
 from ...core.dag.node import NodeSpec, part_of
 from ...core.dag.source.text_diff import FunctionText
 from ...core.machine.proposals.other_results import rerun_stale
-from ...core.machine.state import AS_IN, RunState
+from ...core.machine.state import RunState
 from ...core.runs.inputs import readers
-from ...core.votes.proposal import Proposal, ProposalState
+from ...core.votes.proposal import AS_IN, Proposal, ProposalState
 from ...runtime.publish.feed import Feed
 from ...runtime.publish.run_view import Read, RunView
 from ..connection.connection import Connection
@@ -349,7 +349,8 @@ class LiveGraph(FollowingRun):
     def _propose(self, planned: Refresh) -> str:
         """Propose a change unless that was done before. Returns why it is not applied; "" if it is."""
         change, owner = planned.change, self._connection.owner.id
-        mine = [p for p in self.feed.state.proposals.values() if p.by == owner and p.reason == self._reason]
+        notebook = Path(self.notebook).name or self.notebook
+        mine = [p for p in self.feed.state.proposals.values() if p.by == owner and p.follows == notebook]
         same = next((p for p in reversed(mine) if content(p.changeset) == content(change)), None)
         if change.empty:
             proposal = None
@@ -362,7 +363,10 @@ class LiveGraph(FollowingRun):
                 next((p.id for p in mine if not p.terminal), ""),
                 self._connection.shipping.changeset(change),
             )
-            made = submit(self._connection, self.run_id, shipped, by=owner, reason=self._reason, in_reply_to=reply)
+            reason = AS_IN + notebook
+            made = submit(
+                self._connection, self.run_id, shipped, by=owner, reason=reason, in_reply_to=reply, notebook=notebook
+            )
             check_files(self._connection, self.run_id)  # a result that came back has the marks of its time
             proposal = self.feed.state.proposals[made.id]
         if proposal is not None and not proposal.terminal:
@@ -376,10 +380,6 @@ class LiveGraph(FollowingRun):
         if proposal is None or proposal.state in (ProposalState.APPLIED, ProposalState.SUPERSEDED):
             return ""
         return f"{proposal.id} is {proposal.state}, so the graph is unchanged: {proposal.why}"
-
-    @property
-    def _reason(self) -> str:
-        return f"{AS_IN}{Path(self.notebook).name}"
 
     def _lacking(self) -> tuple[tuple[str, ...], tuple[str, ...]]:
         """Return the notebook's former nodes, and the proposed ones that it lacks.

@@ -27,7 +27,7 @@ from ...core.dag.source.pieces import (
 )
 from ...core.dag.source.text_diff import FunctionText
 from ...core.dag.text.spec_data import PLAIN_FIELDS
-from ...core.machine.state import AS_IN, RunState, Version
+from ...core.machine.state import RunState, Version
 
 PLAIN_OPTIONS = (*(name for name in PLAIN_FIELDS if name != "blob"), "requires", "cost")
 OPTIONS = (*PLAIN_OPTIONS, *CALLBACKS, *MODELS, "outputs")
@@ -112,8 +112,7 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText) -> dict
     before, owner, modules = Dag.of(), state.versions[0].by, set[str]()
     for version in state.versions:
         dag, change = version.dag, diff_of(Changeset.between(before, version.dag))
-        seat = state.seats.get(version.by)
-        from_cells = version.reason.startswith(AS_IN) and seat is not None and seat.human
+        from_cells = version.from_cells
         in_file = version.number == 1 or (notebook and from_cells)
         touched = {*change.added, *change.changed, *(down for _, down in (*change.edges_added, *change.edges_removed))}
         touched |= {part_of(one.nodes[name]) for one in (before, dag) for name in touched if name in one}

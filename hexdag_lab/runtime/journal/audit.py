@@ -364,7 +364,7 @@ class _Audit:
         )  # the journal has the priority that the role allows
         m = ms.Propose(
             p.at, p.id, sent, p.by, p.reason, priority, p.apply_from, p.raises, p.in_reply_to, proof=p.proof,
-            steers=p.steers,
+            steers=p.steers, notebook=p.notebook or "", node=p.node or "",
         )  # fmt: skip
         asks = p.by == ASKER and p.raises is not None and p.proof is None
         if p.evidence is not None:

@@ -70,7 +70,7 @@ def _ask(step: Step, lacks: Budget) -> None:
     reason = f"the budget of {state.budget} leaves no room for what is left: raise it by {lacks}?"
     proposal = Proposal(
         f"{state.run}/budget-{number}", ASKER, Changeset(state.dag.digest), state.version, reason, 100, "now", step.at,
-        ProposalState.CHECKING, raises=lacks, checked=state.version,
+        ProposalState.CHECKING, raises=lacks, checked=state.version, notebook="", node="",
     )  # fmt: skip
     open_vote(step, proposal)
 

@@ -28,7 +28,7 @@ from ..budget.limits import Purse, purse
 from ..questions.questions import answered, ask
 from ..reuse.cache_inputs import first_key, given
 from ..reuse.reuse import index, index_replaced, to_look_up
-from ..state import AS_IN, RunState, Version
+from ..state import RunState, Version
 from ..step import Step
 from .attempt_failures import FAULTS, ended_again, lost, premature
 from .concurrency import MAIN, Queue, Taken, lane_of
@@ -206,7 +206,7 @@ def task_of(state: RunState, name: str) -> Task:
 @last_answer
 def _has_cells(versions: tuple[Version, ...]) -> bool:
     """Whether a notebook's cells have changed the graph, so that there is a place for the output of nodes."""
-    return any(version.reason.startswith(AS_IN) for version in versions)
+    return any(version.from_cells for version in versions)
 
 
 @last_answer

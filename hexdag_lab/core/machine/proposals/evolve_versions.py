@@ -59,7 +59,10 @@ def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
         if nodes[name].state in (NodeState.RUNNING, NodeState.SUCCEEDED):
             nodes = nodes.set(name, nodes[name]._replace(stale=why))
     inputs = inputs_after(state.inputs, e.changeset)
-    version = Version(e.version, dag, e.by, e.reason, e.proposal, e.at, inputs=inputs, scored=e.scored)
+    from_cells = _is_from_cells(state, e)
+    version = Version(
+        e.version, dag, e.by, e.reason, e.proposal, e.at, inputs=inputs, scored=e.scored, from_cells=from_cells
+    )
     versions = (*state.versions[:-1], state.versions[-1]._replace(nodes=state.nodes), version)
     state = state._replace(dag=dag, nodes=nodes, gone=gone, outstanding=outstanding, left=left, versions=versions)
     replaced = [name for name in (*e.changeset.removed, *reopened, *e.changeset.results) if name in versions[-2].nodes]
@@ -97,6 +100,11 @@ def _with_outcome(rec: NodeRecord, outcome: Outcome, version: int, optional: boo
         preview=outcome.preview, reuse=UNUSED, saved=None, waits_for="", place="", excused=failed and optional,
         declined=skipped, files=outcome.files, changed_file=outcome.changed_file, output=outcome.output,
     )  # fmt: skip
+
+
+def _is_from_cells(state: RunState, e: ev.VersionCommitted) -> bool:
+    proposal, seat = state.proposals.get(e.proposal), state.seats.get(e.by)
+    return proposal is not None and bool(proposal.follows) and seat is not None and seat.human
 
 
 def _made_stale(state: RunState, dag: Dag, e: ev.VersionCommitted, reopened: set[str]) -> dict[str, str]:

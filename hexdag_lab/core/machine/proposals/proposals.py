@@ -63,7 +63,7 @@ def propose(step: Step, m: ms.Propose) -> None:
     proposal = Proposal(
         m.id, m.by, m.changeset, version.number, m.reason, priority, m.apply_from, step.at, ProposalState.CHECKING,
         raises=m.raises, in_reply_to=m.in_reply_to, depth=_depth(state, m), checked=state.version,
-        proof=m.proof, steers=m.steers, idle_at=state.version if idle else 0,
+        proof=m.proof, steers=m.steers, idle_at=state.version if idle else 0, notebook=m.notebook, node=m.node,
     )  # fmt: skip
     ended = m.steers is None and (idle or state.ending is not None)
     wakes = not seat.human and (ended or m.cause == REST)
@@ -101,6 +101,8 @@ def propose_finding(step: Step, m: ms.ProposeFinding) -> None:
         idle_at=state.version if _is_idle(state) else 0,
         evidence=evidence,
         made=m.made,
+        notebook="",
+        node="",
     )
     _check_and_open(step, proposal, Seat(m.by, human=True), wakes=False)  # the study's limits stand in for caps
 

@@ -56,6 +56,8 @@ def claims(state: RunState, m: Signable) -> Claims:
         asked = {} if m.raises is None else {"raises": signable(m.raises).decode()}
         asked |= {} if m.steers is None else {"steers": signable(m.steers).decode()}
         asked |= {"in_reply_to": m.in_reply_to} if m.in_reply_to else {}
+        asked |= {"notebook": m.notebook} if m.notebook else {}
+        asked |= {"node": m.node} if m.node else {}
         return {"type": PROPOSAL, **who, "proposal": m.id, "reason": m.reason, "priority": m.priority, **text, **asked}
     if isinstance(m, ms.SubmitExperiment):
         change = {"digest": m.change.digest.hex(), "parent": m.parent, "look": m.look}
