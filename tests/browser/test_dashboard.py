@@ -117,6 +117,8 @@ def test_panels_own_server_serves_the_same_pages(lab: Process, start: Start, pag
     page.get_by_text("Not signed in (read-only)").wait_for(timeout=60_000)
     token = served.line("token=").rpartition("token=")[2]
     page = pages.open(f"http://127.0.0.1:{port}/dashboard?token={token}")
+    assert token not in page.evaluate("location.href")
+    page.reload()
     open_proposals(page)
     approve_button(page).click()
     assert "True APPLIED" in lab.line("ended")

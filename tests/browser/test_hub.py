@@ -153,4 +153,8 @@ def test_the_hubs_user_decides_through_the_hub_and_is_on_the_ballot_and_no_other
         assert "('marie', 'token')" in said
         page.reload()
         page.get_by_text("Succeeded", exact=True).first.wait_for(timeout=30_000)
+        page.get_by_text("Signed in as marie (token)").wait_for()
+        assert "token" not in page.url
+        (cookie,) = [cookie for cookie in page.context.cookies() if cookie["name"].startswith("hexdag-lab-")]
+        assert cookie["path"] == path.partition("/?")[0]
     assert pages.foreign() == []

@@ -10,6 +10,7 @@ import pytest
 from hexdag_lab.lab.connection.paths import login
 from hexdag_lab.views.session.user_session import Identity
 from hexdag_lab.views.web.access import (
+    COOKIE,
     Access,
     hub_prefix,
     is_local,
@@ -46,6 +47,17 @@ def given(token: str) -> dict[str, list[bytes]]:
 )
 def test_who_a_session_is(access: Access, arguments: dict[str, list[bytes]], user: str | None, who: object) -> None:
     assert access.identity(arguments, user) == who
+
+
+def test_a_cookie_stands_for_its_token_with_the_login_that_got_it() -> None:
+    access = Access(TOKENS)
+    cookies = {f"{COOKIE}1": access.cookie(given("secret"), "eve"), f"{COOKIE}2": "of another server \udcff"}
+    assert access.identity({}, "eve", cookies) == Identity("marie", "token")
+    assert access.identity(given("other"), "eve", cookies) == Identity("lea", "token")
+    assert access.identity({}, "bob", cookies) == Identity("bob", "login")
+    assert access.identity({}, None, cookies) is None
+    assert Access({"after a restart": "marie"}, {}).identity({}, "eve", cookies) is None
+    assert access.cookie(given("guess"), None) == ""
 
 
 def test_tokens_are_long_and_never_the_same() -> None:

@@ -1,4 +1,4 @@
-"""Identifies the user of a session by a token in its address or by a login, and configures logins in Panel's server.
+"""Identifies the user of a session by a token, its cookie or a login, and configures logins in Panel's server.
 
 With a file of names and passwords, the lab's owner has chosen who can log in, so a login counts as the agent of that
 name. With OAuth, anybody who has an account elsewhere can log in, and names prove nothing. Then `logins` maps each
@@ -10,6 +10,7 @@ without a key, so both are checked here first.
 
 from __future__ import annotations
 
+import hmac
 import json
 import os
 import secrets
@@ -25,6 +26,7 @@ from ...text_files import read_text
 from ..session.user_session import Identity
 
 GUEST = "guest"  #: Panel's user name for a session without a login
+COOKIE = "hexdag-lab-"  #: begins the names of the cookies that stand for tokens
 PROXY_HEADERS = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Real-Ip")
 #: the credentials that an OAuth provider needs, if not both "key" and "secret"
 CREDENTIALS = {"pam": (), "auth_code": ("key",), "password": ("key",)}
@@ -39,17 +41,39 @@ class Access(NamedTuple):
     logins: Mapping[str, str] | None = None
     open_logins: bool = False
 
-    def identity(self, arguments: Mapping[str, list[bytes]], user: str | None) -> Identity | None:
-        """The identity of a session, from the arguments of its address and its login; None if not signed in."""
-        given = arguments.get("token", [])
-        for token, agent in self.tokens.items():
-            if any(secrets.compare_digest(token.encode(), value) for value in given):
-                return Identity(agent, "token")
+    def identity(
+        self, arguments: Mapping[str, list[bytes]], user: str | None, cookies: Mapping[str, str] | None = None
+    ) -> Identity | None:
+        """The identity of a session, from its address's arguments, its login and its cookies; None if not signed in."""
+        if token := self._token_in(arguments) or self._token_behind(cookies or {}, user):
+            return Identity(self.tokens[token], "token")
         if not user or user == GUEST:
             return None
         if self.logins is not None:
             return Identity(self.logins[user], "login") if user in self.logins else None
         return None if self.open_logins else Identity(user, "login")
+
+    def cookie(self, arguments: Mapping[str, list[bytes]], user: str | None) -> str:
+        """The value of the cookie that stands for the token in an address; empty if there is no valid one."""
+        token = self._token_in(arguments)
+        return _cookie_for(token, user) if token else ""
+
+    def _token_in(self, arguments: Mapping[str, list[bytes]]) -> str:
+        given = arguments.get("token", [])
+        return next((token for token in self.tokens if _is_among(token, given)), "")
+
+    def _token_behind(self, cookies: Mapping[str, str], user: str | None) -> str:
+        given = [value.encode(errors="replace") for name, value in cookies.items() if name.startswith(COOKIE)]
+        return next((token for token in self.tokens if _is_among(_cookie_for(token, user), given)), "")
+
+
+def _is_among(secret: str, given: list[bytes]) -> bool:
+    return any(secrets.compare_digest(secret.encode(), value) for value in given)
+
+
+def _cookie_for(token: str, user: str | None) -> str:
+    """A value that does not reveal the token, and that is void for the next person who logs in with this browser."""
+    return hmac.new(token.encode(), (user or GUEST).encode(errors="replace"), "sha256").hexdigest()
 
 
 def tokens_for(*agents: str) -> dict[str, str]:

@@ -25,6 +25,7 @@ from . import api
 from .access import GUEST, Access, checked_options, is_local, tokens_for
 from .logins import passwords
 from .pane import WorkbenchPane
+from .sign_in import FORGET_TOKEN, cookies_of, exchange_token, request_of
 
 __all__ = ["TITLE", "in_cell", "run", "serve", "session", "tokens_for"]
 
@@ -38,6 +39,7 @@ COLLECT_DELAY = 0.5  #: seconds; pages that close together are collected togethe
 PAGE = BASE_TEMPLATE.environment.from_string(
     '{% extends "base.html" %}{% block preamble %}{{ super() }}'
     '<meta name="viewport" content="width=device-width, initial-scale=1">'
+    "<script>{{ forget_token }}</script>"
     "<style>:root { color-scheme: light dark } "
     "html, body { margin: 0 !important; padding: 0 !important; background: Canvas }"
     '{% if theme_name == "dark" %}:root { color-scheme: dark } html, body { background: #1e2024 !important }{% endif %}'
@@ -52,6 +54,7 @@ def session(lab: Lab, tokens: Mapping[str, str], logins: Mapping[str, str] | Non
     """Create the workbench for the session that Panel is opening.
 
     Without a token or a login, a visitor on this machine can only look, and one on another host sees nothing.
+    A token in the address is exchanged for a cookie, and removed from the address.
     Served by itself, it fills the page. It can also be placed in a layout or a template.
 
     Args:
@@ -63,11 +66,14 @@ def session(lab: Lab, tokens: Mapping[str, str], logins: Mapping[str, str] | Non
     if document is None:  # not in a server
         return Dashboard(lab, None, START)
     access, user = Access(tokens, logins, bool(pn.config.oauth_provider)), pn.state.user
-    if access.identity(arguments, None) is None and (refusal := _refusal(document, user)):
+    identity = access.identity(arguments, user, cookies_of(document))
+    has_token = identity is not None and identity.via == "token"
+    if not has_token and (refusal := _refusal(document, user)):
         return RefusedPane(refusal)
+    exchange_token(document, access, user)
     given = {key: values[0].decode("utf-8", "replace") for key, values in arguments.items() if values}
     place = PageAddress(**{key: given[key] for key in PageAddress._fields if key in given})
-    return Dashboard(lab, access.identity(arguments, user), place)
+    return Dashboard(lab, identity, place)
 
 
 class Dashboard(Component):
@@ -113,7 +119,9 @@ def _whole_page(document: Document, lab: Lab, identity: Identity | None, place: 
     document.template = PAGE
     # Panel only sets `dist_url` when it renders a page. A page that reconnects after its session has expired gets a new
     # session without that, and would load its styles from Panel's CDN.
-    document.template_variables.update(workbench=first_script(), first=first, dist_url=get_dist_path())
+    document.template_variables.update(
+        workbench=first_script(), first=first, dist_url=get_dist_path(), forget_token=FORGET_TOKEN
+    )
     pane.receive = bench.receive
 
     def destroyed(_: Any) -> None:
@@ -131,11 +139,10 @@ def _refusal(document: Document, user: str | None) -> str:
         return NO_LOGINS if known is None else "" if user in known else SIGN_IN
     if user and user != GUEST:
         return ""
-    request = getattr(document.session_context, "request", None)
+    request = request_of(document)
     if request is None:  # the server is warming up
         return ""
-    request = getattr(request, "_request", request)  # Bokeh's wrapper has the headers that the client claims
-    return "" if is_local(request.remote_ip, request.host_name, request.headers) else SIGN_IN
+    return "" if is_local(request.remote_ip or "", request.host_name, request.headers) else SIGN_IN
 
 
 def in_cell(lab: Lab, agent: str) -> Any:

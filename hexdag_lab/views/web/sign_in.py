@@ -1,0 +1,89 @@
+"""Exchanges the token in a page's address for a cookie, so that the address can be shared.
+
+The answer to the first visit is the page itself, not a redirect. So a program or a frame that keeps no cookies is still
+signed in, and a proxy's prefix need not be known.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from typing import Any
+from urllib.parse import unquote_plus
+
+import panel as pn
+from bokeh.document import Document
+from bokeh.models import CustomJS
+from tornado.httputil import HTTPHeaders, HTTPServerRequest
+
+from .access import COOKIE, Access
+
+#: replaces the entry in the browser's history, so that Back does not show the token either
+FORGET_TOKEN = """{
+  const address = new URL(location.href);
+  if (address.searchParams.has("token")) {
+    address.searchParams.delete("token");
+    history.replaceState(history.state, "", address);
+  }
+}"""
+
+
+def request_of(document: Document) -> HTTPServerRequest | None:
+    """Return the request that has opened a session; None while the server is warming up."""
+    request = getattr(document.session_context, "request", None)
+    return getattr(request, "_request", request)  # Bokeh's wrapper has the headers that the client claims
+
+
+def cookies_of(document: Document) -> dict[str, str]:
+    """Return the cookies that may sign a session in.
+
+    None do if another site could have the session: a link can choose its id, and any page can embed `autoload.js`."""
+    request = request_of(document)
+    if request is None or request.path.endswith("/autoload.js"):
+        return {}
+    if "bokeh-session-id" in request.arguments or "bokeh-token" in request.arguments:
+        return {}
+    return dict(pn.state.cookies)
+
+
+def exchange_token(document: Document, access: Access, user: str | None) -> None:
+    """If the address of a session has a token, remove it from there, and give the browser its cookie."""
+    request = request_of(document)
+    if request is None or "token" not in pn.state.session_args:
+        return
+    if cookie := access.cookie(pn.state.session_args, user):
+        _answer_with(request, _cookie_header(request, cookie))
+    document.js_on_event("document_ready", CustomJS(code=FORGET_TOKEN))  # for pages with somebody else's template
+    if (location := pn.state.location) is not None:  # Panel would write its copy of the address back
+
+        def forget(*_: Any) -> None:
+            location.search = _without_token(location.search)
+
+        forget()
+        location.param.watch(forget, "search")
+
+
+def _without_token(search: str) -> str:
+    pairs = search.removeprefix("?").split("&")
+    query = "&".join(pair for pair in pairs if unquote_plus(pair.partition("=")[0]) != "token")
+    return f"?{query}" if query else ""
+
+
+def _cookie_header(request: HTTPServerRequest, value: str) -> str:
+    """Return a cookie for this dashboard alone. Without `Path`, the browser keeps it below a proxy's prefix."""
+    place = hashlib.sha256(f"{request.host}{request.path}".encode()).hexdigest()[:12]  # all ports share their cookies
+    header = f"{COOKIE}{place}={value}; HttpOnly; SameSite=Lax"  # Lax: a link from a chat arrives signed in
+    if "https" in (request.protocol, request.headers.get("X-Forwarded-Proto")):
+        return f"{header}; Secure"
+    return header
+
+
+def _answer_with(request: HTTPServerRequest, cookie: str) -> None:
+    """Add a cookie to the answer. Panel shows a session the request, but not the handler that answers it."""
+    connection: Any = request.connection  # each request has its own
+    write_headers = connection.write_headers
+
+    def with_cookie(start_line: Any, headers: HTTPHeaders, chunk: bytes | None = None) -> Any:
+        headers.add("Set-Cookie", cookie)
+        return write_headers(start_line, headers, chunk)
+
+    connection.write_headers = with_cookie
