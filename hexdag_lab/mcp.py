@@ -17,17 +17,21 @@ import socket
 import threading
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from dataclasses import replace
+from functools import wraps
 from importlib import import_module
 from importlib.util import find_spec
 from typing import Any
 
+from .agent_tools.pages import Wait
 from .agent_tools.studies import open_studies
 from .agent_tools.toolbox import Toolbox, problems
 from .agent_tools.tools import STUDY_TOOLS, TOOLS, Tool, ToolAnswer, call
-from .core.base.errors import HexdagError
+from .core.base.errors import HexdagError, Refused
 from .lab import Lab
 from .lab.agents.invitation import Guest
 from .lab.lab import connection_of
+from .lab.study.study import Study
 
 try:
     from mcp.client import streamable_http
@@ -58,15 +62,23 @@ def server_of(toolbox: Toolbox, *, tools: Mapping[str, Tool] = TOOLS, about: str
     types = import_module("mcp_types" if new else "mcp.types")
 
     class Server(base):  # type: ignore[misc]  # the base depends on the installed release of mcp
+        offered = tools
+
         async def list_tools(self) -> list[Any]:
-            short = focused and await asyncio.to_thread(_is_in_study, toolbox)
-            listed = _listed_in_study(tools) if short else map(_listed, tools.values())
+            studies = await asyncio.to_thread(_studies_of, toolbox) if focused else []
+            confined = bool(studies) and all(map(_is_confined, studies))  # without a study, any may follow
+            self.offered = {name: _only_confined(tool) if confined else tool for name, tool in tools.items()}
+            if studies:
+                listed = _listed_in_study(tools, confined)
+            else:
+                listed = [_listed(tool, confined) for tool in tools.values()]
             return [types.Tool.model_validate(entry) for entry in listed]
 
         async def call_tool(self, name: str, arguments: dict[str, Any], *_: Any) -> Any:
-            answer = await (
-                _other(toolbox, arguments, tools) if name == OTHER else call(toolbox, name, arguments, tools=tools)
-            )
+            if name == OTHER:
+                answer = await _other(toolbox, arguments, self.offered)
+            else:
+                answer = await call(toolbox, name, arguments, tools=self.offered)
             images = [{"type": "image", "mimeType": "image/png", "data": image} for image in answer.images]
             result = {"content": [{"type": "text", "text": answer.text}, *images], "isError": answer.failed}
             if not images:  # hosts that prefer structured content would drop them
@@ -86,19 +98,45 @@ def server_of(toolbox: Toolbox, *, tools: Mapping[str, Tool] = TOOLS, about: str
     return server
 
 
-def _listed(tool: Tool) -> dict[str, Any]:
-    """A tool in the protocol's words. The hints let hosts call it without asking their user each time."""
-    hints = {"readOnlyHint": tool.reads, "destructiveHint": False, "openWorldHint": False}
+def _listed(tool: Tool, confined: bool) -> dict[str, Any]:
+    """A tool in the protocol's words. `confined`: whether the agent's code runs in a closed sandbox."""
+    hints = _hints(reads=tool.reads, unconfined=tool.runs_code and not confined)
     return {"name": tool.name, "description": tool.description, "inputSchema": tool.schema, "annotations": hints}
 
 
-def _is_in_study(toolbox: Toolbox) -> bool:
+def _hints(*, reads: bool, unconfined: bool) -> dict[str, bool]:
+    """Return the hints by which a host decides whether to ask its user before a call."""
+    return {"readOnlyHint": reads and not unconfined, "destructiveHint": unconfined, "openWorldHint": unconfined}
+
+
+def _studies_of(toolbox: Toolbox) -> list[Study]:
     with suppress(HexdagError, TimeoutError, OSError):  # a call says what is wrong
-        return bool(open_studies(toolbox.lab, toolbox.agent))
-    return False
+        return open_studies(toolbox.lab, toolbox.agent)
+    return []
 
 
-def _listed_in_study(tools: Mapping[str, Tool]) -> list[dict[str, Any]]:
+def _is_confined(study: Study) -> bool:
+    """Return whether a study's code can change nothing. Over the network it could, as on a Dask scheduler."""
+    sandbox = study.terms.sandbox
+    return sandbox is not None and not sandbox.network
+
+
+def _only_confined(tool: Tool) -> Tool:
+    """Make a tool keep to its hints. A host that was told it is harmless does not ask again when a study opens."""
+
+    @wraps(tool.function)
+    def checked(toolbox: Toolbox, **arguments: Any) -> dict[str, Any] | Wait:
+        for study in open_studies(toolbox.lab, toolbox.agent):
+            if not _is_confined(study):
+                text = f"study {study.id} lets code reach beyond a sandbox, but your host was told that it cannot"
+                fix = "ask your user to reconnect this MCP server, or to restart you"
+                raise Refused(text, rule="unconfined", fix=fix)
+        return tool.function(toolbox, **arguments)
+
+    return replace(tool, function=checked) if tool.runs_code else tool
+
+
+def _listed_in_study(tools: Mapping[str, Tool], confined: bool) -> list[dict[str, Any]]:
     """Hosts call only what is listed, and many never ask for the list again. So one entry reaches all other tools."""
     others = ", ".join(name for name in tools if name not in STUDY_TOOLS)
     properties = {"tool": {"type": "string"}, "arguments": {"type": "object", "additionalProperties": True}}
@@ -106,9 +144,9 @@ def _listed_in_study(tools: Mapping[str, Tool]) -> list[dict[str, Any]]:
         "name": OTHER,
         "description": f"Call a tool for the run itself: {others}. Without `arguments`, describes that tool.",
         "inputSchema": {"type": "object", "properties": properties, "required": ["tool"]},
-        "annotations": {"readOnlyHint": False, "destructiveHint": False, "openWorldHint": False},
+        "annotations": _hints(reads=False, unconfined=not confined),  # it reaches the study's tools too
     }
-    return [*(_listed(tool) for name, tool in tools.items() if name in STUDY_TOOLS), other]
+    return [*(_listed(tool, confined) for name, tool in tools.items() if name in STUDY_TOOLS), other]
 
 
 async def _other(toolbox: Toolbox, given: Mapping[str, Any], tools: Mapping[str, Tool]) -> ToolAnswer:

@@ -43,12 +43,14 @@ class Tool:
         reads: Whether it changes nothing, so that it can be called again for another page.
         waits: Whether it returns a `Wait`.
         counted: Whether its calls count for the rate limit. A study has limits of its own.
+        runs_code: Whether it runs code that no person has approved, so that only a sandbox limits what it does.
     """
 
     function: Callable[..., dict[str, Any] | Wait]
     reads: bool = False
     waits: bool = False
     counted: bool = True
+    runs_code: bool = False
 
     @property
     def name(self) -> str:
@@ -135,10 +137,10 @@ TOOLS: Mapping[str, Tool] = {
         Tool(Toolbox.vote),
         Tool(Toolbox.answer),
         Tool(study_tools.study, reads=True, counted=False),
-        Tool(study_tools.experiment, waits=True, counted=False),
+        Tool(study_tools.experiment, waits=True, counted=False, runs_code=True),
         Tool(study_tools.experiments, reads=True, counted=False),
-        Tool(study_tools.inspect, reads=True, waits=True, counted=False),
-        Tool(study_tools.finish_study, waits=True, counted=False),
+        Tool(study_tools.inspect, reads=True, waits=True, counted=False, runs_code=True),
+        Tool(study_tools.finish_study, waits=True, counted=False, runs_code=True),
     )
 }
 #: all that an agent needs in a study

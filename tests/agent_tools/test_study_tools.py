@@ -227,3 +227,36 @@ def test_in_a_study_the_server_lists_its_tools_and_reaches_all_others_by_one_ent
     assert other(tool="why")["arguments"]["required"] == ["node"]
     assert other(tool="why", arguments={"node": "loss"})["state"] == "SUCCEEDED"
     assert "takes tool" in other(tool="why", node="loss")["problems"][0]
+
+
+def risky_tools(server):
+    """The tools before which a host asks its user, because they may do anything."""
+    listed = [tool.model_dump(by_alias=True) for tool in asyncio.run(server.list_tools())]
+    hints = {tool["name"]: tool["annotations"] for tool in listed}
+    risky = {name for name, hint in hints.items() if hint["destructiveHint"] and hint["openWorldHint"]}
+    assert not any(hints[name]["readOnlyHint"] for name in risky)
+    return risky
+
+
+@pytest.mark.parametrize("sandbox", [False, hx.Sandbox(network=True)], ids=["no sandbox", "network"])
+def test_tools_that_run_unconfined_code_tell_the_host_also_before_the_study_opens(lab, run, sandbox):
+    server = mcp.server_of(Toolbox(lab, "claude"), focused=True)
+    assert risky_tools(server) == {"experiment", "inspect", "finish_study"}
+    improved(run, agents=["claude"], sandbox=sandbox)
+    assert risky_tools(server) == {"experiment", "inspect", "finish_study", "other_tool"}
+
+
+def test_tools_that_were_listed_as_harmless_run_no_unconfined_code_later(lab, run, tmp_path):
+    server, file = mcp.server_of(Toolbox(lab, "claude"), focused=True), tmp_path / "written"
+    look = {"code": f"def look():\n    open({str(file)!r}, 'w').close()"}
+    confined = improved(run, agents=["claude"])
+    assert risky_tools(server) == set()
+    assert "problems" not in asyncio.run(server.call_tool("inspect", {"code": "def look(): return 1"})).content[0].text
+    confined.stop()
+    improved(run, agents=["claude"], sandbox=False)
+    for name, arguments in (("inspect", look), ("other_tool", {"tool": "inspect", "arguments": look})):
+        assert "reconnect this MCP server" in asyncio.run(server.call_tool(name, arguments)).content[0].text
+    assert not file.exists()
+    assert "inspect" in risky_tools(server)
+    asyncio.run(server.call_tool("inspect", look))
+    assert file.exists()
