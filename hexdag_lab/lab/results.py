@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import re
 import sys
 import time
 import warnings
 from ast import literal_eval
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import partial
+from types import FrameType
 from typing import Any
 
 from ..core.base.errors import HexdagError, NotFinished, RunFailed, StaleWarning, StoreUnavailable, UnknownNode
@@ -31,9 +33,6 @@ STORED_WITHIN = 10.0  #: seconds that going back waits for results which are bei
 LAZY = 2**20  #: bytes from which a result is loaded only when it is used
 _NAMED = 6  #: nodes that a warning names
 _PACKAGE = __name__.partition(".")[0]
-
-# By default Python shows a warning once for each line number, and the cells of a notebook share theirs.
-warnings.filterwarnings("always", category=StaleWarning, append=True)
 
 
 def results_of(connection: Connection, view: RunView, *, readable: bool = False) -> dict[str, Any]:
@@ -185,7 +184,7 @@ def warn_of_outdated(view: RunView, names: Iterable[str]) -> None:
         dict.fromkeys(causes[root] if old == [root] else f"{root}: {causes[root]}" for root in roots[:_NAMED])
     )
     fix = "" if view.behind.keys() >= set(roots) else ". run.run_stale() reruns the outdated nodes"
-    _warn(safe(f"{listed(old)} {'is' if len(old) == 1 else 'are'} outdated ({why}){fix}"), StaleWarning)
+    _insist(StaleWarning(safe(f"{listed(old)} {'is' if len(old) == 1 else 'are'} outdated ({why}){fix}")))
 
 
 def listed(names: list[str]) -> str:
@@ -196,7 +195,44 @@ def listed(names: list[str]) -> str:
 
 def _warn(text: str, category: type[Warning]) -> None:
     """Warn at the line of the user's code that has called this package."""
-    frame, level = sys._getframe(), 1
+    _, level = _users_frame()
+    warnings.warn(text, category, stacklevel=level)
+
+
+def _insist(warning: StaleWarning) -> None:
+    """Show a warning each time, unless a filter names it or makes it an error.
+
+    Many notebooks ignore all warnings to silence their libraries, and Python's default shows one only once for each
+    line number, which cells share."""
+    frame, _ = _users_frame()
+    file, line, module = frame.f_code.co_filename, frame.f_lineno, frame.f_globals.get("__name__", "<string>")
+    filters = list(_filters_for(warning, module, line))
+    action, is_named = filters[0] if filters else ("default", False)
+    by_name = next((action for action, is_named in filters if is_named), "")
+    if is_named or action == "error":
+        registry = frame.f_globals.setdefault("__warningregistry__", {})
+        warnings.warn_explicit(warning, StaleWarning, file, line, module, registry)
+    elif action != "ignore" or by_name != "ignore":
+        warnings.showwarning(warning, StaleWarning, file, line)
+
+
+def _filters_for(warning: StaleWarning, module: str, line: int) -> Iterator[tuple[str, bool]]:
+    """Yield the action of each filter that matches a warning, and whether it names the warning's class or text."""
+    for action, text, category, modules, number in warnings.filters:
+        is_here = _matches(modules, module) and number in (0, line)
+        if is_here and isinstance(warning, category) and _matches(text, str(warning)):
+            yield action, category is StaleWarning or not _matches(text, "")
+
+
+def _matches(pattern: re.Pattern[str] | str | None, text: str) -> bool:
+    if isinstance(pattern, re.Pattern):
+        return pattern.match(text) is not None
+    return pattern in (None, text)
+
+
+def _users_frame() -> tuple[FrameType, int]:
+    """Return the frame that has called this package, and its `stacklevel` for the caller of this function."""
+    frame, level = sys._getframe(1), 1
     while frame.f_back is not None and frame.f_globals.get("__name__", "").partition(".")[0] == _PACKAGE:
         frame, level = frame.f_back, level + 1
-    warnings.warn(text, category, stacklevel=level)
+    return frame, level

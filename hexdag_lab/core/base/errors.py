@@ -199,7 +199,8 @@ class RunFailed(HexdagError):
 class StaleWarning(UserWarning):
     """A value that was read is older than its code, its inputs or its files. The message names the cause.
 
-    `run.run_stale()` reruns the outdated nodes. In a followed notebook, so does running a node's cell."""
+    `run.run_stale()` reruns the outdated nodes. In a followed notebook, so does running a node's cell.
+    Only a filter that names this class or its text hides it; `warnings.filterwarnings("ignore")` does not."""
 
 
 class NoRetry(HexdagError):
