@@ -23,6 +23,7 @@ from ..core.base.field_types import encodable
 from ..core.dag.options import name_of_error
 from ..core.machine import messages as ms
 from ..core.runs.run import Failure
+from .module_files import is_library_file
 from .results.preview import is_plain
 
 MAX_MESSAGE, MAX_TRACE = 10_000, 20_000  #: characters
@@ -148,7 +149,7 @@ def with_sources(trace: str) -> str:
 def shortened(trace: str) -> str:
     """A trace with only the last of consecutive frames in installed packages, so that the user's lines stand out."""
     parts = []
-    for installed, group in groupby(frames_in(trace), key=lambda frame: bool(_INSTALLED.match(frame))):
+    for installed, group in groupby(frames_in(trace), key=_is_in_library):
         frames = list(group)
         if installed and len(frames) > 2:
             frames = [f"  [{len(frames) - 1} frames in libraries]\n", frames[-1]]
@@ -158,7 +159,7 @@ def shortened(trace: str) -> str:
 
 def last_own_line(trace: str) -> str:
     """The source of the last frame of a trace that is not in an installed package; empty if there is none."""
-    own = [frame.splitlines() for frame in frames_in(trace) if FRAME.match(frame) and not _INSTALLED.match(frame)]
+    own = [frame.splitlines() for frame in frames_in(trace) if FRAME.match(frame) and not _is_in_library(frame)]
     return next((lines[1].strip() for lines in reversed(own) if len(lines) > 1), "")
 
 
@@ -175,7 +176,12 @@ def user_frames(tb: TracebackType | None) -> str:
 
 
 FRAME = re.compile(r'  File "(.+)", line (\d+), in (.+)')
-_INSTALLED = re.compile(r'  File "(.*[/\\](site|dist)-packages[/\\]|.*\.px[di]"|.*\.pyx")')
+_CYTHON = (".pxd", ".pxi", ".pyx")  #: their paths are relative, so they do not show that they are installed
+
+
+def _is_in_library(frame: str) -> bool:
+    place = FRAME.match(frame)
+    return place is not None and (is_library_file(place[1]) or place[1].endswith(_CYTHON))
 
 
 def _ours(filename: str) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dis
 import json
+import os
 import sys
 import sysconfig
 import zlib
@@ -11,6 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import lru_cache
 from importlib.util import decode_source, resolve_name
+from pathlib import Path
 from types import CodeType
 from typing import NamedTuple
 
@@ -19,6 +21,8 @@ from ..core.dag.code.source_text import codes_in
 
 NEVER_OWN = frozenset({"__main__", __package__.partition(".")[0], *sys.stdlib_module_names})
 _IMPORT = dis.opmap["IMPORT_NAME"]
+_FOLDERS = (*map(sysconfig.get_path, ("stdlib", "platstdlib", "purelib", "platlib")), Path(__file__).parents[1])
+_LIBRARIES = ("<frozen ", *(f"{folder}{os.sep}" for folder in _FOLDERS))
 
 
 class ModuleFile(NamedTuple):
@@ -30,14 +34,8 @@ class ModuleFile(NamedTuple):
 
 
 def is_library_file(path: str) -> bool:
-    """Whether a file belongs to Python or to an installed package."""
-    return is_installed(path) or path.startswith(_library_folders())
-
-
-@lru_cache(maxsize=1)
-def _library_folders() -> tuple[str, ...]:
-    found = {sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")}
-    return tuple(path.rstrip("/") + "/" for path in found)
+    """Whether a file belongs to Python, to an installed package or to this one. All others are the user's code."""
+    return is_installed(path) or path.startswith(_LIBRARIES)
 
 
 def imports_in(code: CodeType, package: str) -> Iterator[str]:

@@ -59,6 +59,15 @@ def double(load: str) -> str:
 # -- what counts
 
 
+def test_code_in_a_folder_named_like_site_packages_is_the_users(lab: hx.Lab, project: Path) -> None:
+    source = "import os\ndef load():\n    return os.popen('cat data/a.txt').read()"
+    names: dict[str, Any] = {"__name__": "__main__"}
+    exec(compile(source, str(project / "my-packages" / "job.py"), "exec"), names)
+    run = finished(lab, names["load"])
+    write("data/a.txt", "123")
+    assert "data/a.txt" in run.stale["load"]
+
+
 def in_a_thread() -> list[str]:
     with ThreadPoolExecutor(1) as pool:
         return list(pool.map(read, "a"))

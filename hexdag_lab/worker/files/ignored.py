@@ -31,11 +31,6 @@ def is_ignored(path: str, folder: str) -> bool:
     return bool(_FOLDERS.search(path)) or path.startswith(f"{home}{os.sep}.") or marked.startswith(_system())
 
 
-def is_installed(file: str) -> bool:
-    """Whether a source file belongs to Python, to an installed package or to this one."""
-    return file.startswith(("<frozen", *_installations())) or "-packages" in file
-
-
 @cache
 def _home() -> str:
     return os.path.expanduser("~")

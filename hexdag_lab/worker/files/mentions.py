@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from ...core.dag.node import Node
-from .ignored import is_installed
+from ..module_files import is_library_file
 
 MOST_VALUES = 20_000  #: that are looked at, for one function or one call
 LONGEST = 20_000  #: characters of a text that may have paths in it
@@ -145,7 +145,7 @@ class _Search:
 
     def _function(self, fn: FunctionType) -> None:
         self._add([vars(fn).get("__wrapped__")], False)
-        if is_installed(fn.__code__.co_filename):
+        if is_library_file(fn.__code__.co_filename):
             self._names |= {fn.__name__, str(fn.__module__).partition(".")[0]}
             return
         self._sources.add(fn.__code__.co_filename)
@@ -174,7 +174,7 @@ class _Search:
 
 
 def _is_own(module: ModuleType) -> bool:
-    return vars(module).get("__name__") not in sys.stdlib_module_names and not is_installed(
+    return vars(module).get("__name__") not in sys.stdlib_module_names and not is_library_file(
         str(vars(module).get("__file__"))
     )
 

@@ -21,8 +21,9 @@ from itertools import islice
 from types import FrameType
 from typing import Any, Literal
 
-from ..files.ignored import is_ignored, is_installed
+from ..files.ignored import is_ignored
 from ..files.stamps import is_below
+from ..module_files import is_library_file
 from .access import Readable
 from .confine import PACKAGE
 from .stand_in import StandIn
@@ -106,7 +107,7 @@ def _asker(frame: FrameType | None) -> Asker:
         frame = frame.f_back
     if frame is None or _module_of(frame) in _LOADERS or is_below(frame.f_code.co_filename, str(PACKAGE)):
         return "nobody"
-    return "library" if is_installed(frame.f_code.co_filename) else "code"
+    return "library" if is_library_file(frame.f_code.co_filename) else "code"
 
 
 def _module_of(frame: FrameType) -> str:

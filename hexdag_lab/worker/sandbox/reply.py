@@ -20,7 +20,7 @@ from ...core.runs.files import StampKind
 from ...core.runs.run import Failure
 from ...core.runs.sandbox import GB, Sandbox, size_in_words
 from ..failures import FRAME, MAX_DETAIL, MAX_DETAILS, MAX_MESSAGE, MAX_TRACE
-from ..files.ignored import is_installed
+from ..module_files import is_library_file
 from . import limits
 from .confine import PACKAGE
 from .displays import Checked, SafeText
@@ -112,7 +112,7 @@ def failure_without_reply(got: Exchanged, seconds: float | None, memory: int, so
     """Return why a child has not replied. `source` is the node's text, if it is one."""
     kind, message = _reason(got, seconds, memory)
     trace = _trace_of_crash(got.crash, source) if got.limit is None and got.code and got.code < 0 else ""
-    if own := [frame for frame in FRAME.finditer(trace) if not is_installed(frame[1])]:
+    if own := [frame for frame in FRAME.finditer(trace) if not is_library_file(frame[1])]:
         what, _, fix = message.partition("; ")
         message = f"{what} in {own[-1][3]}, line {own[-1][2]} of {Path(own[-1][1]).name}; {fix}"
     return Failure(kind.__name__, message, _closed(trace), types=tuple(base.__name__ for base in kind.__mro__[:-1]))

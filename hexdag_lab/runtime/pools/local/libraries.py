@@ -13,6 +13,7 @@ from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import NamedTuple
 
+from ....core.dag.code.packages import is_installed
 from ....worker.module_files import is_library_file
 from ....worker.ship import is_own
 from .head_start import running_cell
@@ -67,7 +68,7 @@ def libraries_of(main: ModuleType) -> dict[str, str]:
     """Return the installed modules that a program names, also in its own modules, as in `Wanted`.
 
     `sys.modules` would not do: most of it belongs to Jupyter and to the lab."""
-    if {"site-packages", "dist-packages"} & set(Path(str(vars(main).get("__file__"))).parts):
+    if is_installed(str(vars(main).get("__file__"))):
         return {}  # a tool, such as pytest
     found: dict[str, str] = {}
     own = [main]
