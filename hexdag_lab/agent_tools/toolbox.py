@@ -33,7 +33,7 @@ from ..core.machine.state import RunState
 from ..core.machine.studies.opening import terms_of
 from ..core.runs.metrics import objective_of
 from ..core.votes.ballot import Ballot
-from ..core.votes.proposal import ProposalState
+from ..core.votes.proposal import ProposalState, run_of
 from ..core.votes.study import parent_of
 from ..lab import Lab, ProposalHandle, Run
 from ..lab.agents.invitation import Guest
@@ -281,7 +281,7 @@ class Toolbox:
             now = outcome_of(state, state.proposals[proposal], self.agent)
             return now.done or not read.issuperset(now.requests)
 
-        found: Future[Any] = self.lab.feed(proposal.rpartition("/")[0]).until(has_news)
+        found: Future[Any] = self.lab.feed(run_of(proposal)).until(has_news)
         return found
 
     def inbox(self) -> dict[str, Any]:
@@ -289,7 +289,7 @@ class Toolbox:
         questions of nodes, which `answer` answers. `proposal` shows a long diff in full."""
         waiting = self.lab.inbox()
         found = [self._listed(handle.id) for handle in waiting if handle.kind != "question"]
-        asking = [(h, self.lab.open_run(h.id.rpartition("/")[0])) for h in waiting if isinstance(h, QuestionHandle)]
+        asking = [(h, self.lab.open_run(run_of(h.id))) for h in waiting if isinstance(h, QuestionHandle)]
         return {"proposals": found, "questions": [_asked(handle, self._seen(run)) for handle, run in asking]}
 
     def proposal(self, proposal: str) -> dict[str, Any]:
@@ -475,7 +475,7 @@ class Toolbox:
 
         `seen`: as `inbox` gave it."""
         try:
-            self._join(self.lab.open_run(question.rpartition("/")[0]))
+            self._join(self.lab.open_run(run_of(question)))
             self.lab.answer(question, self.agent, value, VIA, seen)
         except Refused as error:
             return problems(problem_of(error))
@@ -506,7 +506,7 @@ class Toolbox:
             return None
 
     def _run_of(self, proposal: str) -> Run:
-        if not (run := proposal.rpartition("/")[0]):
+        if not (run := run_of(proposal)):
             raise _unknown(proposal)
         return self.lab.open_run(run)
 

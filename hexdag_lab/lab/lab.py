@@ -32,6 +32,7 @@ from ..core.votes.ballot import ChoiceLike
 from ..core.votes.budget import Budget
 from ..core.votes.policies.presets import Preset, policy_of
 from ..core.votes.policy import Policy
+from ..core.votes.proposal import run_of
 from ..core.votes.study import is_study, parent_of
 from ..core.votes.trust import Standing
 from ..ports import Blobs, Durability, Pool, Store
@@ -544,8 +545,8 @@ class Lab:
         Raises:
             Refused: If there is no such proposal.
         """
-        run_id, slash, _ = str(proposal).rpartition("/")
-        if not slash:
+        run_id = run_of(str(proposal))
+        if not run_id:
             text = f"{proposal!r} is not the id of a proposal; those look like 'run-1/p2'"
             raise Refused(text, rule="unknown-proposal", fix="see lab.inbox()")
         runs.load(self._connection, run_id)
@@ -557,7 +558,7 @@ class Lab:
         Raises:
             Refused: If there is no such question.
         """
-        return self.open_run(str(question).rpartition("/")[0]).question(question)
+        return self.open_run(run_of(str(question))).question(question)
 
     def vote(
         self,

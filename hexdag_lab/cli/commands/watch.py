@@ -13,7 +13,7 @@ import time
 from dataclasses import replace
 from typing import Any
 
-from ...core.votes.proposal import ProposalState
+from ...core.votes.proposal import ProposalState, run_of
 from ...core.votes.study import parent_of
 from ...lab import Lab
 from ...lab.run_index import GOING_ON
@@ -147,7 +147,7 @@ def _inbox(options: argparse.Namespace) -> int:
             if proposal.kind == "question":
                 console.print(terminal.question(proposal.run_state, proposal.id, time.time(), lab.owner.id))
                 continue
-            state = lab.open_run(proposal.id.rpartition("/")[0]).view.state
+            state = lab.open_run(run_of(proposal.id)).view.state
             terminal.print_card(console, state, state.proposals[proposal.id], lab.owner.id)
             if words := card_model.whole(state, state.proposals[proposal.id], lab.owner.id, mark="│ "):
                 text = words if options.full else "the text is shortened; hexdag-lab inbox --full shows all of it"

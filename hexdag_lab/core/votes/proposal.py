@@ -227,6 +227,12 @@ class Tally(NamedTuple):
         return safe_line(self.text)
 
 
+def run_of(id_: str) -> str:
+    """The run in the id of a proposal or a question, or "". The rest is a user's text, and may have slashes too."""
+    run, slash, _ = id_.partition("/")
+    return run if slash else ""
+
+
 class Request(NamedTuple):
     """A voter's request for changes, and the nodes that it is about (none: the whole proposal)."""
 

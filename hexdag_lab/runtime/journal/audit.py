@@ -21,6 +21,7 @@ from ...core.machine import events as ev
 from ...core.machine import messages as ms
 from ...core.machine.budget.budget_requests import ASKER
 from ...core.machine.evolve import evolve
+from ...core.machine.proposals.apply_proposal import deciders
 from ...core.machine.proposals.renewal import is_copy
 from ...core.machine.proposals.signatures import Signable, refused
 from ...core.machine.state import RunState
@@ -167,7 +168,7 @@ async def _report(
     missing = tuple(Finding(blob.seq, f"{blob} is missing or damaged") for blob in lost)
     findings = tuple(sorted({*audit.findings, *missing}))
     outcomes = {
-        p.id: ProposalOutcome(p.summary if p.opens else p.changeset.summary, p.state.value, p.decided_by, p.version)
+        p.id: ProposalOutcome(p.summary if p.opens else p.changeset.summary, p.state.value, deciders(p), p.version)
         for p in audit.state.proposals.values()
     }
     outcomes |= {

@@ -12,6 +12,7 @@ from ...core.machine.studies.opening import terms_of
 from ...core.runs.metrics import Ranking, function_of, rankings
 from ...core.runs.run import NodeRecord
 from ...core.runs.value import Kept
+from ...core.votes.evidence import Evidence
 from ...core.votes.study import MEAN_OF
 from .results_shown import Change, Comparison, Receipt
 from .run_view import RunView, preview_in
@@ -28,7 +29,7 @@ def receipt(view: RunView, number: int) -> Receipt:
     cost = float(sum(dag.nodes[name].cost for name in ran))
     seconds = sum(rec.seconds for name, rec in ended.records.items() if name in ran and not rec.reuse.origin)
     evidence = state.proposals[state.versions[number - 1].proposal or ""].evidence
-    if evidence is not None and evidence.objective.startswith(MEAN_OF):  # a sequence has no metric in its preview
+    if evidence is not None and _is_mean(state, evidence):  # a sequence has no metric in its preview
         return Receipt(
             ended.done, cost, seconds, evidence.objective, evidence.before, evidence.after, evidence.objective
         )
@@ -65,12 +66,16 @@ def with_study_scores(found: Comparison, old: RunState, new: RunState) -> Compar
     return found._replace(metrics=(*added, *found.metrics))
 
 
+def _is_mean(state: RunState, evidence: Evidence) -> bool:
+    return terms_of(state, evidence.study).baseline.count is not None
+
+
 def _means(state: RunState) -> dict[tuple[str, str], dict[str, float]]:
     """The scores in the evidence of applied proposals, by node and name, and by the hash of the result."""
     means: dict[tuple[str, str], dict[str, float]] = {}
     for version in state.versions:
         proposal = state.proposals.get(version.proposal or "")
-        if proposal is None or (evidence := proposal.evidence) is None or not evidence.objective.startswith(MEAN_OF):
+        if proposal is None or (evidence := proposal.evidence) is None or not _is_mean(state, evidence):
             continue
         terms, made = terms_of(state, evidence.study), {one.node: one.result for one in proposal.made}
         baseline = state.versions[terms.version - 1].nodes

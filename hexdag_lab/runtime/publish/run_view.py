@@ -310,7 +310,9 @@ class ProposalView:
 
     @property
     def decided_by(self) -> str:
-        """The person, agent or rule that decided it; empty while it is open."""
+        """The person, agent or rule that decided it; empty while it is open.
+
+        A rejected proposal names those who voted against it, and an applied one all whose votes were counted."""
         return self._proposal.decided_by
 
     @property

@@ -11,6 +11,7 @@ from typing import Any
 
 from ...core.dag.code_text import own_params
 from ...core.machine.explain.conversation import rivals
+from ...core.machine.proposals.apply_proposal import deciders
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now, handover, taken_over
 from ...core.runs.run import NodeState
@@ -83,7 +84,7 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
         "needs_you": viewer in needed.names,
         "needs": tuple(as_seen_by(needed.names, viewer)),
         "decided_at": proposal.decided_at,
-        "decided_by": wording.clean(proposal.decided_by, 40),
+        "decided_by": wording.clean(deciders(proposal), 40),
         "version": proposal.version,
         "runs": sorted(proposal.effect.verbs()) if open_ and proposal.effect else [],
         "tried": proposal.id in state.trials,

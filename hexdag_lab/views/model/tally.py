@@ -45,10 +45,11 @@ def needed(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str, 
 
 
 class Risk(NamedTuple):
-    """How carefully voters should look at a proposal, and why."""
+    """How carefully voters should look at a proposal, and why. `only_adds`: it adds nodes, at most at a cost."""
 
     tier: str
     why: str
+    only_adds: bool = False
 
 
 def risk(state: RunState, proposal: Proposal) -> Risk:
@@ -76,12 +77,13 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
         "changes existing nodes": change.changed or any(down not in change.added for _, down in change.edges),
         "runs nodes again, or restores their results": change.results,
         "comes from a study": proposal.evidence is not None,
-        "costs money": effect and effect.cost,
     }
     found = (
         Risk(tier, why) for tier, facts in ((HIGH, high), (MIDDLE, middle)) for why, holds in facts.items() if holds
     )
-    return next(found, Risk(LOW, "only adds nodes"))
+    if effect and effect.cost:
+        return next(found, Risk(MIDDLE, "costs money", only_adds=True))
+    return next(found, Risk(LOW, "only adds nodes", only_adds=True))
 
 
 def _discards(state: RunState, proposal: Proposal) -> bool:
@@ -105,7 +107,7 @@ def _is_precious(state: RunState, name: str) -> bool:
 
 def is_routine(state: RunState, proposal: Proposal) -> bool:
     """Whether a proposal only adds nodes with known code, so that the table of their parameters says it all."""
-    return bool(proposal.changeset.added) and risk(state, proposal).why in ("only adds nodes", "costs money")
+    return bool(proposal.changeset.added) and risk(state, proposal).only_adds
 
 
 def may_approve_together(state: RunState, proposal: Proposal) -> bool:

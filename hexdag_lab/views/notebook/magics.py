@@ -35,7 +35,7 @@ from ...core.dag.followers import followers
 from ...core.dag.node import node
 from ...core.machine.explain.diffs import proposal_diff
 from ...core.machine.explain.review import objective_note
-from ...core.votes.proposal import Proposal
+from ...core.votes.proposal import Proposal, run_of
 from ...lab import Lab, Run
 from ...lab.kernel import in_kernel
 from ...lab.lab import open_labs
@@ -217,7 +217,7 @@ def _show_inbox(lab: Lab) -> None:
         if isinstance(proposal, QuestionHandle):
             console.print(terminal.question(proposal.run_state, proposal.id, time.time(), lab.owner.id))
             continue
-        state = lab.open_run(proposal.id.rpartition("/")[0]).view.state
+        state = lab.open_run(run_of(proposal.id)).view.state
         terminal.print_card(console, state, state.proposals[proposal.id], lab.owner.id)
         print(f'lab.vote("{proposal.id}", lab.owner, "approve" | "reject" | "abstain" | "request_changes", "why")')
     if not waiting:

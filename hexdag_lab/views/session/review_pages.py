@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import cast
 
 from ...core.base.errors import HexdagError, StoreUnavailable
+from ...core.votes.proposal import run_of
 from ...core.votes.study import parent_of
 from ...lab.lab import study_ids
 from ..model.messages import BoardRequest, ExperimentRequest, ToPage
@@ -34,7 +35,7 @@ class ReviewPages:
 
     def review(self, id_: str) -> ReviewData:
         """Return the review of a proposal."""
-        run_id = id_.rpartition("/")[0]
+        run_id = run_of(id_)
         if not run_id:
             return no_review("This address names no proposal. Choose one on Decide.")
         try:

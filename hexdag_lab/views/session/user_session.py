@@ -11,6 +11,7 @@ from ...core.dag.changeset import Changeset
 from ...core.replica.conflicts import Resolution
 from ...core.votes.agent import Role
 from ...core.votes.ballot import choice_of
+from ...core.votes.proposal import run_of
 from ...core.votes.study import parent_of
 from ...lab import Lab, Run, SharedDraft, Study
 from ...lab.proposal import Voted
@@ -186,7 +187,7 @@ def _vote(user: UserSession, m: messages.DoVote) -> str:
 def _try(user: UserSession, m: messages.DoTry) -> str:
     """Let the proposed nodes run once before the vote."""
     id_, found = str(m["proposal"]), user.identity
-    proposal, via = user.lab.open_run(id_.rpartition("/")[0]).proposal(id_), found.via if found else ""
+    proposal, via = user.lab.open_run(run_of(id_)).proposal(id_), found.via if found else ""
     return user.act("try a proposal", lambda by: proposal.try_out(by, via=via, seen=str(m.get("seen", ""))))
 
 
@@ -216,7 +217,7 @@ def _approve_addition(user: UserSession, id_: str, seen: str) -> str:
 def _edit(user: UserSession, m: messages.DoEdit) -> str:
     """Propose a change of a proposal in its place."""
     id_ = str(m["proposal"])
-    run = user.lab.open_run(id_.rpartition("/")[0])
+    run = user.lab.open_run(run_of(id_))
     values = {(str(node), str(key)): str(text) for node, key, text in m["values"]}
     kept = [str(name) for name in m["kept"]]
     change, reason = run.feed.state.proposals[id_].changeset, str(m.get("reason", "")) or f"{id_}, edited"
@@ -229,7 +230,7 @@ def _edit(user: UserSession, m: messages.DoEdit) -> str:
 
 def _again(user: UserSession, m: messages.DoAgain) -> str:
     id_ = str(m["proposal"])
-    proposal = user.lab.open_run(id_.rpartition("/")[0]).proposal(id_)
+    proposal = user.lab.open_run(run_of(id_)).proposal(id_)
     return user.act("propose again", lambda by: proposal.propose_again(by))
 
 

@@ -23,6 +23,7 @@ from tornado.web import RequestHandler, stream_request_body
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.base.limits import MOST_BODY, MOST_REQUESTS, RateLimit
 from ...core.votes.ballot import choice_of
+from ...core.votes.proposal import run_of
 from ...lab import Lab
 from ...lab.proposal import ProposalHandle, Voted
 from ..model.decision import decision, expired
@@ -199,7 +200,7 @@ def state_of(lab: Lab, agent: str, renewals: Renewals | None = None) -> dict[str
 
 def card_of(lab: Lab, proposal: ProposalHandle, agent: str) -> dict[str, Any]:
     """An open proposal as a card."""
-    state = lab.open_run(proposal.id.rpartition("/")[0]).view.state
+    state = lab.open_run(run_of(proposal.id)).view.state
     return {**decision(state, state.proposals[proposal.id], time.time(), agent), "live": True}
 
 

@@ -133,6 +133,7 @@ def test_a_ballot_that_says_something_else_than_was_signed_is_refused(diary: Dia
         ({"base": "0" * 64}, "signed-edited"),
         ({"reason": ""}, "signed-edited"),
         ({"priority": 100}, "signed-edited"),
+        ({"notebook": "work.ipynb"}, "signed-edited"),
         ({"apply_from": "wave"}, "signed-edited"),
         ({"counter": 1}, "replayed"),
         ({"expires": 0}, "signature-expired"),

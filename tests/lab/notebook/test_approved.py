@@ -138,3 +138,19 @@ def test_what_a_node_proposes_on_a_worker_is_outdated_only_after_an_edit(noteboo
     notebook.cell(DOUBLE.replace("2", "3"))
     assert "double changed since it was added" in notebook.read("run.result('small')")[1]
     assert notebook.get("run.result('large')") == 30
+
+
+@pytest.mark.parametrize("reason", ["as in the paper", "as in work.ipynb"])
+def test_an_approved_change_stays_whatever_its_reason_says(book, reason):
+    book.cell(f"run.set_params('features', {{'scale': 10}}, reason={reason!r}).wait(20)")
+    book.cell("@hx.node\ndef other():\n    return 1")
+    assert book.get("run.wait(20)") == {"features": [20, 0], "other": 1}
+
+
+def test_a_proposal_records_the_node_that_made_it_or_its_notebook(book):
+    book.cells("def fit():\n    return 1", PLAN.replace("(more)", "(more, key='data/a.csv')"), "id_ = plan.result(20)")
+    approve(book, "lab.proposal(id_)")
+    book.cell("lab.add_agent(hx.Agent('plan', role='executor'))\nrun.set_params('features', {'scale': 3}, by='plan')")
+    proposals = list(book.get("run.state.proposals").values())
+    assert {(p.id, p.node) for p in proposals if p.node} == {("r/plan-data/a.csv", "plan")}
+    assert {p.notebook for p in proposals if p.by == "dana"} == {"work.ipynb"}

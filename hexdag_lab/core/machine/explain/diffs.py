@@ -45,7 +45,7 @@ def proposal_diff(
     original = proposal
     while original.renews:  # a renewal has the diff of the expired proposal, with its name
         original = state.proposals[original.renews]
-    labels = f"v{base.number}", original.id.rpartition("/")[2]
+    labels = f"v{base.number}", original.id.split("/", 1)[-1]
     differ = Differ(labels, partial(_is_owners, state), earlier, by_owner=proposal.by == state.owner, hidden=hidden)
     differ.graph(base.dag, change)
     _add_inputs(differ, base.inputs, change.inputs, values)
@@ -63,7 +63,7 @@ def revision_diff(
     if old is None:
         return TextDiff()
     one, two = old.first or old.changeset, proposal.first or proposal.changeset
-    labels = old.id.rpartition("/")[2], proposal.id.rpartition("/")[2]
+    labels = old.id.split("/", 1)[-1], proposal.id.split("/", 1)[-1]
     differ = Differ(labels, partial(_is_owners, state), by_owner=proposal.by == state.owner, hidden=hidden)
     base = state.version_of(two.base) or state.versions[proposal.base - 1]
     before = _applied(one, base.dag, (state.version_of(one.base) or state.versions[old.base - 1]).dag)

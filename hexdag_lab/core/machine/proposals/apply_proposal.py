@@ -13,6 +13,7 @@ from ...dag.changeset import Changeset
 from ...dag.conflict import Conflict
 from ...runs.inputs import readers
 from ...runs.run import SETTLED, NodeState, RunStatus
+from ...votes.ballot import Choice
 from ...votes.proposal import Check, Effect, Proposal, ProposalState, asked_again
 from ...votes.steer import Steer
 from ...votes.study import StudyTerms
@@ -75,6 +76,20 @@ def _waits_itself(state: RunState, id_: str, node: str) -> bool:
 def voters(proposal: Proposal) -> str:
     """The agent or rule that decided it."""
     return ", ".join(ballot.voter for ballot in proposal.ballots if ballot.present) or "the policy"
+
+
+def voters_for(proposal: Proposal, outcome: ProposalState) -> str:
+    """The voters who wanted a proposal to be APPLIED, or REJECTED; the rule that decided it if none did."""
+    wanted = (Choice.APPROVE,) if outcome is ProposalState.APPLIED else (Choice.REJECT, Choice.REQUEST_CHANGES)
+    names = [ballot.voter for ballot in proposal.ballots if ballot.present and ballot.choice in wanted]
+    return ", ".join(names) or "the policy"
+
+
+def deciders(proposal: Proposal) -> str:
+    """The names after "applied by" or "rejected by". The journal may name all who voted, also on the other side."""
+    if proposal.state in (ProposalState.APPLIED, ProposalState.REJECTED) and proposal.decided_by == voters(proposal):
+        return voters_for(proposal, proposal.state)
+    return proposal.decided_by
 
 
 def apply(step: Step, id_: str, by: str) -> None:

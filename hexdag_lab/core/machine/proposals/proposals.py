@@ -27,7 +27,20 @@ from ..studies.opening import opened as opened_studies
 from ..studies.opening import terms_of
 from . import signatures
 from .agent_suspension import suspend
-from .apply_proposal import MOVED, apply, ask, conflict, end, said, steering_checks, voters, waiting, waits_of
+from .apply_proposal import (
+    MOVED,
+    apply,
+    ask,
+    conflict,
+    deciders,
+    end,
+    said,
+    steering_checks,
+    voters,
+    voters_for,
+    waiting,
+    waits_of,
+)
 from .checks import CHECKS, cap_checks, examine, landing_check
 from .electorate import electorate_of
 from .other_results import forged
@@ -271,7 +284,7 @@ def cast_ballot(step: Step, m: ms.CastBallot) -> None:
     if old is not None and old.choice == m.choice and (m.choice, proposal.state) in _AS_VOTED:
         return step.reply(True)  # a button and then a cell say the same
     if proposal.state is not ProposalState.OPEN:
-        when = f"{proposal.state} by {proposal.decided_by}" if proposal.decided_by else proposal.state
+        when = f"{proposal.state} by {deciders(proposal)}" if proposal.decided_by else proposal.state
         text = f"proposal {proposal.id} is {when}: {proposal.why}"
         expired = proposal.state is ProposalState.EXPIRED
         fix = "propose it again" + ", or renew it: p.renew(…), hexdag-lab vote --renew" * expired
@@ -387,15 +400,15 @@ def settle(step: Step, id_: str, at: float | None = None) -> None:
         step.emit(ev.BallotCast, proposal=id_, ballot=ballot)
     proposal = step.state.proposals[id_]
     opinion = opinion_of(step.state.policy, proposal.cast(), electorate, at)
-    by = voters(proposal)
     if opinion.verdict in (Verdict.YES, Verdict.NONE):  # no rule of a policy that binds is no objection
-        waits = waits_of(step.state, proposal)
+        waits, by = waits_of(step.state, proposal), voters(proposal)
         step.emit(ev.ProposalApproved, proposal=id_, why=opinion.text, by=by, waits=waits)
         if not waiting(step.state, step.state.proposals[id_]):
             apply(step, id_, by)
+    elif opinion.verdict is Verdict.NO and opinion.expired:
+        end(step, ev.ProposalExpired, id_, opinion.text, "the deadline")
     elif opinion.verdict is Verdict.NO:
-        kind = ev.ProposalExpired if opinion.expired else ev.ProposalRejected
-        end(step, kind, id_, opinion.text, "the deadline" if opinion.expired else by)
+        end(step, ev.ProposalRejected, id_, opinion.text, voters_for(proposal, ProposalState.REJECTED))
 
 
 def _settle_late(step: Step, id_: str, at: float) -> None:
