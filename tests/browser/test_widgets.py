@@ -32,3 +32,16 @@ def test_an_own_app_shows_live_waves_and_takes_a_vote(start: Start, port: int, p
     assert settled(lambda: faults(page, ".hexdag-workbench")) == []
     assert pages.foreign() == []
     assert pages.errors == []
+
+
+def test_a_saved_template_says_that_its_widgets_need_a_server(pages: Pages, tmp_path: Path) -> None:
+    import panel as pn
+
+    from hexdag_lab import Lab, widgets
+
+    with Lab(pool="inline", store="memory://") as lab:
+        pn.template.VanillaTemplate(main=[widgets.Approvals(lab)]).save(tmp_path / "app.html", resources="inline")
+    page = pages.open("about:blank")
+    page.context.set_offline(True)
+    page.goto((tmp_path / "app.html").as_uri())
+    page.get_by_text("needs a running server or kernel").wait_for(timeout=90_000)

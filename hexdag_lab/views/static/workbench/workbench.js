@@ -150,6 +150,19 @@ const Failed = ({ failures, go }) => html`<section class="failures"><h4>Failed</
 const Keys = ({ bench }) => html`<label class="dim keys"><input type="checkbox" checked=${bench.keys} onChange=${(event) => { bench.keys = event.target.checked; }} />
   keys: a approve, r reject, c ask for changes, j and k next and previous, Enter review</label>`;
 
+const PATIENCE = 3000; // milliseconds
+
+// A saved page cannot tell that it has no Python behind it: its hello just gets no answer.
+function Unanswered() {
+  const [late, setLate] = useState(false);
+  useEffect(() => {
+    const timer = setTimeout(() => setLate(true), PATIENCE);
+    return () => clearTimeout(timer);
+  }, []);
+  const why = "Waiting for Python. This view needs a running server or kernel, so it stays empty in a saved page; use run.report(path) for that.";
+  return html`<p class="empty">${late ? why : "Loading …"}</p>`;
+}
+
 function App({ bench, View }) {
   const [, again] = useState(0);
   useEffect(() => {
@@ -159,7 +172,7 @@ function App({ bench, View }) {
     return () => { cancelAnimationFrame(due); bench.changed = () => {}; };
   }, []);
   const { parts } = bench, { me, place, nav, notice } = parts;
-  if (!me || (!me.cell && !place)) return html`<p class="empty">Loading …</p>`;
+  if (!me || (!me.cell && !place)) return html`<${Unanswered} />`;
   bench.box.classList.add(me.cell ? "single" : "pages");
   const acts = (message) => bench.acts(message), go = (change) => bench.go(change), told = bench.gone || notice || me.warning;
   const note = told && html`<p class="notice" role="alert">${told}</p>`;
