@@ -5,6 +5,7 @@ from __future__ import annotations
 import importlib.util
 import sys
 import traceback
+from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from pathlib import Path
 from typing import TypeVar
 
@@ -20,6 +21,8 @@ def load(target: str, kind: type[T], default: str) -> T:
     how = f"write FILE.py:NAME, where NAME is a {kind.__name__} in it"
     if not path.is_file():
         raise ValueError(f"there is no file {file!r}; {how}")
+    if path.read_bytes().startswith((BOM_UTF16_LE, BOM_UTF16_BE)):
+        raise ValueError(f"{file} is saved as UTF-16, which Python cannot run; save it as UTF-8")
     module_name = path.stem if path.stem not in sys.modules else f"{path.stem}_file"
     spec = importlib.util.spec_from_file_location(module_name, path)
     if spec is None or spec.loader is None:

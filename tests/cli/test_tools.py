@@ -65,3 +65,19 @@ def test_files_and_stdin_may_have_a_byte_order_mark(shell, lab, monkeypatch, enc
     public = shell("key", "my.key")
     key.write_text("ab" * 32 + "\r\n", encoding)
     assert shell("key", "my.key") == public
+
+
+@pytest.mark.slow
+def test_a_project_with_byte_order_marks_runs_and_is_pulled_and_one_in_utf_16_gets_advice(shell):
+    script = "import hexdag_lab as hx\nfrom marked_steps import word\n\ndag = hx.Dag.of(word)\n"
+    (shell.home / "marked_steps.py").write_text('def word():\n    return "Größe"\n', "utf-8-sig")
+    (shell.home / "marked.py").write_text(script, "utf-16")
+    assert "save it as UTF-8" in shell("run", "marked.py", "--pool", "inline", code=2)
+    (shell.home / "marked.py").write_text(script, "utf-8-sig")
+    assert "word = 'Größe'" in shell.elsewhere("run", "marked.py", "--pool", "inline")
+    with hx.Lab(pool="inline", store=f"sqlite:///{shell.home}/.hexdag/lab.db") as lab:
+        run = lab.attach("run-1")
+        run.rewrite("word", 'def word():\n    return "Maß"\n').wait(30)
+        assert run.wait(30)["word"] == "Maß"
+    shell("pull", "run-1", "marked.py")
+    assert (shell.home / "marked_steps.py").read_text("utf-8") == '\ufeffdef word():\n    return "Maß"\n'
