@@ -19,6 +19,7 @@ from ...core.runs.sandbox import Sandbox
 from ..files.stamps import is_below
 from .confine import PACKAGE, is_installation
 from .landlock import LIST, READ, WRITE, WRITE_FILES, PathRule
+from .servers import PREFIX
 
 MOST_SEARCHED = 250_000  #: entries below one folder that are searched for links or for code
 LAB_FOLDER = ".hexdag"
@@ -86,40 +87,45 @@ class Readable:
 
     def with_files(self, paths: Iterable[str], directory: str) -> Readable:
         """Return the same with further paths."""
-        absolute = [os.path.join(directory, os.path.expanduser(path)) for path in paths]
-        allowed = self.allowed.union(map(os.path.realpath, absolute))
-        return replace(self, spelled=(*self.spelled, *map(os.path.abspath, absolute)), allowed=allowed)
+        joined = [os.path.join(directory, os.path.expanduser(path)) for path in paths]
+        allowed = self.allowed.union(map(os.path.realpath, joined))
+        return replace(self, spelled=(*self.spelled, *map(os.path.abspath, joined)), allowed=allowed)
 
     def without(self, paths: Iterable[str]) -> Readable:
         """Return the same without some paths, and without the folders of labs."""
         labs = [os.path.join(path, LAB_FOLDER) for path in self.allowed]
         temporary = Path(tempfile.gettempdir()).resolve()
-        if not self.allowed.isdisjoint(_lineage(str(temporary))):  # labs keep secrets there, and attempts their files
+        if not self.allowed.isdisjoint(lineage(str(temporary))):  # labs keep secrets there, and attempts their files
             labs += map(str, temporary.glob("hexdag-*"))
         return replace(self, hidden=frozenset(os.path.realpath(p) for p in (*paths, *labs) if os.path.lexists(p)))
 
     def covers(self, path: str) -> bool:
         """Return whether a file can be read, however its absolute path is spelled."""
-        lineage = _lineage(os.path.realpath(path))
-        is_listed = any(folder in self.allowed or folder in self.installed for folder in lineage)
-        return (is_listed or lineage[0] in self.code) and self.hidden.isdisjoint(lineage)
+        folders = lineage(os.path.realpath(path))
+        is_listed = any(folder in self.allowed or folder in self.installed for folder in folders)
+        return (is_listed or folders[0] in self.code) and self.hidden.isdisjoint(folders)
 
     def hides(self, path: str) -> bool:
         """Return whether a file stays unreadable even if it is allowed."""
-        return not self.hidden.isdisjoint(_lineage(os.path.realpath(path)))
+        return not self.hidden.isdisjoint(lineage(os.path.realpath(path)))
 
     def link_targets(self) -> list[str]:
         """Return what is allowed only because a link below an allowed folder leads to it."""
         targets = self.allowed.difference(map(os.path.realpath, self.spelled))
-        return sorted(path for path in targets if self.installed.isdisjoint(_lineage(path)) and not self.hides(path))
+        return sorted(path for path in targets if self.installed.isdisjoint(lineage(path)) and not self.hides(path))
 
 
-def _lineage(path: str) -> list[str]:
-    """A path and all folders above it."""
-    lineage = [path]
-    while (parent := os.path.dirname(lineage[-1])) != lineage[-1]:
-        lineage.append(parent)
-    return lineage
+def absolute(path: str, directory: str) -> str:
+    """Return a path of the owner's without `~` and `..`. Its links stay."""
+    return os.path.abspath(os.path.join(directory, os.path.expanduser(path)))
+
+
+def lineage(path: str) -> list[str]:
+    """Return a path and all folders above it."""
+    paths = [path]
+    while (parent := os.path.dirname(paths[-1])) != paths[-1]:
+        paths.append(parent)
+    return paths
 
 
 def entries_below(top: str) -> Iterator[os.DirEntry[str]]:
@@ -134,8 +140,10 @@ def entries_below(top: str) -> Iterator[os.DirEntry[str]]:
 
 
 def _is_of_a_tool(folder: os.DirEntry[str]) -> bool:
-    names = (".git", LAB_FOLDER, "__pycache__", "node_modules")
-    return folder.name in names or os.path.exists(os.path.join(folder, "pyvenv.cfg"))
+    """Attempts have their folders below one with `PREFIX`, and the links that they make there must allow nothing."""
+    if folder.name in (".git", LAB_FOLDER, "__pycache__", "node_modules") or folder.name.startswith(PREFIX):
+        return True
+    return os.path.exists(os.path.join(folder, "pyvenv.cfg"))
 
 
 def _with_link_targets(paths: frozenset[str]) -> frozenset[str]:
@@ -146,7 +154,7 @@ def _with_link_targets(paths: frozenset[str]) -> frozenset[str]:
         for link in filter(os.path.exists, links):
             target = os.path.realpath(link)
             leads_up = is_below(link.path, target)  # it would open the whole project, or the whole disk
-            if allowed.isdisjoint(_lineage(target)) and not leads_up and LAB_FOLDER not in target.split(os.sep):
+            if allowed.isdisjoint(lineage(target)) and not leads_up and LAB_FOLDER not in target.split(os.sep):
                 allowed.add(target)
                 unsearched.append(target)
     return frozenset(allowed)
@@ -195,9 +203,9 @@ class EditableFinder:
 def path_rules(sandbox: Sandbox, readable: Readable) -> Iterator[PathRule]:
     """Yield what an attempt may use outside its own folder."""
     system = [*(_NETWORK.split() if sandbox.network else ()), *(_matches(_GPU) if sandbox.gpu else ()), "/proc/self"]
-    above_hidden = {folder for path in readable.hidden for folder in _lineage(path)[1:]}
+    above_hidden = {folder for path in readable.hidden for folder in lineage(path)[1:]}
     for path in (*readable.installed, *map(os.path.realpath, system), *readable.allowed, *readable.code):
-        if not readable.hidden or readable.hidden.isdisjoint(_lineage(path)):
+        if not readable.hidden or readable.hidden.isdisjoint(lineage(path)):
             yield from _read_rules(path, readable.hidden, above_hidden)
     yield from (PathRule(folder, LIST) for folder in readable.editable.values())
     yield PathRule(os.devnull, WRITE)

@@ -36,7 +36,7 @@ from ..measure import measured, with_reported
 from ..results import plain, stored, values
 from ..surroundings import settings
 from ..thread_limits import ALL
-from .access import LAB_FOLDER, Readable
+from .access import LAB_FOLDER, Readable, absolute
 from .confine import obstacle
 from .denials import Request, Withheld, requests_in, written
 from .displays import checked_output, checked_preview
@@ -93,7 +93,7 @@ class _ConfinedAttempt:
 
     def _withheld_by(self, sandbox: Sandbox) -> Withheld:
         confined, directory = self._confined, self._directory
-        outputs = [os.path.normpath(Path(directory, Path(path).expanduser())) for path in confined.outputs]
+        outputs = [absolute(path, directory) for path in confined.outputs]
         hidden = (*(self._task.site.own if self._task.site else ()), str(Path(directory, LAB_FOLDER)), *outputs)
         readable = _readable(confined.study, sandbox.read, directory, (self._home, *sys.path))
         readable = readable.with_files(confined.files, directory).without(hidden)
@@ -167,7 +167,7 @@ class _ConfinedAttempt:
     def _allowed_in_home(self) -> list[str]:
         """The allowed paths in which a library may look for its settings."""
         read = self._sandbox.read if self._sandbox else ()
-        paths = [os.path.normpath(Path(self._directory, Path(path).expanduser())) for path in read]
+        paths = [absolute(path, self._directory) for path in read]
         return [path for path in paths if path.startswith(f"{self._home}{os.sep}.")]
 
     # -- to the child

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
@@ -19,8 +19,8 @@ from pydantic import TypeAdapter
 from ...core.runs.sandbox import Denial, Sandbox
 from ..files.ignored import is_ignored
 from ..files.stamps import is_below
-from .access import Readable
-from .observer import RequestKind
+from .access import Readable, lineage
+from .observer import MOST_REQUESTS, RequestKind
 from .shared_memory import FOLDER as SHARED_FOLDER
 
 MOST_DENIALS, MOST_WRITTEN = 20, 50  #: that are recorded of one attempt
@@ -39,7 +39,7 @@ _OF_NETWORK = re.compile(
 )
 _OF_GPU = re.compile(r"\bcuda\b|cudaError|nvidia|\bgpus?\b|\brocm\b", re.IGNORECASE)
 _OF_SHARED_MEMORY = re.compile(r"shared memory|/dev/shm|\bSHM|/psm_|OMP: Error #179")
-_PATH = re.compile(r"""(?<=['"<])[^'"<>\n]+(?=['">])|[\w~.+/-]*[./][\w.+/-]*\w""")
+_PATH = re.compile(r"""(?<=['"<])[^'"<>\n]{1,500}(?=['">])|(?<![\w~.+/-])[\w~+-]{0,255}[./][\w.+/-]{0,500}\w""")
 _CACHE = re.compile(r"~/(\.cache/([^/]+)|(scikit_learn_data|nltk_data|seaborn-data|\.keras/(?:models|datasets)))")
 
 
@@ -56,13 +56,31 @@ _LINE = TypeAdapter(tuple[RequestKind, str, bool])
 
 def requests_in(log: bytes) -> list[Request]:
     """Return the valid lines of a log."""
-    requests = []
-    for line in log.splitlines():
+    requests, counts = [], Counter[tuple[str, bool]]()
+    for line in dict.fromkeys(log.splitlines()):
         with suppress(ValueError):
             request = Request(*_LINE.validate_json(line, strict=True))
-            if len(request.name) <= MOST_NAME and request.name.isprintable():
+            counts[request.kind, request.routine] += 1
+            is_within_limits = counts[request.kind, request.routine] <= MOST_REQUESTS and len(request.name) <= MOST_NAME
+            if is_within_limits and request.name.isprintable():
                 requests.append(request)
     return requests
+
+
+def _in_vain(requests: list[Request]) -> Iterator[Request]:
+    """The requests, except those for what the attempt has then made itself, and except earlier routine sockets."""
+    files = {folder for request in requests if request.kind == "wrote" for folder in lineage(request.name)}
+    variables = {request.name for request in requests if request.kind == "set"}
+    sockets = [request for request in requests if request.kind in ("network", "socket")]
+    for request in requests:
+        match request.kind:
+            case "probe" if request.name in files:
+                continue
+            case "variable" if request.name in variables:
+                continue
+            case "network" | "socket" if request.routine and request is not sockets[-1]:
+                continue
+        yield request
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,32 +103,27 @@ class Withheld:
 
     def denials(self, requests: list[Request], error: str = "") -> tuple[Denial, ...]:
         """Return what was denied. Routine requests count only if the text of the `error` points to them."""
-        own_files = [request.name for request in requests if request.kind == "wrote"]
+        paths = list(dict.fromkeys(_PATH.findall(error))) if _OF_FILES.search(error) else []
         denials: list[Denial] = []
-        for request in requests:
-            is_about_own_file = request.kind == "probe" and any(is_below(path, request.name) for path in own_files)
-            if not is_about_own_file and (not request.routine or self._explains(request, error, requests)):
+        for request in _in_vain(requests):
+            if not request.routine or (error and self._explains(request, error, paths)):
                 denials += self._checked(request)
         if error:
-            denials += self._named_by(error, denials)
+            denials += self._named_by(error, paths, denials)
         return tuple(_merged(denials))[:MOST_DENIALS]
 
-    def _explains(self, request: Request, error: str, requests: list[Request]) -> bool:
-        if not error:
-            return False
+    def _explains(self, request: Request, error: str, paths: list[str]) -> bool:
         match request.kind:
             case "shared_memory":
                 return bool(_OF_SHARED_MEMORY.search(error))
-            case "network" | "socket":  # the last socket that it tried to make is the one that has failed
-                last = [other for other in requests if other.kind in ("network", "socket")][-1]
-                return request is last and "Operation not permitted" in error
+            case "network" | "socket":
+                return "Operation not permitted" in error
             case "variable":
                 return re.search(rf"\b{re.escape(request.name)}\b", error) is not None
-        if cache := _CACHE.match(
-            _spelled(request.name, self.directory)
-        ):  # a library downloads what it does not find there
+        cache = _CACHE.match(_spelled(request.name, self.directory))
+        if cache:  # a library downloads what it does not find there
             return bool(_OF_NETWORK.search(error)) or (cache[2] or cache[3]) in error
-        return request.name in _PATH.findall(error) and bool(_OF_FILES.search(error))
+        return request.name in paths
 
     def _checked(self, request: Request) -> Iterator[Denial]:
         match request.kind:
@@ -143,15 +156,15 @@ class Withheld:
             return not all(self.readable.covers(entry.path) for entry in islice(entries, 1000))
         return os.path.exists(path)
 
-    def _named_by(self, error: str, known: list[Denial]) -> Iterator[Denial]:
+    def _named_by(self, error: str, paths: list[str], known: list[Denial]) -> Iterator[Denial]:
         kinds = {denial.kind for denial in known}
         has_cache = any(_CACHE.match(denial.name) for denial in known)
         if _OF_NETWORK.search(error) and not (self.sandbox.network or has_cache):
             yield Denial("network")
         if _OF_GPU.search(error) and not self.sandbox.gpu and has_gpu():
             yield Denial("device")
-        if _OF_FILES.search(error) and kinds.isdisjoint(("file", "write", "lab", "output", "shared_memory")):
-            for name in list(dict.fromkeys(_PATH.findall(error)))[:MOST_DENIALS]:
+        if kinds.isdisjoint(("file", "write", "lab", "output", "shared_memory")):
+            for name in paths[:MOST_DENIALS]:
                 yield from self._of_path_in(error, name)
 
     def _of_path_in(self, error: str, name: str) -> Iterator[Denial]:

@@ -49,6 +49,9 @@ def warm_up(preload: Iterable[str]) -> None:
         if "matplotlib" in sys.modules:
             import_module("matplotlib.pyplot")  # otherwise each attempt would search for fonts
     with suppress(Exception):
+        if "torch" in sys.modules:
+            import_module("torch._dynamo")  # otherwise each attempt would import it for its first optimizer
+    with suppress(Exception):
         sys.modules["joblib"].cpu_count(only_physical_cores=True)  # it runs a program, and remembers the answer
 
 

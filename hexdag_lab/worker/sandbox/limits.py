@@ -105,10 +105,14 @@ def _private_shared_memory(pid: int) -> int:
     """The bytes in a process's own /dev/shm, whether or not they are mapped or have names."""
     with suppress(OSError):
         theirs = Path(f"/proc/{pid}/root/dev/shm")
-        if theirs.stat().st_dev != Path("/dev/shm").stat().st_dev:
+        if not _is_the_machines(theirs.stat()):
             room = os.statvfs(theirs)
             return (room.f_blocks - room.f_bfree) * room.f_frsize
     return 0
+
+
+def _is_the_machines(shared: os.stat_result) -> bool:
+    return shared.st_dev == Path("/dev/shm").stat().st_dev
 
 
 def _unnamed_files(members: list[int], folder: Path) -> tuple[int, int]:
@@ -119,7 +123,7 @@ def _unnamed_files(members: list[int], folder: Path) -> tuple[int, int]:
             target, file = str(link.readlink()), link.stat()
             if target.startswith(f"{folder}{os.sep}") and not file.st_nlink:
                 on_disk[file.st_ino] = 512 * file.st_blocks
-            elif target.startswith("/memfd:") or file.st_dev == Path("/dev/shm").stat().st_dev:
+            elif target.startswith("/memfd:") or (target.startswith("/dev/shm/") and _is_the_machines(file)):
                 in_memory[file.st_ino] = 512 * file.st_blocks
     return sum(on_disk.values()), sum(in_memory.values())
 

@@ -28,8 +28,9 @@ from .access import Readable
 from .confine import PACKAGE
 from .stand_in import StandIn
 
-#: "probe" asks whether a file is there, or lists a folder. "wrote" is a file that the code has left.
-RequestKind = Literal["variable", "file", "probe", "write", "wrote", "network", "socket", "shared_memory"]
+#: "probe" asks whether a file is there, or lists a folder. "wrote" is a file that the code has left. "set" is a
+#: variable that a library sets for itself, as it has in the owner's process.
+RequestKind = Literal["variable", "set", "file", "probe", "write", "wrote", "network", "socket", "shared_memory"]
 Asker = Literal["code", "library", "nobody"]  #: the node's own code; an installed package; this package or an import
 MOST_REQUESTS = 1500  #: of one kind
 
@@ -65,7 +66,8 @@ class RequestLog:
                 os.write(self._descriptor, json.dumps([kind, name, routine]).encode() + b"\n")
 
 
-_look_up = type(os.environ).__getitem__
+_Environment: Any = type(os.environ)
+_look_up, _assign = _Environment.__getitem__, _Environment.__setitem__
 
 
 def log_missing_variables(log: RequestLog) -> None:
@@ -80,12 +82,17 @@ def log_missing_variables(log: RequestLog) -> None:
                 log.add("variable", text, routine=asker == "library" and bool(_ROUTINE_VARIABLE.fullmatch(text)))
             raise
 
-    type(os.environ).__getitem__ = look_up  # type: ignore[method-assign]
+    def assign(environment: Any, name: Any, value: Any) -> None:
+        _assign(environment, name, value)
+        if _asker(sys._getframe(1)) == "library":
+            log.add("set", os.fsdecode(name))
+
+    _Environment.__getitem__, _Environment.__setitem__ = look_up, assign
 
 
 def stop_logging_variables() -> None:
     """Undo `log_missing_variables`, before its log is closed."""
-    type(os.environ).__getitem__ = _look_up  # type: ignore[method-assign]
+    _Environment.__getitem__, _Environment.__setitem__ = _look_up, _assign
 
 
 def log_writes(log: RequestLog) -> None:

@@ -13,6 +13,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
+from ..files.stamps import is_below
 from .access import entries_below
 
 _DESCRIPTORS = {"HOME": 100, "TMPDIR": 101}
@@ -39,6 +40,10 @@ def enter(server: Path, home: str, temporary: str) -> dict[str, str]:
     for variable, folder in (("HOME", home), ("TMPDIR", temporary)):
         _copy_new(server / variable, Path(folder))
         aliases[_point(variable, Path(folder))] = os.environ[variable] = folder
+    for name, value in os.environ.items():  # libraries pass their folders on to programs, which lack the descriptors
+        for alias, folder in aliases.items():
+            if is_below(value, alias):
+                os.environ[name] = folder + value.removeprefix(alias)
     os.environ["MPLCONFIGDIR"] = temporary
     return aliases
 

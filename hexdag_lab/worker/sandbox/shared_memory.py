@@ -15,7 +15,7 @@ from .limits import MOST_FILES, default_memory
 
 FOLDER = os.path.realpath("/dev/shm")
 _NEW_MOUNTS, _NEW_USER = 0x20000, 0x10000000
-_NO_SUID_OR_DEVICES, _ALL_PRIVATE = 0x6, 0x44000
+_NO_SUID_OR_DEVICES, _ONLY_RECEIVE = 0x6, 0x84000
 
 
 def provide(sandbox: Sandbox, needed: Iterable[str]) -> tuple[str, ...]:
@@ -37,7 +37,7 @@ def make_private(size: int) -> None:
         call("unshare", _NEW_USER | _NEW_MOUNTS)
         for name, text in (("setgroups", "deny"), ("uid_map", f"{user} {user} 1"), ("gid_map", f"{group} {group} 1")):
             Path("/proc/self", name).write_text(text, "ascii")
-    call("mount", None, b"/", None, _ALL_PRIVATE, None)  # or the next mount would reach other processes
+    call("mount", None, b"/", None, _ONLY_RECEIVE, None)  # or the next mount would reach other processes
     options = f"size={size},nr_inodes={MOST_FILES}".encode()
     call("mount", b"tmpfs", os.fsencode(FOLDER), b"tmpfs", _NO_SUID_OR_DEVICES, options)
 

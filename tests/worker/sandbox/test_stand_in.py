@@ -13,6 +13,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.runs.files import Site
+from hexdag_lab.worker.sandbox.servers import PREFIX
 from tests.worker.sandbox.confined import MARKS, confined, write
 
 pytestmark = MARKS
@@ -148,6 +149,12 @@ def test_a_link_of_the_owner_opens_neither_the_key_nor_a_folder_above_it(inside:
         assert inside(lambda path: Path(path).read_text(), "data", path=path).failure.kind == "PermissionError"
 
 
+def test_a_link_that_another_attempt_has_made_allows_nothing(inside: Any, tmp_path: Path) -> None:
+    (folder := tmp_path / "shared" / f"{PREFIX}dummy" / "1" / "tmp").mkdir(parents=True)
+    (folder / "link").symlink_to(secret := tmp_path / "project/secret.txt")
+    assert inside(lambda path: Path(path).read_text(), "../shared", path=str(secret)).failure.kind == "PermissionError"
+
+
 def test_no_write_reaches_an_allowed_folder_or_cache(inside: Any, tmp_path: Path) -> None:
     def writes(real: str) -> list[str]:
         Path("own").symlink_to(real)
@@ -164,6 +171,7 @@ def test_no_write_reaches_an_allowed_folder_or_cache(inside: Any, tmp_path: Path
 LIBRARY = """
 import os, tempfile
 SCALE = os.environ.get("DUMMY_SCALE")
+os.environ.setdefault("DUMMY_OWN", "of the library")
 SETTINGS = os.path.expanduser("~/.cache/hub/model")
 SETTINGS = os.path.exists(SETTINGS) and open(SETTINGS).read()
 CACHE, SCRATCH = os.path.expanduser("~/.cache/dummy"), tempfile.mkdtemp()
@@ -187,6 +195,7 @@ def test_a_library_has_variables_settings_and_private_folders_at_its_import(
     write(tmp_path / "site-packages", {"dummy_library.py": LIBRARY, "dataclasses.py": "raise ImportError('too old')"})
     monkeypatch.setattr(sys, "path", [*sys.path, str(tmp_path / "site-packages")])
     monkeypatch.setenv("DUMMY_SCALE", "10")
+    monkeypatch.setenv("DUMMY_OWN", "of the library")
     allowing = hx.Sandbox(env="DUMMY_SCALE", read="~/.cache/hub")
     assert [run(allowing).value, run(allowing).value, run(None).value] == [["10", "weights"]] * 3
     without = run(hx.Sandbox())

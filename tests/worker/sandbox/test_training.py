@@ -114,6 +114,12 @@ def test_they_work_on_each_kernel_and_beside_the_runs_files(
     assert (project / written).read_text() == "the run's"
 
 
+def test_what_torch_has_set_in_the_owners_process_is_no_denial() -> None:
+    network()
+    sandbox = hx.Sandbox(shared_memory=CACHE.shared_memory)
+    assert confined(network, sandbox=sandbox, preload=("torch",), timeout=300.0).succeeded.denied == ()
+
+
 def test_numba_compiles_a_function_of_a_package_that_the_server_has_imported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
