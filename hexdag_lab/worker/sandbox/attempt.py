@@ -144,6 +144,9 @@ class _ConfinedAttempt:
         denied: tuple[Denial, ...] = ()
         if self._withheld is not None:
             denied = self._withheld.denials(requests, _error_text(failure, output))
+        is_withheld = any(denial.kind == "file" and denial.name in failure.message for denial in denied)
+        if is_withheld and failure.kind == "FileNotFoundError":  # the file is absent only from the stand-in
+            failure = replace(failure, kind="PermissionError", types=("PermissionError", *failure.types[1:]))
         if denied:
             failure = replace(failure, message=f"{failure.message}; {explain_denials(denied, self._sandbox)}")
         failure = replace(failure, output=self._output(output))

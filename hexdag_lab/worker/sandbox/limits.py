@@ -105,8 +105,9 @@ def _private_shared_memory(pid: int) -> int:
     """The bytes in a process's own /dev/shm, whether or not they are mapped or have names."""
     with suppress(OSError):
         theirs = Path(f"/proc/{pid}/root/dev/shm")
-        if not _is_the_machines(theirs.stat()):
-            room = os.statvfs(theirs)
+        room = os.statvfs(theirs)
+        # While a process ends, its mounts go, and the path may lead to the disk below them. Ours has a known size.
+        if room.f_files == MOST_FILES and not _is_the_machines(theirs.stat()):
             return (room.f_blocks - room.f_bfree) * room.f_frsize
     return 0
 

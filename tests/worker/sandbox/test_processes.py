@@ -20,6 +20,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.worker.sandbox import limits
 from tests.worker.sandbox import promises
 from tests.worker.sandbox.confined import MARKS, confined, write
 from tests.worker.sandbox.kernels import KERNELS, NO_MOUNTS, can_mount, simulated
@@ -181,6 +182,13 @@ def test_shared_memory_counts_as_memory_also_if_it_is_not_mapped() -> None:
         time.sleep(60)
 
     assert "stopped at 300 MB of memory" in confined(fills, sandbox=hx.Sandbox(memory="300MB")).failure.message
+
+
+def test_the_disk_below_the_mounts_of_an_ending_process_is_not_its_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+    disk = os.statvfs("/")
+    monkeypatch.setattr(os, "statvfs", lambda path: disk)
+    monkeypatch.setattr(limits, "_is_the_machines", lambda shared: False)
+    assert limits._private_shared_memory(os.getpid()) == 0
 
 
 def test_a_file_without_a_name_counts_towards_the_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -123,6 +123,7 @@ def test_a_result_knows_its_files_by_their_real_paths(inside: Any, tmp_path: Pat
 
 def test_a_file_that_is_not_allowed_gives_a_permission_error(inside: Any) -> None:
     assert inside(lambda: Path("secret.txt").read_text(), "data").failure.kind == "PermissionError"
+    assert inside(lambda: __import__("numpy").loadtxt("secret.txt"), "data").failure.kind == "PermissionError"
     assert inside(lambda: Path("missing.txt").read_text(), "data").failure.kind == "FileNotFoundError"
 
 
