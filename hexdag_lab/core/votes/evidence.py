@@ -80,6 +80,7 @@ class Evidence:
         is_sequence: Whether the holdout is a plain sequence, whose values count as independent rows.
         control: What the unchanged code did in the sandbox: "faithful", "random" or "changed". None in a proposal of
             release 0.2.
+        adoptable: Whether the sandbox's results are those that the run would compute. If not, approval adopts none.
         random: Whether the baseline or the experiment gave other results when it ran again.
         repeats: The fits of each side behind the verdict: 1 for code that always gives the same.
         noise: The largest standard error of a step's gain on the objective; None if none is known.
@@ -115,6 +116,7 @@ class Evidence:
     groups: int | None = None
     is_sequence: bool = False
     control: ControlOutcome | None = None
+    adoptable: bool = True
     random: bool = False
     repeats: int = 1
     noise: float | None = None
@@ -212,8 +214,10 @@ class Evidence:
         return "The code gave the same again, so the verdict is about this one fit, not about other seeds."
 
     def _side_effects(self) -> Iterator[str]:
-        changes = [f"{name} {' -> '.join(rounded_pair(*values, None))}" for name, values in self.metrics.items()]
-        if any(self.seconds):
+        """Yield a line with the other numbers that are no setbacks."""
+        others = {name: values for name, values in self.metrics.items() if name not in self.much_worse}
+        changes = [f"{name} {' -> '.join(rounded_pair(*values, None))}" for name, values in others.items()]
+        if any(self.seconds) and not self.much_slower:
             changes.append(f"run time {' -> '.join(map(duration, self.seconds))}")
         if changes:
             yield f"Beside the score: {', '.join(changes)}"

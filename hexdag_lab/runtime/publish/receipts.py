@@ -29,7 +29,7 @@ def receipt(view: RunView, number: int) -> Receipt:
     cost = float(sum(dag.nodes[name].cost for name in ran))
     seconds = sum(rec.seconds for name, rec in ended.records.items() if name in ran and not rec.reuse.origin)
     evidence = state.proposals[state.versions[number - 1].proposal or ""].evidence
-    if evidence is not None and _is_mean(state, evidence):  # a sequence has no metric in its preview
+    if evidence is not None and evidence.adoptable and _is_mean(state, evidence):  # a preview has no mean
         return Receipt(
             ended.done, cost, seconds, evidence.objective, evidence.before, evidence.after, evidence.objective
         )
@@ -83,6 +83,8 @@ def _means(state: RunState) -> dict[tuple[str, str], dict[str, float]]:
             terms.holdout_node: (terms.holdout_metric, evidence.holdout_before, evidence.holdout_after),
             terms.objective: (terms.metric, evidence.before, evidence.after),
         }
+        if evidence.repeats > 1:  # the means of fresh fits belong to no result
+            del scores[terms.holdout_node]
         for node in sorted(scores.keys() & baseline.keys()):
             metric, *both = scores[node]
             name = MEAN_OF + metric if metric else "mean"

@@ -66,6 +66,7 @@ def test_random_code_is_judged_by_fresh_fits_and_approval_follows_at_once(pool, 
         proposal.vote("dana", "approve")
         assert run.wait(60)["error"].mean() == pytest.approx(experiment.score)
         assert started_since(run, seq) == []
+        assert [change.node for change in run.compare(1, 2).metrics] == ["error"]
     assert audit(store, run.id).findings == ()
 
 
@@ -122,6 +123,7 @@ def test_a_variable_that_the_sandbox_withholds_fakes_no_gain(lab, monkeypatch, o
     assert 'hx.Sandbox(env=["DECOY_DEGREE"])' in proposal.evidence.why
     proposal.vote("dana", "approve")
     assert run.wait(60)["error"].mean() == pytest.approx(study.baseline.score)
+    assert proposal.receipt.after != proposal.evidence.after
 
 
 def test_the_advised_sandbox_makes_the_control_faithful(lab, monkeypatch):

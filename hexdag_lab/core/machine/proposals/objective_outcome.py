@@ -34,7 +34,7 @@ def reaches_objective(state: RunState, change: Changeset, effect: Effect) -> boo
 
 def measured(state: RunState, proposal: Proposal) -> ObjectiveOutcome | None:
     """Compare the objective before and after an applied proposal; None if it has no objective to be judged by."""
-    if (evidence := proposal.evidence) is not None:
+    if (evidence := proposal.evidence) is not None and evidence.adoptable:
         before, after = rounded_pair(evidence.before, evidence.after, margin_of(evidence.noise))
         change = f"stayed at {before}" if before == after else f"went from {before} to {after}"
         return ObjectiveOutcome(evidence.good, f"{evidence.objective} {change}, and the holdout was {evidence.verdict}")

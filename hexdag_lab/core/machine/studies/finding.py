@@ -57,6 +57,7 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         groups=baseline.groups if baseline else None,
         is_sequence=baseline is not None and baseline.count is not None,
         control=study.control.outcome if study.control else None,
+        adoptable=fits.adoptable,
         random=fits.random,
         repeats=max(1, len(fits.before)),
         noise=_noise_of_lineage(study, chosen),
