@@ -76,6 +76,7 @@ from .study.opening import agents_for, open_study
 from .study.study import Study, studies_of
 from .study.terms import StudyRequest
 from .tools import disk
+from .tools.saved_votes import pending_approvals
 from .waiting import await_previews, awaited, people_only, wait
 
 if TYPE_CHECKING:
@@ -1124,7 +1125,7 @@ class Run:
         from .pull.pull import pull  # libcst is slow to load
 
         pulled = pull(self._connection, self.state, Path(path), check=check)
-        for remark in (*pulled.left_out, *pulled.notes):
+        for remark in (*pulled.left_out, *pulled.notes, *pending_approvals(self._connection, self.state)):
             warnings.warn(safe(remark), stacklevel=2)
         return pulled.diff
 

@@ -89,6 +89,8 @@ def test_an_approval_that_needs_workers_is_saved_and_a_pull_says_so(shell, model
         assert f"the approval of {proposed} by " in said
         assert "`hexdag-lab attach r` counts it" in said
         assert "has all changes" not in said
+    with opened(shell, leader=False) as lab, pytest.warns(UserWarning, match="is saved, but waits for a leader"):
+        assert lab.open_run("r").pull(model) == ""
     shell("attach", "r", "--pool", "inline")
     assert "+    return 3" in shell("pull", "r", model.name)
     assert "has already succeeded" in shell("run", model.name, "--run-id", "r", "--pool", "inline")
@@ -124,3 +126,28 @@ def test_run_says_what_differs_from_the_run_of_that_id(shell, model, edited, dif
     assert difference in said
     assert "pass another --run-id" in said
     assert "already succeeded" not in said
+
+
+def test_saved_votes_count_together_once_nothing_has_to_run(shell):
+    with opened(shell, owner="dana", policy=hx.Supermajority(1)) as lab:
+        lab.add_agent(hx.HumanAgent("ann"))
+        lab.add_agent(hx.Agent("claude", role="executor"))
+        run = lab.start(hx.Dag.of(hx.NodeSpec("a", lambda: 1), hx.NodeSpec("b", lambda: 2)), run_id="r")
+        run.wait(30)
+        proposal = run.remove("b", by="claude").id
+    with opened(shell, leader=False) as lab:
+        assert lab.vote(proposal, "ann", "approve").waits
+    assert shell("vote", proposal, "approve", "--by", "dana").startswith(f"{proposal}: APPLIED")
+    shell("audit", "r")
+    with opened(shell) as lab:
+        assert lab.attach("r").wait(30) == {"a": 1}
+
+
+def test_an_expired_proposal_is_renewed_and_decided_at_once(shell):
+    with opened(shell, owner="dana", policy=hx.HumanApproval() & hx.Deadline(0.05)) as lab:
+        lab.add_agent(hx.Agent("claude", role="executor"))
+        run = lab.start(hx.Dag.of(hx.NodeSpec("a", lambda: 1), hx.NodeSpec("b", lambda: 2)), run_id="r")
+        run.wait(30)
+        proposal = run.remove("b", by="claude")
+        assert proposal.wait(30) == "EXPIRED"
+    assert shell("vote", proposal.id, "approve", "--by", "dana", "--renew").startswith(f"{proposal.id}r: APPLIED")

@@ -40,7 +40,7 @@ def _pull(options: argparse.Namespace) -> int:
         print(f"{options.file} has all changes of run {options.run}")
     remarks = [*pulled.left_out, *pulled.notes]
     remarks += [f"your edits were kept, and are not in the run: {', '.join(pulled.kept)}"] if pulled.kept else []
-    remarks += [f"not pulled: {visible(sentence)}. Then pull again" for sentence in pending]
+    remarks += map(visible, pending)
     if options.check and pulled.diff:
         remarks.append(f"{options.file} is behind run {options.run}; run without --check to write these changes")
     for remark in remarks:

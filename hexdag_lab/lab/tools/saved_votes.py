@@ -30,8 +30,8 @@ def count_saved_votes(connection: Connection, run: str, by: str) -> bool:
 
 
 def pending_approvals(connection: Connection, state: RunState) -> list[str]:
-    """Return a sentence for each approval whose change is not in the run yet, with what to do about it."""
-    saved = connection.run(saved_commands(connection.store, connection.shipping, state.run))
+    """Return a sentence for each approval whose change cannot be pulled yet, with what to do about it."""
+    saved = connection.run(saved_commands(connection.store, connection.shipping, state.run)) if connection.open else []
     last = {(m.proposal, m.by): m for item in saved if isinstance(m := item.message, ms.CastBallot)}
     attach = f"`hexdag-lab attach {state.run}`"
     sentences = []
@@ -47,4 +47,4 @@ def pending_approvals(connection: Connection, state: RunState) -> list[str]:
     for proposal in state.open_proposals():
         if proposal.state is ProposalState.APPROVED:
             sentences.append(f"{proposal.id} is approved, but not applied yet; {attach} waits for that")
-    return sentences
+    return [f"not pulled: {sentence}. Then pull again" for sentence in sentences]
