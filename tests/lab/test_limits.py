@@ -97,3 +97,9 @@ def test_the_manual_has_the_limits():
     table = MANUAL.read_text("utf-8").partition("## Limits\n")[2].partition("\n## ")[0]
     said = {int(number.replace(",", "")) for number in re.findall(r"\| ([\d,]+) \|", table)}
     assert said == {value for name, value in vars(limits).items() if name.startswith("MOST_")}
+
+
+def test_the_tests_that_the_guarantees_name_exist():
+    named = re.findall(r"`(tests/[\w/.]+)`", MANUAL.read_text("utf-8"))
+    assert named
+    assert [path for path in named if not (MANUAL.parents[1] / path).exists()] == []
