@@ -10,6 +10,7 @@ from typing import Any
 
 from ...core.base.errors import HexdagError
 from ...core.machine.proposals.renewal import renewal_id
+from ...core.votes.proposal import run_of
 from ...lab.lab import connection_of
 from ...lab.proposal import Voted
 from ...lab.tools.saved_votes import count_saved_votes
@@ -77,7 +78,7 @@ def _vote(options: argparse.Namespace) -> int:
             proposal = lab.proposal(options.proposal)
             said = proposal.vote(options.by or lab.owner, options.choice, options.reason, via="key", **limits)
             voted_on = proposal.id
-        run = voted_on.partition("/")[0]
+        run = run_of(voted_on)
         if said and said.waits and not count_saved_votes(connection_of(lab), run, options.by or lab.owner.id):
             print(f"{options.proposal}: {said}")
             return 0
