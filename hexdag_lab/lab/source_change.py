@@ -29,6 +29,7 @@ from ..core.dag.source.definitions import Definition, GlobalName, NodeSource, ne
 from ..core.dag.source.names import check_bindings, check_classes, check_imports, check_withheld, resolved
 from ..core.dag.source.pieces import Function
 from ..core.dag.source.proposed import checked_tree, names_in, without
+from ..core.dag.source.pullable import check_pullable, check_takes_effect
 from ..core.dag.source.text_diff import FunctionText
 from ..core.dag.structure.entry import Entry, unknown_node
 from ..core.dag.wiring import Wire, wire
@@ -68,6 +69,7 @@ class TextEditor:
         offered: The owner's functions, imports and constants, also those that no node uses.
         by_owner: Whether the owner has written the text. Only she may give her names another meaning in it.
         dag: The graph that is changed. Defaults to the run's.
+        only_looks: Whether the text only looks at results, and so never reaches a file.
     """
 
     def __init__(
@@ -78,7 +80,9 @@ class TextEditor:
         *,
         by_owner: bool,
         dag: Dag | None = None,
+        only_looks: bool = False,
     ) -> None:
+        self._only_looks = only_looks
         self._state, self._shipping, self._by_owner = state, shipping, by_owner
         self._dag = state.dag if dag is None else dag
         sources = {id(spec.source): spec.source for spec in self._dag.nodes.values() if spec.source}.values()
@@ -218,12 +222,17 @@ class TextEditor:
         if not self._by_owner:
             check_withheld(name, source, module, known)
             nodes = {function.name, *(other for other in self._dag if other in names_in(source).bound)}
-            check_bindings(name, source, {key: part for (where, key), part in known.items() if where == module}, nodes)
+            hers = {key: part for (where, key), part in known.items() if where == module}
+            check_bindings(name, source, hers, nodes)
+            if not self._only_looks:
+                check_pullable(name, source, function.name, hers, nodes)
         check_imports(name, source, known, by_owner=self._by_owner)
         classes = [value.place for value in objects_in(params_of(name, values)[0])]
         others = {key: str(spec.params.get(SOURCE)) for key, spec in self._dag.nodes.items() if is_text(spec)}
         others = {key: text for key, text in (others | dict(texts)).items() if key != name}
         used, prelude = resolved(name, source, module, known, loaded, self._dag, classes=classes, others=others)
+        unaffected = [part for part in used if part.module != module or part not in prelude]
+        check_takes_effect(name, source, function.name, module, known, unaffected=unaffected, nodes=texts)
         code.prelude, code.module = prelude, module
         if old is None:
             spec = NodeSpec(name, code, params={**values, **_text_params(source, "")})

@@ -10,8 +10,8 @@ from functools import cached_property
 from typing import NamedTuple, TypeVar
 
 from ...core.dag.code.source_text import first_line, is_node
-from ...core.dag.source.pieces import Function, bound_by, last_line, lines_of, parsed
-from ...core.dag.source.statements import Statement, run_at_once, statement_of
+from ...core.dag.source.pieces import Function, bound_by, has_no_effect, last_line, lines_of, parsed
+from ...core.dag.source.statements import Statement, run_at_once, statement_at
 
 _MAGIC = re.compile(r"\s*([\w., ]+=\s*)?[%!?]|.*\?\s*$|\s*(cat|cd|conda|ls|mkdir|pip|pwd|run|time|uv)\s")
 _MAGIC_TARGETS = re.compile(r"\s*(?:%time\s+)?([\w, ]+)=(?!=)")
@@ -77,8 +77,8 @@ class SourceCell:
         """The top-level statements, with what they do to names. Magics may bind some, as in `files = !ls`."""
         found = []
         for top in self.tree.body:
-            statement = statement_of(ast.unparse(top))
-            masked = (part for part in run_at_once(top) if isinstance(part, ast.Expr) and ast.unparse(part) == "0")
+            statement = statement_at(top, self.text)
+            masked = (part for part in run_at_once(top) if isinstance(part, ast.Expr) and has_no_effect(part))
             targets = (_MAGIC_TARGETS.match(self.lines[part.lineno - 1]) for part in masked)
             names = {name for target in targets if target for name in re.findall(r"\w+", target[1])}
             found.append((Position(self, top, top), statement._replace(binds=statement.binds | names)))

@@ -14,6 +14,7 @@ from .history import NodeHistory, NodeRevision
 from .problems import MergeConflict, Unwritable
 from .project import only
 from .settings import editable, respecify, settings_of
+from .sites import NodeSites
 from .workspace import Workspace, has_change
 
 
@@ -31,6 +32,14 @@ def function_changes(history: NodeHistory) -> Iterator[tuple[NodeRevision, Piece
 def latest_function(history: NodeHistory) -> tuple[NodeRevision, Piece]:
     """Return the function that the file should have, with the state that brought it."""
     return list(function_changes(history))[-1]
+
+
+def functions_in_file(space: Workspace, name: str, sites: NodeSites) -> set[bytes]:
+    """Return the identities of a node's function in the files."""
+    if found := space.functions(name, sites):
+        return sites.project.identities(found[-1], "")
+    site = sites.get(name)
+    return {tree_bytes(parsed(f"({site.given.text})"))} if site and site.given else set()
 
 
 class FunctionMerge:
@@ -52,11 +61,7 @@ class FunctionMerge:
 
     def _mine(self, name: str) -> set[bytes]:
         """Return the identities of a node's function in the file as it was read."""
-        before = self._space.before
-        if found := self._space.functions(name, before):
-            return before.project.identities(found[-1], "")
-        site = before.get(name)
-        return {tree_bytes(parsed(f"({site.given.text})"))} if site and site.given else set()
+        return functions_in_file(self._space, name, self._space.before)
 
     def sharing(self, name: str) -> list[str]:
         """Return the other nodes that the file makes of a node's function."""

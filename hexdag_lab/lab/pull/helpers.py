@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import ast
+import sys
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 from ...core.dag.code.source_text import tree_bytes
 from ...core.dag.code_text import is_text
-from ...core.dag.source.pieces import Function, Piece, assigned, bound_by, global_names, is_plain_value
+from ...core.dag.source.pieces import Function, Piece, assigned, bound_by, global_names, is_plain_value, parsed
+from ...core.dag.source.statements import statement_of
 from .cells import Position
 from .definitions import check_order, overwritten
 from .history import NodeHistory
@@ -60,14 +62,28 @@ class Helpers:
         """Bring the names that a node uses up to date, and add the `needed` ones that the file lacks."""
         names, pieces, todo = set(needed), [*dict.fromkeys(imports), *history.last.code.pieces], dict[Piece, None]()
         for piece in (*reversed(pieces), *reversed(pieces)):  # twice, for helpers that call each other
-            is_needed = piece.name.partition(".")[0] in names or piece.kind == "statement" or bool(piece.module)
-            if piece not in todo and self._is_behind(history.name, piece, is_needed and bool(names or piece.name)):
+            if piece not in todo and self._is_behind(history.name, piece, self._is_needed(history, piece, names)):
                 todo[piece] = None
                 names |= global_names(piece.text)
         future = [one for one in pieces if needed and one.text.startswith("from __future__")]
         for piece in (*future, *filter(todo.__contains__, pieces)):
             if piece not in future or self._is_behind(history.name, piece, is_needed=True):
                 self._write(history, piece)
+
+    def _is_needed(self, history: NodeHistory, piece: Piece, names: set[str]) -> bool:
+        """Return whether the file must get a piece that it lacks, if the code that is written reads some names."""
+        if piece.kind == "statement" or _is_imported_for_effect(piece, history):
+            return bool(names) or (piece.proposed and history.name not in self._space.kept)
+        bound = bound_by(parsed(piece.text).body[0]) if piece.kind == "constant" else [piece.name.partition(".")[0]]
+        return not names.isdisjoint(bound) or bool(piece.module and (names or piece.name))
+
+    def reloaded(self, node: str, piece: Piece) -> set[bytes]:
+        """Return the owner's other definitions of a name that she has given to a node of the run after this one."""
+        key = self._key(node, piece)
+        first = self._first.get(key, {})
+        since = first[piece.identity].version if piece.identity in first else 0
+        uses = (first[identity] for identity in self._wanted.get(key, {}))
+        return {use.piece.identity for use in uses if use.owners and use.version > since}
 
     def _found(self, file: str, piece: Piece) -> list[Position]:
         project = self._space.project
@@ -177,6 +193,7 @@ class Helpers:
     def drop_unused(self) -> None:
         """Remove imports, and what an earlier pull has brought, if neither the run nor the file uses them any more."""
         space = self._space
+        self._drop_outdated_statements()
         for (file, name), first in reversed(self._first.items()):
             found = space.project.bound(file, name) if name and (file, name) not in self._wanted else []
             if len(found) != 1 or isinstance(found[0].node, ast.Import | ast.ImportFrom):
@@ -186,6 +203,34 @@ class Helpers:
             if uses and uses[0].piece.proposed and was_used and not any(space.project.uses(found[0])):
                 space.project = space.project.without(found[0])
         space.project = without_unused_imports(space.before.project, space.project, self._wanted)
+
+    def _drop_outdated_statements(self) -> None:
+        """Remove what an earlier text did to its own names, such as `TABLE["a"] = 1`, if the run no longer does it."""
+        space = self._space
+        for (file, name), first in self._first.items():
+            outdated = [
+                use.piece for use in first.values() if use.piece.identity not in self._wanted.get((file, ""), {})
+            ]
+            for piece in (piece for piece in outdated if not name and piece.kind == "statement" and piece.proposed):
+                statement = statement_of(piece.text)
+                if any(self._is_proposed(file, written) for written in statement.binds | statement.changes):
+                    for _ in self._found(file, piece):
+                        space.project = space.project.without(self._found(file, piece)[-1])
+
+    def _is_proposed(self, file: str, name: str) -> bool:
+        """Return whether only proposed texts define a name in the latest version."""
+        pieces = [self._first[file, name][identity].piece for identity in self._wanted.get((file, name), {})]
+        return bool(pieces) and all(piece.proposed and piece.kind != "import" for piece in pieces)
+
+
+def _is_imported_for_effect(piece: Piece, history: NodeHistory) -> bool:
+    """Return whether a text imports what it never reads, as `hvplot.pandas` or scikit-learn's `enable_…`."""
+    if not piece.proposed or piece.kind != "import":
+        return False
+    package, code = piece.name.partition(".")[0], history.last.code
+    is_plain = piece.text == f"import {piece.name}" and package not in sys.stdlib_module_names
+    is_read = any(package in global_names(one.text) for one in (code.function, *code.pieces))
+    return not is_read and (is_plain or piece.name.startswith("enable_"))
 
 
 def _shared(name: str, node: str, other: str, place: Position) -> MergeConflict:

@@ -9,6 +9,7 @@ import re
 from ...core.dag.code_text import is_text
 from ...core.dag.source.literals import quoted
 from ...core.dag.source.pieces import Function, Piece, bound_by
+from ...core.dag.source.statements import BUILTINS
 from . import syntax
 from .cells import Position
 from .definitions import decorated, renamed
@@ -27,10 +28,10 @@ def define(space: Workspace, history: NodeHistory, file: str) -> None:
     """Write a new node into a file, without its settings and helpers."""
     name, function = history.name, history.last.code.function
     check_writable(function)
-    variable = re.sub(r"\W|^(?=\d)", "_", name) + "_" * keyword.iskeyword(name)
+    variable = re.sub(r"\W|^(?=\d)", "_", name) + "_" * (keyword.iskeyword(name) or name in BUILTINS)
     found = space.project.defined(file, function.name) if function.name else []
     is_there = bool(found) and function.identity in space.project.identities(found[-1], "")
-    if function.name and not is_there and (found or is_text(history.last.spec) or function.name == variable):
+    if function.name and not is_there and (found or is_text(history.last.spec) or function.name in (name, variable)):
         options = "" if variable == name else f"(name={quoted(name)})"
         own = function._replace(text=renamed(function.text, variable))
         _check_free(space, file, variable)

@@ -19,6 +19,7 @@ from .helpers import Helpers
 from .history import NodeHistory
 from .problems import MergeConflict, Unwritable
 from .project import Project
+from .readback import differences
 from .settings import NodeSettings, changes_of, merge_edges, merged_settings, settings_of, write_settings
 from .workspace import Workspace
 
@@ -45,7 +46,8 @@ def merge(project: Project, nodes: Mapping[str, NodeHistory], *, only: Collectio
     """Merge the changes of all nodes, or of some, into a project.
 
     Raises:
-        Refused: For conflicts, which it names all, and if the project has none of the nodes.
+        Refused: For conflicts, which it names all, if the result would not compute what the run does, and if the
+            project has none of the nodes.
     """
     return _Merge(Workspace(project, nodes)).run(nodes.keys() if only is None else only)
 
@@ -90,9 +92,11 @@ class _Merge:
                     left_out[history.name] = str(problem)
         conflicts += [f"{name} cannot be written: {why}" for name, why in left_out.items() if self._is_needed(name)]
         conflicts += self._clashes()
+        if not conflicts:
+            self._helpers.drop_unused()
+            conflicts += differences(space, self._helpers, set(names) - left_out.keys())
         if conflicts:
             raise Refused("\n".join(dict.fromkeys(conflicts)), rule="pull-conflict")
-        self._helpers.drop_unused()
         notes, kept = (tuple(dict.fromkeys(lines)) for lines in (space.notes, space.kept))
         return Merged(space.project, tuple(sorted(space.taken)), left_out, notes, kept)
 

@@ -19,6 +19,7 @@ from ...core.dag.node import part_of
 from ...core.dag.source.definitions import Definition, GlobalName, sources_in
 from ...core.dag.source.pieces import Function
 from ...core.dag.source.proposed import checked_tree
+from ...core.dag.source.pullable import check_one_namespace
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.withheld import Withheld
@@ -37,6 +38,7 @@ def change_for(
     code: Mapping[str, str],
     params: Mapping[str, Mapping[str, Any]],
     remove: Iterable[str],
+    look: bool = False,
 ) -> Changeset:
     """Return the change from the baseline to an edit of the experiment `parent`. Raises `DagError`, `Refused`.
 
@@ -54,12 +56,14 @@ def change_for(
         raise Refused(f"there is no node {name!r}", rule="unfit-code", fix=fix)
     base = _without_dropped_values(before, code, shipping)
     names = withheld_in(state, shipping).names() if code else offered_names(shipping, study.terms.names)
-    editor = TextEditor(state, shipping, names, by_owner=False, dag=base)
+    editor = TextEditor(state, shipping, names, by_owner=False, dag=base, only_looks=look)
     step = editor.edited(code, params=params, remove=gone)
     dag = base.apply(Changeset(step.base, _shipped(shipping, step), step.edges))
     unused = set(before) - set(state.dag) - {*code} - dag.above(study.terms.objective, *(code.keys() & set(dag)))
     for name in sorted(unused.intersection(dag), key=dag.level, reverse=True):  # nodes that earlier experiments added
         dag = dag.remove_node(name)
+    if code and not look:
+        check_one_namespace(state.dag, dag, code, names)
     net = Changeset.between(state.dag, dag)
     return Changeset(net.base, net.nodes, net.edges)
 

@@ -313,7 +313,9 @@ class Study:
             raise refused
         shipping = self._connection.shipping
         try:
-            change = change_for(state, shipping, parent=parent.id, code=code, params=params, remove=remove)
+            change = change_for(
+                state, shipping, parent=parent.id, code=code, params=params, remove=remove, look=bool(look)
+            )
         except DagError as error:
             raise Refused(str(error), rule="unfit-code", fix=_FIX) from error
         except OSError as error:

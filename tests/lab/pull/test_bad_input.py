@@ -188,3 +188,8 @@ def test_a_notebook_gets_a_cell_for_a_new_node_and_loses_that_of_a_removed_one(f
     assert sources_in(path) == [*CELLS[:4], new, CELLS[5].replace("report", "twice")]
     assert path.read_text() == json.dumps(json.loads(path.read_text()), indent=1)
     assert run.pull(path) == ""
+
+
+def test_a_very_long_expression_elsewhere_in_the_file_does_no_harm(behind):
+    behind.edit("dag = ", f"LONG = {' + '.join(['SCALE'] * 600)}\ndag = ")
+    assert NEW in behind.run.pull(behind.file)

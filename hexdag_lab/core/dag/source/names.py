@@ -182,15 +182,26 @@ def check_imports(node: str, source: str, known: Mapping[GlobalName, Definition]
                 )
             loaded = sys.modules.get(module) if isinstance(part, ast.ImportFrom) and part in required else None
             loaded = None if module in shown else loaded
-            if loaded and one.name != "*" and not (hasattr(loaded, one.name) or spec_of_module(f"{module}.{one.name}")):
+            if (
+                loaded
+                and one.name != "*"
+                and not (_may_have(loaded, one.name) or spec_of_module(f"{module}.{one.name}"))
+            ):
                 close = get_close_matches(one.name, dir(loaded), 1)
                 fix = f"did you mean {close[0]}?" if close else "check its name"
                 raise SchemaError(f"{node}: the name {module}.{one.name} is not defined; {fix}")
 
 
+def _may_have(module: object, name: str) -> bool:
+    try:
+        return hasattr(module, name)
+    except ImportError:  # the text may enable it first, as with scikit-learn's experimental estimators
+        return True
+
+
 def check_bindings(node: str, source: str, hers: Mapping[str, Definition], functions: Container[str]) -> None:
     """Raise `SchemaError` if a text gives one of the owner's names another meaning, except for `functions`."""
-    rebound = [name for name, text in bindings(source).items() if name in hers and not _is_same(text, hers[name])]
+    rebound = [name for name, text in bindings(source).items() if name in hers and not is_same(text, hers[name])]
     for name in (*rebound, *sorted(names_in(source).assigned & hers.keys()), *_modified(source, hers)):
         if name not in functions:
             keep = "" if name in hers and hers[name].kind == "withheld" else f"use {name} as it is, or "
@@ -250,7 +261,7 @@ def _packages(parts: Iterable[Definition]) -> set[str]:
     return {name for part in parts if part.origin is None for name in packages_in(ast.parse(part.text))}
 
 
-def _is_same(statement: str, hers: Definition) -> bool:
+def is_same(statement: str, hers: Definition) -> bool:
     """Whether a statement repeats a definition. A package may offer one thing in several of its modules."""
     try:
         mine, other = ast.parse(statement).body[0], ast.parse(hers.text).body[0]

@@ -114,7 +114,7 @@ def _pieces(definition: Definition, module: str) -> Iterator[Piece]:
         name = "" if kind == "statement" else names[0]
         seen.update(names)
         by_value = not proposed and definition.kind not in ("function", "class")
-        mark = identity_of(statement, name, values.get)
+        mark = tree_bytes(statement) if kind == "statement" else identity_of(statement, name, values.get)
         mark += text.encode() if by_value and definition.kind != "constant" else b""  # the comment describes data
         yield Piece(module, name, kind, text, mark, proposed, by_value, definition.lacks)
 

@@ -6,7 +6,7 @@ import ast
 import builtins
 import symtable
 import warnings
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -63,6 +63,11 @@ class Statement(NamedTuple):
         """Whether it is a plain `def`, `class`, import or assignment, which is of no use unless a name of it is."""
         return bool(bound_by(self.node)) and not self.changes and not self.stars
 
+    @property
+    def headline(self) -> str:
+        """Its first line, for messages."""
+        return self.text.partition("\n")[0][:80]
+
     def writes(self, name: str) -> bool:
         return name in self.binds or name in self.changes
 
@@ -75,7 +80,15 @@ class Statement(NamedTuple):
 
 def statements_in(source: str) -> list[Statement]:
     """Return the statements of a valid proposed text that have an effect."""
-    return [statement_of(ast.unparse(node)) for node in parsed(source).body if not has_no_effect(node)]
+    return [statement_at(node, source) for node in parsed(source).body if not has_no_effect(node)]
+
+
+def statement_at(node: ast.stmt, source: str) -> Statement:
+    """Read a top-level statement of a text."""
+    try:
+        return statement_of(ast.unparse(node))
+    except (RecursionError, ValueError, SyntaxError):  # Python cannot write all that it can read, such as a long sum
+        return statement_of(ast.get_source_segment(source, node) or "pass")
 
 
 @lru_cache(maxsize=4096)
@@ -85,7 +98,6 @@ def statement_of(text: str) -> Statement:
     parts = list(run_at_once(node))
     reads = global_names(text) | {_root(part.target) for part in parts if isinstance(part, ast.AugAssign)}
     called = [part.func for part in parts if isinstance(part, ast.Call)]
-    called += [decorator for part in parts for decorator in getattr(part, "decorator_list", ())]
     stars = (part for part in parts if isinstance(part, ast.ImportFrom) and part.names[0].name == "*")
     return Statement(
         text,
@@ -118,6 +130,12 @@ def reached(names: Iterable[str], writers: Callable[[str], Iterable[Statement]])
     for name in found:  # grows during the loop
         found += sorted({read for statement in writers(name) for read in statement.reads}.difference(found))
     return found
+
+
+def names_used(statements: Sequence[Statement], entry: str) -> list[str]:
+    """Return the global names that the function of a text reaches, or one of its statements with an effect."""
+    effects = (statement.reads for statement in statements if not statement.is_definition)
+    return reached({entry}.union(*effects), lambda name: (one for one in statements if one.writes(name)))
 
 
 def _bound(text: str, node: ast.stmt) -> frozenset[str]:
