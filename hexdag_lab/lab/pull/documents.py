@@ -58,7 +58,10 @@ def _notebook(name: str, data: bytes) -> Document:
     try:
         notebook = json.loads(data.decode(encoding))
         if notebook["nbformat"] != 4 or not isinstance(notebook["nbformat_minor"], int):
-            raise ValueError(f"it has format {notebook['nbformat']}, not 4")
+            raise ValueError(f"it has format {notebook['nbformat']!r}.{notebook['nbformat_minor']!r}, not 4")
+        for number, cell in enumerate(notebook["cells"], 1):
+            if not isinstance(cell["cell_type"], str):
+                raise TypeError(f"cell {number} has no type")
         code = [(index, cell) for index, cell in enumerate(notebook["cells"]) if cell["cell_type"] == "code"]
         cells = tuple(SourceCell(name, index, source_of(cell), in_notebook=True) for index, cell in code)
     except (ValueError, LookupError, TypeError, RecursionError) as error:
@@ -77,6 +80,8 @@ def _invalid(text: str) -> str:
             nbformat.validate(json.loads(text))
     except nbformat.ValidationError as error:
         return str(error.message)
+    except (TypeError, LookupError) as error:  # nbformat reads some fields before it has checked them
+        return f"{type(error).__name__}: {error}"
     return ""
 
 

@@ -9,7 +9,9 @@ from pathlib import Path
 
 import pytest
 
+import hexdag_lab as hx
 from hexdag_lab.lab.pull import renaming
+from hexdag_lab.lab.pull.documents import document_of
 from tests.lab.pull.conftest import FIT, NEW, OLD, PIPELINE, notebook_of, sources_in
 
 CELLS = [part.strip() for part in PIPELINE.split("\n\n\n")]
@@ -193,3 +195,18 @@ def test_a_notebook_gets_a_cell_for_a_new_node_and_loses_that_of_a_removed_one(f
 def test_a_very_long_expression_elsewhere_in_the_file_does_no_harm(behind):
     behind.edit("dag = ", f"LONG = {' + '.join(['SCALE'] * 600)}\ndag = ")
     assert NEW in behind.run.pull(behind.file)
+
+
+@pytest.mark.parametrize("key", ["cell_type", "execution_count", "id", "metadata", "outputs", "source"])
+@pytest.mark.parametrize("value", [None, 3, []])
+def test_a_cell_with_a_broken_field_is_refused_or_kept(key, value):
+    notebook = notebook_of("x = 1", "y = 2")
+    notebook["cells"][0][key] = value
+    try:
+        document = document_of("a.ipynb", json.dumps(notebook).encode())
+    except hx.Refused as error:
+        refusal = str(error)
+    else:
+        refusal = ""
+        assert json.loads(document.with_cells(document.cells)) == notebook
+    assert ("a.ipynb is not a notebook" in refusal) is (key == "cell_type" or (key == "source" and value != []))
