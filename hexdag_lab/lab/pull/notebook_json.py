@@ -33,7 +33,7 @@ def with_cells(text: str, cells: Sequence[tuple[int | None, str]]) -> str:
     root = _members(text, text.index("{"))
     old = list(_items(text, root["cells"].start))
     ascii_only = text.isascii() and bool(re.search(r"\\u(?!00[01])", text))
-    ids = {item.value.get("id") for item in old} if root["nbformat_minor"].value >= 5 else None
+    ids = {str(item.value.get("id")) for item in old} if root["nbformat_minor"].value >= 5 else None
     kept, added, last = dict[int, str](), dict[int, list[str]](), -1
     for index, source in cells:
         if index is None:
@@ -91,7 +91,7 @@ def _with_source(text: str, cell: _Item, source: str, ascii_only: bool) -> str:
     return text[cell.start : start] + new + text[end : cell.end]
 
 
-def _new_cell(text: str, sample: _Item, source: str, ids: set[str | None] | None, ascii_only: bool) -> str:
+def _new_cell(text: str, sample: _Item, source: str, ids: set[str] | None, ascii_only: bool) -> str:
     cell: dict[str, Any] = {"cell_type": "code", "execution_count": None}
     if ids is not None:
         cell["id"] = sha256(source.encode()).hexdigest()[:8]
