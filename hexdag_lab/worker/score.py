@@ -21,6 +21,7 @@ from numpy.typing import NDArray
 
 from ..core.base.errors import SchemaError
 from ..core.base.field_types import DirectedNumber, Direction, brief
+from ..core.runs.metrics import named_direction
 from ..core.runs.result_metrics import as_number
 from .row_hashes import mixed
 from .score_rows import Rows
@@ -28,6 +29,7 @@ from .score_rows import Rows
 Metric = Callable[..., Any]
 
 MOST_PARTS, FEWEST_PARTS = 200, 20
+FEWEST_OF_A_CLASS = 6  #: the jackknife cannot tell how much fewer rows of a rare class vary
 ROW_BUDGET = 4_000_000  #: the metric reads about this many rows for all parts together, unless they are the fewest
 _SUFFIXES: dict[str, Direction] = {"_score": "max", "_loss": "min", "_error": "min"}
 # For these, the jackknife finds a gain in up to 9 % of comparisons without one: tests/benchmarks/scores.py.
@@ -182,7 +184,7 @@ def _name(metric: Metric) -> str:
 def _direction(name: str, best: Any) -> Direction:
     if best is None:
         for suffix, direction in _SUFFIXES.items():
-            if name.endswith(suffix):
+            if name.endswith(suffix) and named_direction(name) in (None, direction):  # not rmse_score
                 return direction
         raise SchemaError(f'the name {name} does not say whether higher is better; pass best="max" or best="min"')
     if not isinstance(best, str) or best not in ("min", "max"):
@@ -208,7 +210,7 @@ def _value_of_all(metric: Metric, name: str, rows: Rows) -> float:
     if not isfinite(value):
         raise SchemaError(
             f"{name} is {value} on these {rows.count:,} rows; "
-            "use rows on which it is defined, such as those of a stratified split with every class"
+            "look for infinite predictions, or use rows on which it is defined, such as a stratified split"
         )
     return value
 
@@ -243,6 +245,11 @@ def _pseudo_values(metric: Metric, name: str, rows: Rows, value: float) -> NDArr
         raise _NoInterval(
             f"one group has {largest:,} of the {rows.count:,} rows, which gives no reliable interval; "
             "score more groups, or fewer rows of that one"
+        )
+    if (rare := rows.rarer_label()) is not None and rare < min(FEWEST_OF_A_CLASS, rows.count / 10):
+        raise _NoInterval(
+            f"only {rare} of the {rows.count:,} rows have the rarer label, which gives no reliable interval; "
+            f"score more rows, so that at least {FEWEST_OF_A_CLASS} have it"
         )
     if _ORDER_STATISTIC.search(name):
         raise _NoInterval(

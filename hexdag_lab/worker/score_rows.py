@@ -63,6 +63,11 @@ class Rows:
         keywords = self.keywords | {name: _select(value, keep) for name, value in self._by_row.items()}
         return _select(self.labels, keep), _select(self.predictions, keep), keywords
 
+    def rarer_label(self) -> int | None:
+        """Return how many rows have the rarer of two labels; None unless there are exactly two."""
+        counts = np.unique(self._hashes["labels"], return_counts=True)[1]
+        return int(counts.min()) if len(counts) == 2 else None
+
     def fingerprints(self) -> NDArray[np.uint32]:
         """Return a hash of the predictions of each row or group."""
         hashes = self._hashes["predictions"]

@@ -113,7 +113,7 @@ RANDOM = Control("random", record("control", 0.85), (0.85, 0.77), "predict")
 
 def test_an_experiment_has_its_noise_its_time_and_first_the_numbers_that_got_much_worse():
     shown = figures(study_with(E1), E1)
-    assert [shown[key] for key in ("score", "change", "noise", "time")] == ["0.87", "+0.06", "±0.008", "1.2 s"]
+    assert [shown[key] for key in ("score", "change", "noise", "time")] == ["0.87", "+0.061", "±0.008", "1.2 s"]
     assert [(one["name"], one["is_much_worse"]) for one in shown["metrics"]] == [("recall", True), ("f1", False)]
     assert shown["is_clear"]
 
@@ -130,7 +130,7 @@ def test_once_the_code_is_known_to_be_random_all_rows_are_sent_again_with_its_sp
 def test_a_row_gets_its_change_when_its_parent_ends_after_it():
     before = study_with(record("e1", None), record("e2", 0.9, "e1"), best="e2")
     after = before._replace(experiments=Overlay({**before.experiments, "e1": E1}))
-    assert [row["figures"]["change"] for row in board.changed_rows(after, before)] == ["+0.06", "+0.02688"]
+    assert [row["figures"]["change"] for row in board.changed_rows(after, before)] == ["+0.061", "+0.02688"]
 
 
 def test_the_picture_and_the_terminal_show_the_spread_and_the_other_numbers():
@@ -141,6 +141,6 @@ def test_the_picture_and_the_terminal_show_the_spread_and_the_other_numbers():
     study = SimpleNamespace(feed=SimpleNamespace(state=SimpleNamespace(study=state)), state=state, terms=state.terms)
     experiment = SimpleNamespace(id="e1", by="bot", record=E1, error=None, reason="")
     assert terminal_study.line(study, experiment).plain == (
-        "e1 by bot: 0.87 ±0.04, gains 0.1 ±0.06 against baseline, recall 0.375 (much worse), f1 0.52, in 1.2 s"
+        "e1 by bot: 0.87 ±0.04, gains 0.06 ±0.06 against baseline, recall 0.375 (much worse), f1 0.52, in 1.2 s"
     )
     assert terminal_study.scores(study) == "evaluate.auc 0.81 -> 0.87 ±0.04 (e1, best of 1), higher is better"

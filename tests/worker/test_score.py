@@ -354,3 +354,20 @@ def test_a_stored_score_that_is_malformed_is_refused(position: int, argument: An
     arguments[position] = argument
     with pytest.raises(hx.SchemaError, match="malformed"):
         hx.Score(*arguments)
+
+
+@pytest.mark.parametrize("name", ["rmse_score", "brier_score", "neg_mean_squared_error"])
+def test_a_name_that_contradicts_its_suffix_asks_for_the_direction(name):
+    def metric(labels, predictions):
+        return 0.5
+
+    metric.__name__ = name
+    with pytest.raises(hx.SchemaError, match='pass best="max" or best="min"'):
+        hx.score(metric, [0, 1], [0, 1])
+
+
+@pytest.mark.parametrize(("positives", "has_interval"), [(2, False), (5, False), (6, True)])
+def test_a_few_rows_of_a_rare_class_give_no_interval(positives, has_interval):
+    labels = np.arange(150) < positives
+    score = hx.score(lambda labels, risk: risk[labels].mean(), labels, np.linspace(1, 0, 150), best="max")
+    assert (len(score.parts) > 0, "so that at least 6 have it" in score.why) == (has_interval, not has_interval)

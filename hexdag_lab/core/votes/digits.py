@@ -39,6 +39,11 @@ def rounded_score(score: float, margin: float | None) -> str:
     return rounded(score, min(margin, abs(score) / 10) if margin and score else margin)
 
 
+def rounded_gain(gain: float, noise: float | None, *, signed: bool = False) -> str:
+    """Return a gain down to the first digit of its standard error, and with at least one digit of its own."""
+    return rounded(gain, min(noise, abs(gain)) if noise else None, signed=signed)
+
+
 def rounded_pair(before: float, after: float, margin: float | None) -> tuple[str, str]:
     """Return two scores as `rounded_score` does. Without a margin, they get the digits that tell them apart."""
     if margin:

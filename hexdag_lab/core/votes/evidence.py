@@ -11,7 +11,7 @@ from ..base.frozen import FrozenDict
 from ..base.safe_text import safe_line
 from ..runs.experiment import ControlOutcome
 from ..runs.metrics import Direction
-from .digits import duration, margin_of, rounded, rounded_interval, rounded_pair, rounded_score, rounded_share
+from .digits import duration, margin_of, rounded_gain, rounded_interval, rounded_pair, rounded_score, rounded_share
 from .study import UNCONFINED, better
 
 HoldoutVerdict = Literal["better", "worse", "unclear", "unchecked"]
@@ -220,7 +220,7 @@ class Evidence:
         if any(self.seconds) and not self.much_slower:
             changes.append(f"run time {' -> '.join(map(duration, self.seconds))}")
         if changes:
-            yield f"Beside the score: {', '.join(changes)}"
+            yield f"Beside the score{', from one fit of each side' if self.random else ''}: {', '.join(changes)}"
 
     def to_dict(self) -> dict[str, Any]:
         """Return the evidence as plain data, for JSON."""
@@ -241,5 +241,5 @@ def _step(step: Gain) -> str:
     else:
         margin = margin_of(step.noise)
         way = "gains" if step.gain >= 0 else "loses"
-        outcome = f"{rounded_score(step.score, margin)}, {way} {rounded(abs(step.gain), margin)}"
+        outcome = f"{rounded_score(step.score, margin)}, {way} {rounded_gain(abs(step.gain), step.noise)}"
     return f"  {step.experiment} by {step.by}: {outcome}" + (f"  {step.reason}" if step.reason else "")

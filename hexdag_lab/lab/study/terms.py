@@ -21,6 +21,7 @@ from ...core.dag.source.capture import SECRET
 from ...core.dag.source.definitions import Definition, NodeSource, SourceTable
 from ...core.machine.execution.attempts import capable
 from ...core.machine.state import RunState
+from ...core.machine.studies.holdout import overruled, weak_spots
 from ...core.machine.studies.opening import basis_of, openings, unready
 from ...core.machine.studies.progress import NEVER
 from ...core.machine.studies.scope import chain, unfit_graph
@@ -143,7 +144,7 @@ def _with_warnings(
     connection: Connection, view: RunView, terms: StudyTerms, readable: Readable | None, *, is_assumed: bool
 ) -> StudyTerms:
     """Add what the approver should know. `is_assumed`: only the objective's name says which way is better."""
-    dag, baseline = view.dag, terms.baseline
+    dag = view.dag
     terms, held_out = with_holdout(view, terms)
     lacking = [
         text
@@ -152,11 +153,10 @@ def _with_warnings(
     ]
     doubts = [*holdout_doubts(dag, terms, held_out), *lacking]
     remarks = list(_warnings(connection, view, terms, readable))
-    if baseline.best is not None and baseline.best != terms.best:
-        doubts.append(
-            f"The hx.score of {terms.objective} says that {better(baseline.best)} is better, but the study has "
-            f'best="{terms.best}". If that is a mistake, leave out best=.'
-        )
+    if (contradiction := overruled(terms)) and contradiction not in doubts:
+        doubts.append(contradiction)
+    if held_out is not None:
+        terms = replace(terms, cuts=(*terms.cuts, *weak_spots(terms, held_out)))
     if is_assumed and not (terms.metric and dag.nodes[terms.objective].metric == terms.metric):
         is_guess = named_direction(terms.metric or terms.objective) is None
         (doubts if is_guess else remarks).insert(0, _assumed(terms))

@@ -6,7 +6,7 @@ from ...core.machine.studies.control import spread_of
 from ...core.machine.studies.finding import much_worse_in, noise_of
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import ExperimentRecord
-from ...core.votes.digits import duration, margin_of, rounded, rounded_pair, rounded_score, rounded_share
+from ...core.votes.digits import duration, margin_of, rounded, rounded_gain, rounded_pair, rounded_score, rounded_share
 from . import wording
 from .study_data import BestFigures, Figures, MetricFigure
 
@@ -20,7 +20,7 @@ def figures(study: StudyState, record: ExperimentRecord) -> Figures:
     change = gain if gain is None or study.terms.best == "max" else -gain
     return {
         "score": "" if record.score is None else rounded_score(record.score, margin),
-        "change": "" if change is None else rounded(change, margin, signed=True),
+        "change": "" if change is None else rounded_gain(change, noise, signed=True),
         "noise": "" if gain is None else plus_minus(noise),
         "is_clear": gain is not None and abs(gain) > (margin or 0.0),
         "time": duration(record.seconds),

@@ -29,8 +29,9 @@ def ledger(study: Study) -> Table:
     best = best_figures(state)
     names = [metric["name"] for metric in figures(state, state.experiments[state.best])["metrics"][:MOST_COLUMNS]]
     table = Table(box=None, pad_edge=False)
-    for head in ("id", "by", "from"):
-        table.add_column(head, overflow="fold")
+    table.add_column("id", no_wrap=True)
+    table.add_column("by", overflow="fold")
+    table.add_column("from", no_wrap=True)
     for head in (f"score {best['spread']}".strip(), "gain", *names, "time"):
         table.add_column(Text(head), no_wrap=True)
     for head in ("changed", "reason or error"):

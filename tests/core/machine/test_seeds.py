@@ -142,3 +142,13 @@ def test_to_seed_unseeded_code_is_no_other_method(body):
 )
 def test_any_other_edit_beside_a_seed_is_a_real_change(old, new):
     assert not is_seed_change(with_body(old), with_body(new))
+
+
+def forest(rows=None) -> dict:
+    return {"rows": rows, "random_state": 3}
+
+
+def test_the_owners_function_may_have_another_name_than_its_node():
+    spec = hx.NodeSpec("fit", forest)
+    reseeded = with_body('def fit(rows=None):\n    return {"rows": rows, "random_state": 0}')
+    assert is_seed_change(spec.but(source=source_of_node(spec)), reseeded)

@@ -8,7 +8,7 @@ import pytest
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.studies.control import control_record
 from hexdag_lab.core.machine.studies.finding import noise_of, warnings_of
-from hexdag_lab.core.machine.studies.holdout import holdout_direction, too_small, unchecked
+from hexdag_lab.core.machine.studies.holdout import holdout_direction, too_small, unchecked, weak_spots
 from hexdag_lab.core.runs.metrics import named_direction
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.sandbox import Denial, Measure
@@ -131,6 +131,14 @@ def test_a_crash_among_the_fits_loses_none(finished):
     assert diary.calls == {"unchanged": 2 + 5, "changed": 1 + 5}
 
 
+def test_random_code_whose_fresh_fits_are_all_far_from_the_runs_is_unchecked():
+    fit = unseeded()
+    diary = StudyDiary(lambda params: fit(params) + 1).submit(value=0.5).work()
+    evidence = diary.evidence()
+    assert (evidence.verdict, evidence.control, diary.findings[0].made) == ("unchecked", "random", ())
+    assert "so the sandbox may change it" in evidence.why
+
+
 def test_random_code_with_one_repeat_is_unchecked():
     diary = StudyDiary(unseeded(), repeats=1).submit(value=0.5).work()
     assert "With repeats=1 the verdict is unchecked" in warnings_of(diary.study)[0]
@@ -209,11 +217,26 @@ def test_a_holdout_has_its_own_direction(holdout, options, score, stated, best, 
     assert ("State its direction" in unchecked(dag, terms, measure)) is doubt
 
 
+def test_a_study_that_overrules_its_scores_has_no_verdict():
+    diary, score = StudyDiary(seeded), Measure(0.5, rows=100, best="max")
+    assert "Pass the right best= to each hx.score" in unchecked(
+        diary.state.dag, replace(diary.terms, baseline=score), score
+    )
+
+
+def test_a_holdout_that_repeats_the_objective_or_forgets_its_groups_is_named():
+    objective = Measure(0.5, index="labels", rows=100, groups=10)
+    terms = replace(StudyDiary(seeded).terms, baseline=objective)
+    assert "the same labels and score" in "".join(weak_spots(terms, objective))
+    assert "Pass groups= there too" in "".join(weak_spots(terms, Measure(0.6, index="others", rows=100)))
+    assert list(weak_spots(terms, replace(objective, index="others"))) == []
+
+
 def test_the_verdict_follows_the_direction_of_the_holdout():
     diary = StudyDiary(seeded, with_holdout("test_auc"), "test_auc", best_stated=False).submit(value=0.5).work()
     evidence = diary.evidence()
     assert (evidence.best, evidence.holdout_best, evidence.verdict, evidence.good) == ("min", "max", "worse", False)
-    assert "Holdout test_auc: 1.0 -> 0.5 (-50 %); higher is better" in str(evidence)
+    assert "Holdout test_auc: 1.0 -> 0.50 (-50 %); higher is better" in str(evidence)
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from hexdag_lab.core.votes.digits import duration, rounded, rounded_interval, rounded_pair, rounded_share
+from hexdag_lab.core.votes.digits import duration, rounded, rounded_gain, rounded_interval, rounded_pair, rounded_share
 
 
 @pytest.mark.parametrize(
@@ -32,6 +32,10 @@ def test_the_last_digit_is_the_first_of_the_margin(value, margin, text):
 def test_without_a_margin_two_scores_get_the_digits_that_tell_them_apart():
     assert rounded_pair(0.123412, 0.123448, None) == ("0.12341", "0.12345")
     assert rounded_pair(0.123412, 0.123412, None) == ("0.1234", "0.1234")
+
+
+def test_a_gain_can_be_compared_with_its_noise():
+    assert [rounded_gain(gain, 0.063, signed=True) for gain in (0.058, -0.0021, 0.0)] == ["+0.06", "-0.002", "0"]
 
 
 def test_an_end_of_an_interval_keeps_its_sign():

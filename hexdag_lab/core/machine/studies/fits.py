@@ -6,6 +6,7 @@ fit that won the search may have been lucky, so the verdict compares fresh fits 
 
 from __future__ import annotations
 
+from statistics import mean, stdev
 from typing import NamedTuple
 
 from ...base.canon import hash_of
@@ -14,12 +15,16 @@ from ...runs.experiment import BASELINE, Evaluation, ExperimentRecord
 from ...runs.fingerprint import EXACT
 from ...runs.run import NodeState
 from ...runs.sandbox import Comparison, Denial, Measure, explain_denials
+from ...votes.digits import rounded_pair
 from ..state import RunState
 from ..step import Step
 from .control import FIRST_RUN, describe_change, differing_node, sentence
 from .evolve_studies import study_of
 from .holdout import confidence_of, unchecked, without_interval
 from .progress import Progress, measure_of, mismatch, progress, start, start_comparison
+
+FAR = 15  #: standard deviations; by chance, a fit is that far from five others about once in 6,000 studies
+FEWEST_SCORES = 4  #: different ones, from which a standard deviation means something
 
 
 class Fit(NamedTuple):
@@ -70,6 +75,7 @@ def fits_of(state: RunState, chosen: ExperimentRecord) -> Fits:
     before, after = (_holdout_scores(state, [_fit(state, side, "")]) for side in _sides(state, chosen))
     why = _obstacle(state, chosen, first_fits, before, after)
     random = _is_random(state, pairs)
+    unlike_run = ""
     refits = _refits(state, chosen) if random and before and not why and terms.repeats > 1 else ([], [])
 
     fits = [*first_fits, *refits[0], *refits[1]]
@@ -78,6 +84,8 @@ def fits_of(state: RunState, chosen: ExperimentRecord) -> Fits:
     if refits[0]:
         fresh = _holdout_scores(state, refits[0]), _holdout_scores(state, refits[1])
         why = _obstacle(state, chosen, fits, *fresh)
+        unlike_run = "" if why else _unlike_the_run(before[0], fresh[0])
+        why = why or unlike_run
         before, after = (before, after) if why else fresh
     elif random and not why:
         why = "The code is random, so one fit of each side says nothing. Seed it, or pass repeats=5."
@@ -87,7 +95,7 @@ def fits_of(state: RunState, chosen: ExperimentRecord) -> Fits:
         after=() if _mismatch(state, before, after) else after,
         why=why,
         random=random,
-        adoptable=not _sandbox_effect(state, chosen, fits),
+        adoptable=not (unlike_run or _sandbox_effect(state, chosen, fits)),
         seconds=_run_time(pairs[0][0].progress, pairs[0][1].progress),
     )
     return known if why else _with_change(state, known)
@@ -184,6 +192,18 @@ def _sandbox_effect(state: RunState, chosen: ExperimentRecord, fits: list[Fit]) 
         explanation = sentence(explain_denials(denied, study.terms.sandbox))
         return f"Outside the sandbox, this code may give other results. {explanation}"
     return ""
+
+
+def _unlike_the_run(of_run: Measure, fresh: tuple[Measure, ...]) -> str:
+    """Return a reason if the run's fit cannot be one like the fresh ones, so that the sandbox changes random code."""
+    scores = [measure.mean for measure in fresh]
+    if len(set(scores)) < FEWEST_SCORES or abs(of_run.mean - mean(scores)) <= FAR * stdev(scores):
+        return ""
+    run, sandbox = rounded_pair(of_run.mean, mean(scores), stdev(scores))
+    return (
+        f"The run's fit scores {run} on the holdout, but all fresh fits of the same code about {sandbox}, so the "
+        "sandbox may change it. Allow the files and variables that it reads, or rerun the run's fit if it was a fluke."
+    )
 
 
 def _mentions(chosen: ExperimentRecord, denial: Denial) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from ...dag.dag import Dag
@@ -31,7 +32,7 @@ def holdout_direction(dag: Dag, terms: StudyTerms, baseline: Measure | None) -> 
     if spec.best and spec.metric in (None, key):
         return HoldoutDirection(spec.best)
     if baseline is not None and baseline.best:
-        return HoldoutDirection(baseline.best)
+        return HoldoutDirection(baseline.best, overruled(terms) if baseline.best == terms.baseline.best else "")
     if key and key == terms.metric:  # the owner's word for this key holds in both nodes
         return HoldoutDirection(terms.best)
     named = named_direction(key) or named_direction(node)
@@ -43,6 +44,34 @@ def holdout_direction(dag: Dag, terms: StudyTerms, baseline: Measure | None) -> 
         "is right."
     )
     return HoldoutDirection(named, doubt)
+
+
+def overruled(terms: StudyTerms) -> str:
+    """Return a warning if a study's direction is not that of its objective's `hx.score`; else ""."""
+    own = terms.baseline.best
+    if own is None or own == terms.best:
+        return ""
+    return (
+        f"The hx.score of {terms.objective} says that {better(own)} is better, but the study has "
+        f'best="{terms.best}". Pass the right best= to each hx.score, and leave it out of improve.'
+    )
+
+
+def weak_spots(terms: StudyTerms, holdout: Measure) -> Iterator[str]:
+    """Yield what a holdout's `hx.score` seems to get wrong, judged by that of the objective."""
+    objective = terms.baseline
+    if holdout.rows is None or objective.rows is None:
+        return
+    if (holdout.index, holdout.mean) == (objective.index, objective.mean):
+        yield (
+            f"The holdout {terms.holdout} has the same labels and score as the objective. If these are the same rows, "
+            "the search has seen them, and the verdict is too optimistic. Let it score other rows."
+        )
+    if objective.groups is not None and holdout.groups is None:
+        yield (
+            f"The objective's rows are in groups, but the holdout {terms.holdout} counts its rows as independent, so "
+            "its interval may be too narrow. Pass groups= there too."
+        )
 
 
 def unchecked(dag: Dag, terms: StudyTerms, baseline: Measure | None) -> str:
