@@ -1,5 +1,6 @@
 """The files that a study's experiments write and read, and what its terms say of them."""
 
+import os
 import sys
 from pathlib import Path
 
@@ -105,3 +106,38 @@ def fit():
     assert study.submit(code={"fit": text}).wait(30).score == 0
     study.propose().vote("dana", "approve")
     assert (run.wait(30)["loss"], Path("ran").exists()) == (0, True)
+
+
+def by_glob(unused: int = 0):
+    return 1.0 + sum(float(path.read_text()) for path in Path().glob("*.cfg"))
+
+
+def by_access(unused: int = 0):
+    return 1.0 + (float(Path("a.cfg").read_text()) if os.access("a.cfg", os.R_OK) else 0)
+
+
+def resumes(start: float = 3.0):
+    if not Path("model.txt").exists():
+        Path("model.txt").write_text(str(start))
+    return float(Path("model.txt").read_text())
+
+
+@pytest.mark.parametrize(
+    ("function", "params", "words"),
+    [
+        (by_glob, {"unused": 1}, "gives another result"),
+        (by_access, {"unused": 1}, "gives another result"),
+        (resumes, {"start": 1.0}, "looks for model.txt, which it writes itself"),
+    ],
+)
+def test_a_file_that_experiments_do_not_see_fakes_no_gain(lab, function, params, words):
+    Path("a.cfg").write_text("2")
+    judges = (hx.NodeSpec(name, lambda model, rows: [model + row for row in rows]) for name in ("loss", "final"))
+    run = lab.start(hx.Dag.of(hx.NodeSpec("model", function), hx.NodeSpec("rows", lambda: list(range(9))), *judges))
+    run.wait(30)
+    study = run.improve("loss", may_change=["model"], holdout="final")
+    assert study.submit(params={"model": params}).wait(30).gain == 2
+    proposal = study.propose()
+    assert (proposal.evidence.verdict, words in proposal.evidence.why) == ("unchecked", True)
+    proposal.vote("dana", "approve")
+    assert run.wait(30)["model"] == 3

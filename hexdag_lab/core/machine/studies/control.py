@@ -104,6 +104,18 @@ def _outcome(
     return "faithful", ""
 
 
+def reuses_output(fit: Progress) -> str:
+    """Return a reason if a node has looked for a file that it then wrote, as code does that resumes a checkpoint."""
+    for evaluation in fit.done.values():
+        for denial in evaluation.denied:
+            if denial.kind == "file" and denial.name in evaluation.wrote:
+                return (
+                    f"{evaluation.node} looks for {denial.name}, which it writes itself. An experiment starts without "
+                    "that file, but after an approval the node would find the old one. Let it not load its own output."
+                )
+    return ""
+
+
 def spread_of(terms: StudyTerms, control: Control | None) -> float:
     """Return the standard deviation of the baseline's score from fit to fit; 0 unless its code is random."""
     if control is None or control.outcome != "random":

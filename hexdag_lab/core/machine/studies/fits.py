@@ -18,7 +18,7 @@ from ...runs.sandbox import Comparison, Denial, Measure, explain_denials
 from ...votes.digits import rounded_pair
 from ..state import RunState
 from ..step import Step
-from .control import FIRST_RUN, describe_change, differing_node, sentence
+from .control import FIRST_RUN, describe_change, differing_node, reuses_output, sentence
 from .evolve_studies import study_of
 from .holdout import confidence_of, unchecked, without_interval
 from .progress import Progress, measure_of, mismatch, progress, start, start_comparison
@@ -185,6 +185,8 @@ def _sandbox_effect(state: RunState, chosen: ExperimentRecord, fits: list[Fit]) 
         return ""
     if study.control.outcome == "changed":
         return sentence(describe_change(study.terms, study.control))
+    if reason := next(filter(None, (reuses_output(fit.progress) for fit in fits)), ""):
+        return reason
     harmless = {denial for denial in study.control.denied if not _mentions(chosen, denial)}
     denials = (denial for fit in fits if fit.progress.succeeded for denial in fit.progress.denied)
     denials = (denial for denial in denials if denial.kind != "write")  # the code has read nothing else for that

@@ -30,6 +30,7 @@ SHORTEST = 0.1  #: seconds that a node gets even if those above it have used up 
 class Progress(NamedTuple):
     """The nodes that the node `target` of an experiment needs, and that node itself.
 
+    fit      its name, if the changeable nodes run afresh
     records  those that have ended, also in the baseline;  done  the study's own evaluations among them
     ready    the key of each node that can start now
     failed   the first evaluation that has failed
@@ -37,6 +38,7 @@ class Progress(NamedTuple):
 
     dag: Dag
     target: str
+    fit: str
     records: dict[str, NodeRecord]
     done: dict[str, Evaluation]
     ready: dict[str, str]
@@ -85,7 +87,7 @@ def progress(state: RunState, experiment: ExperimentRecord, target: str, fit: st
 
     A named `fit` runs the changeable nodes and all below them afresh. It shares results only with fits of its name."""
     study, dag = study_of(state), state.dag.apply(experiment.change)
-    found = Progress(dag, target, {}, {}, {}, None)
+    found = Progress(dag, target, fit, {}, {}, {}, None)
     changed = (*experiment.change.touches, *(study.terms.may_change if fit else ()))
     for name in _to_evaluate(state, dag, changed, target, found.records):
         entry = dag.entries[name]
@@ -234,6 +236,8 @@ def _own_files(state: RunState, found: Progress, name: str) -> tuple[str, ...]:
     """The files that the owner's code read in the baseline, unless changed code could run in its process."""
     rec = state.nodes.get(name)
     if rec is None or rec.files is None or found.dag.nodes[name].digest != state.dag.nodes[name].digest:
+        return ()
+    if found.fit and name in study_of(state).terms.may_change:  # the control has to show what an experiment would meet
         return ()
     made = (found.done[up].result for up in found.dag.dependencies(name) if up in found.done)
     if any(result is not None and result.codec == "pickle" for result in made):
