@@ -6,6 +6,7 @@ import json
 import re
 import shlex
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from typing import Any, NamedTuple, Protocol
 
 from ..base.codec import record
@@ -146,6 +147,12 @@ def explain_denials(denials: Iterable[Denial], sandbox: Sandbox | None) -> str:
         parts.append(f"the owner can allow that with hx.Sandbox({', '.join(arguments)}), or {' '.join(flags)}")
     parts += [_WITHOUT_OPTION[kind] for kind in names if kind in _WITHOUT_OPTION]
     return "; ".join(parts)
+
+
+def with_reading(sandbox: Sandbox, paths: Iterable[str]) -> str:
+    """Return the code of a sandbox that allows what this one does, and further paths."""
+    wider = replace(sandbox, read=(*sandbox.read, *paths))
+    return f"hx.Sandbox({', '.join(argument for argument, _ in _options(wider))})"
 
 
 def _denied(kind: str, names: list[str]) -> str:

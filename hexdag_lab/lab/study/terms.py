@@ -26,7 +26,6 @@ from ...core.machine.studies.opening import basis_of, openings, unready
 from ...core.machine.studies.progress import NEVER
 from ...core.machine.studies.scope import chain, unfit_graph
 from ...core.machine.studies.withheld import Withheld
-from ...core.runs.files import Files
 from ...core.runs.metrics import Direction, direction_of, named_direction
 from ...core.runs.sandbox import Sandbox
 from ...core.runs.value import Kept
@@ -38,6 +37,7 @@ from ..connection.connection import Connection
 from ..file_check import checked_state
 from ..results import remake_lost
 from .baseline import fingerprint, holdout_doubts, objective_score, with_holdout
+from .file_warnings import closed_files, open_labels
 
 STORED_WITHIN = 2.0  #: seconds to wait for a large result to be stored, before the study makes its own copy
 LONGEST_GOAL = 4000  #: characters
@@ -241,32 +241,13 @@ def _with_cuts(view: RunView, terms: StudyTerms, readable: Readable | None) -> S
                 f"Not isolated: {judge} gets an object from {got}, so changed code runs where the score is computed. "
                 f"Let a node return the predictions as an array, and let {judge} take only those and the labels."
             )
-    leaks = () if readable is None else _open_labels(state, terms, readable)
+    leaks = () if readable is None else open_labels(state, terms, readable)
     return replace(terms, isolated=not cuts, plain=tuple(sorted(plain)), cuts=(*cuts, *leaks))
 
 
 def _readable(terms: StudyTerms) -> Readable | None:
     """The files that experiments can read, as their sandbox resolves them; None if they have none."""
     return None if terms.sandbox is None else Readable.of(terms.sandbox.read, terms.directory)
-
-
-def _open_labels(state: RunState, terms: StudyTerms, readable: Readable) -> Iterator[str]:
-    """Warn if the sandbox allows a file from which the judges get what changed code is not given."""
-    dag, judges = state.dag, tuple(filter(None, (terms.objective, terms.holdout_node)))
-    reached = dag.above(*terms.may_change) | dag.below(*terms.may_change) | {*terms.may_change}
-    apart = {up for judge in judges for up in dag.dependencies(judge)} - reached
-    readers = (state.nodes[name].files for name in sorted({*judges, *apart, *dag.above(*apart)}))
-    paths = [path for files in readers if files is not None for path in files.paths if _allows(readable, files, path)]
-    if paths:
-        yield (
-            f"Changed code can read {listed(list(dict.fromkeys(paths))[:3])}, and with it the labels, so a score may "
-            "be a leak. Leave it out of hx.Sandbox(read=…)."
-        )
-
-
-def _allows(readable: Readable, files: Files, path: str) -> bool:
-    """Whether changed code can read one of a node's files."""
-    return readable.covers(str(Path(files.folder, path)))
 
 
 def _also_readable(terms: StudyTerms, readable: Readable) -> Iterator[str]:
@@ -326,9 +307,7 @@ def _lacking(view: RunView, terms: StudyTerms, name: str, readable: Readable | N
     if "gpu" in spec.requires and not sandbox.gpu:
         yield f"{name} needs a GPU, which the sandbox does not allow: hx.Sandbox(gpu=True)."
     if files is not None and files.stamps and _meets_changed_code(view, terms, name):
-        closed = [path for path in files.paths if not _allows(readable, files, path)]
-        if closed:
-            yield f"{name} reads {listed(closed[:3])}, which changed code cannot access: hx.Sandbox(read={closed[:3]})."
+        yield from closed_files(state, terms, name, sandbox, readable)
     if spec.source and (
         secrets := [part.name or part.module for part in spec.source.definitions if SECRET in part.lacks]
     ):

@@ -120,7 +120,7 @@ class Withheld:
                 return "Operation not permitted" in error
             case "variable":
                 return re.search(rf"\b{re.escape(request.name)}\b", error) is not None
-        cache = _CACHE.match(_spelled(request.name, self.directory))
+        cache = _CACHE.match(spelled(request.name, self.directory))
         if cache:  # a library downloads what it does not find there
             return bool(_OF_NETWORK.search(error)) or (cache[2] or cache[3]) in error
         return request.name in paths
@@ -142,11 +142,11 @@ class Withheld:
 
     def _of_reading(self, path: str) -> Iterator[Denial]:
         if path in self.outputs:
-            yield Denial("output", _spelled(path, self.directory))
+            yield Denial("output", spelled(path, self.directory))
         elif self.readable.hides(path):
-            yield Denial("lab", _spelled(path, self.directory))
+            yield Denial("lab", spelled(path, self.directory))
         elif not is_below(path, "/proc/self") and self._is_closed(path):
-            cache = _CACHE.match(name := _spelled(path, self.directory))
+            cache = _CACHE.match(name := spelled(path, self.directory))
             yield Denial("file", cache[0] if cache else name)
 
     def _is_closed(self, path: str) -> bool:
@@ -180,11 +180,11 @@ class Withheld:
 def written(requests: list[Request], directory: str) -> tuple[str, ...]:
     """Return the first files that an attempt has left."""
     paths = sorted(os.path.normpath(request.name) for request in requests if request.kind == "wrote")
-    return tuple(_spelled(path, directory) for path in paths[:MOST_WRITTEN])
+    return tuple(spelled(path, directory) for path in paths[:MOST_WRITTEN])
 
 
-def _spelled(path: str, directory: str) -> str:
-    """A path as the owner would write it."""
+def spelled(path: str, directory: str) -> str:
+    """Return a path as the owner would write it."""
     home = os.path.expanduser("~")
     from_home = f"~{path[len(home) :]}" if is_below(path, home) and home != os.sep else path
     if is_below(path, directory) and not _CACHE.match(from_home):

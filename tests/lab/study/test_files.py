@@ -3,6 +3,7 @@
 import os
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -141,3 +142,75 @@ def test_a_file_that_experiments_do_not_see_fakes_no_gain(lab, function, params,
     assert (proposal.evidence.verdict, words in proposal.evidence.why) == ("unchecked", True)
     proposal.vote("dana", "approve")
     assert run.wait(30)["model"] == 3
+
+
+def said_of(lab, predict, **allowed):
+    """What a study says of files, if its labels are in sets/labels.txt."""
+    nodes = {
+        "predict": predict,
+        "labels": lambda: float(Path("sets/labels.txt").read_text()),
+        "error": lambda predict, labels: abs(predict - labels),
+    }
+    run = lab.start(hx.Dag.of(*(hx.NodeSpec(name, fn) for name, fn in nodes.items())))
+    run.wait(30)
+    terms = run.improve("error", may_change=["predict"], sandbox=hx.Sandbox(**allowed)).terms
+    return [text for text in (*terms.warnings, *terms.cuts) if "cannot access" in text or "the labels" in text]
+
+
+@pytest.fixture
+def inputs(project):
+    many = {f"{folder}/{number}.csv": "1" for number in range(50) for folder in ("parts", "sets")}
+    write(Path.cwd(), {"sets/labels.txt": "1", "conf/a.json": "1", "b.json": "1", **many})
+
+
+def reads_if_there():
+    path = Path("conf") / "a.json"
+    return float(path.read_text()) if path.is_file() else 0.0
+
+
+@pytest.mark.parametrize(
+    ("predict", "path"),
+    [
+        (reads_if_there, "conf/a.json"),
+        (lambda: sum(float(path.read_text()) for path in Path().glob("*.json")), "b.json"),
+        (lambda: sum(float(path.read_text()) for path in Path("parts").iterdir()), "parts"),
+    ],
+)
+def test_the_advice_on_closed_files_extends_the_sandbox_by_what_exists(lab, inputs, predict, path):
+    advice = f'hx.Sandbox(read=["churn", "{path}"], env=["SEED"])'
+    assert said_of(lab, predict, read="churn", env="SEED") == [
+        f"predict reads {path}, which changed code cannot access: {advice}."
+    ]
+
+
+def test_the_advice_never_opens_the_folder_of_the_labels(lab, inputs):
+    (said,) = said_of(lab, lambda: sum(float(path.read_text()) for path in Path("sets").glob("*.csv")))
+    assert '"sets/49.csv"' in said
+    assert '"sets"' not in said
+
+
+def reads_its_checkpoint():
+    import subprocess
+
+    subprocess.run("sleep 0.05; echo 1 > last.pt", shell=True, check=True)  # unobserved, like torch.save
+    return float(Path("last.pt").read_text())
+
+
+def reads_through_a_link():
+    return sum(len(path.read_text()) for path in Path("linked").resolve().iterdir())
+
+
+@pytest.mark.parametrize(
+    "predict", [reads_its_checkpoint, reads_through_a_link, lambda: len(Path("own.py").read_text())]
+)
+def test_checkpoints_allowed_links_and_modules_raise_no_alarm(lab, inputs, monkeypatch, predict):
+    Path("own.py").write_text("")
+    monkeypatch.setitem(sys.modules, "own", SimpleNamespace(__file__=str(Path("own.py").absolute())))
+    assert said_of(lab, predict, read="linked/test.txt") == []
+
+
+@pytest.mark.parametrize("read", [(), "sets"])
+def test_a_changeable_node_that_needs_the_file_of_the_labels_gets_the_real_fix(lab, inputs, read):
+    (said,) = said_of(lab, lambda: float(Path("sets/labels.txt").read_text()), read=read)
+    assert "load the file in a node above, and pass on only the features" in said
+    assert "read=[" not in said
