@@ -176,7 +176,7 @@ class _ConfinedAttempt:
     # -- to the child
 
     def _job(self, code: bytes) -> Job:
-        task, confined, sandbox, around = self._task, self._confined, self._sandbox, self._surroundings
+        task, confined, around = self._task, self._confined, self._surroundings
         inputs = tuple(
             wanted._replace(kept=self._inline(wanted.kept, f"the input {wanted.up or wanted.param!r}"))
             for wanted in task.inputs
@@ -189,7 +189,7 @@ class _ConfinedAttempt:
             code=code,
             modules={} if modules is None else json.loads(modules.inline or b""),
             environment=self._variables,
-            path=() if sandbox else around.path if around else tuple(sys.path),
+            path=around.path if around else tuple(sys.path),
             settings=around.settings if around else settings.read(of_main_thread=False),
             readable=None if self._withheld is None else self._withheld.readable,
             home=self._home,

@@ -18,6 +18,7 @@ import tempfile
 import traceback
 from contextlib import suppress
 from dataclasses import astuple
+from importlib.machinery import PathFinder
 from itertools import chain
 from pathlib import Path
 from typing import Any, NoReturn
@@ -48,6 +49,7 @@ from .landlock import WRITE, PathRule
 from .libc import PR_SET_PDEATHSIG, prctl
 from .limits import MOST_FILE, MOST_RESULT
 from .observer import Observer, RequestLog, log_missing_variables, log_writes, stop_logging_variables
+from .project_modules import ProjectFinder, SentFinder
 from .stand_in import StandIn
 
 CHANNEL = 3  #: the descriptor on which the job arrives and the reply leaves
@@ -113,7 +115,7 @@ def _enter(job: Job, folder: Path, supervisor: socket.socket) -> Observer | None
     (temporary := folder / "tmp").mkdir(parents=True)
     _write_modules(job, confined, folder / "modules")
     sys.argv[1:] = []
-    sys.path[:] = dict.fromkeys([str(folder / "modules"), *sys.path, *job.path])
+    sys.path[:] = dict.fromkeys([str(folder / "modules"), *sys.path, *(() if confined.sandbox else job.path)])
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     faulthandler.enable(os.open(folder / CRASH, os.O_WRONLY | os.O_CREAT, 0o600), all_threads=False)
     tempfile.tempdir = None
@@ -142,7 +144,9 @@ def _enter_sandbox(job: Job, sandbox: Sandbox, directory: str, folder: Path, sup
     os.chdir(stand_in.twin(directory))
     aliases = private_folders.enter(folder.parent, stand_in.twin(job.home), temporary)
     (folder / "modules" / PACKAGE.name).symlink_to(PACKAGE)  # for processes that start a new interpreter
-    sys.meta_path.append(EditableFinder(readable.editable))
+    project = ProjectFinder(job.path, readable, stand_in, log)
+    sys.meta_path.insert(sys.meta_path.index(PathFinder), SentFinder(folder / "modules", job.modules, project))
+    sys.meta_path += [EditableFinder(readable.editable), project]
     sys.dont_write_bytecode = True
     allowed = resource.getrlimit(resource.RLIMIT_FSIZE)[0]
     if allowed == resource.RLIM_INFINITY or allowed > MOST_FILE:

@@ -24,7 +24,7 @@ class Job(NamedTuple):
         code: The node's code.
         modules: The text of the owner's modules, by relative path.
         environment: Variables to set. Without a sandbox, they replace all others.
-        path: Entries to add to `sys.path`.
+        path: The owner's `sys.path`.
         settings: Those of libraries, as in `Surroundings`.
         readable: The files that it can read; None without a sandbox.
         home: The owner's home folder.
