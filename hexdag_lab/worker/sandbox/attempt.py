@@ -47,6 +47,11 @@ from .limits import default_memory
 from .reply import ChildReply, failure_without_reply, reply_of, with_disk_hint
 from .servers import variables_for, warm_server
 
+_MAY_BE_DENIED = (
+    "the sandbox may have denied that program a file, a variable or the network, which hx.Sandbox(…) can allow; "
+    "see what it printed to stderr"
+)
+
 
 def execute_confined(
     task: Task,
@@ -149,6 +154,8 @@ class _ConfinedAttempt:
             failure = replace(failure, kind="PermissionError", types=("PermissionError", *failure.types[1:]))
         if denied:
             failure = replace(failure, message=f"{failure.message}; {explain_denials(denied, self._sandbox)}")
+        elif self._sandbox is not None and failure.kind == "CalledProcessError":
+            failure = replace(failure, message=f"{failure.message.removesuffix('.')}; {_MAY_BE_DENIED}")
         failure = replace(failure, output=self._output(output))
         return ms.Failed(time.time(), self._task.node, self._task.fence, seconds, failure, self._world.worker, denied)
 

@@ -39,6 +39,7 @@ _OF_NETWORK = re.compile(
 )
 _OF_GPU = re.compile(r"\bcuda\b|cudaError|nvidia|\bgpus?\b|\brocm\b", re.IGNORECASE)
 _OF_SHARED_MEMORY = re.compile(r"shared memory|/dev/shm|\bSHM|/psm_|OMP: Error #179")
+_OF_GIT = re.compile(r"Command '(\[')?git\b|not a git repository")
 _PATH = re.compile(r"""(?<=['"<])[^'"<>\n]{1,500}(?=['">])|(?<![\w~.+/-])[\w~+-]{0,255}[./][\w.+/-]{0,500}\w""")
 _CACHE = re.compile(r"~/(\.cache/([^/]+)|(scikit_learn_data|nltk_data|seaborn-data|\.keras/(?:models|datasets)))")
 
@@ -163,6 +164,10 @@ class Withheld:
             yield Denial("network")
         if _OF_GPU.search(error) and not self.sandbox.gpu and has_gpu():
             yield Denial("device")
+        if _OF_GIT.search(error):
+            repositories = filter(os.path.exists, (os.path.join(top, ".git") for top in lineage(self.directory)))
+            for repository in islice(repositories, 1):
+                yield from self._of_reading(repository)
         if kinds.isdisjoint(("file", "write", "lab", "output", "shared_memory")):
             for name in paths[:MOST_DENIALS]:
                 yield from self._of_path_in(error, name)

@@ -150,6 +150,7 @@ def variables_for(sandbox: Sandbox | None, environment: Mapping[str, str]) -> di
         return dict(environment)
     named = {*sandbox.env, *(_GPU_VARIABLES if sandbox.gpu else ())}
     variables = {name: value for name, value in environment.items() if name in named or _is_inherited(name)}
+    variables.setdefault("GIT_CONFIG_NOSYSTEM", "1")  # git stops if /etc/gitconfig is unreadable; it may hold secrets
     if not sandbox.network:
         variables.setdefault("HF_HUB_OFFLINE", "1")  # or Hugging Face tries for minutes before it looks into its cache
     return variables

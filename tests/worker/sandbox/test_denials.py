@@ -135,6 +135,21 @@ def test_a_write_to_the_project_by_its_absolute_path_is_explained(project: str) 
     assert f"denied writing {project}/new; write to a relative path" in failure.message
 
 
+def test_git_needs_only_its_repository(project: str) -> None:
+    def asks_git() -> str:
+        return subprocess.check_output(["git", "symbolic-ref", "--short", "HEAD"], text=True)
+
+    subprocess.run(["git", "init", "-q", "-b", "trunk", project], check=True)
+    assert 'hx.Sandbox(read=[".git"])' in confined(asks_git, directory=project).failure.message
+    assert confined(asks_git, directory=project, sandbox=hx.Sandbox(read=".git")).value == "trunk\n"
+
+
+@pytest.mark.parametrize("sandbox", [hx.Sandbox(), None])
+def test_a_confined_program_that_fails_gets_a_hint(project: str, sandbox: hx.Sandbox | None) -> None:
+    failure = confined(lambda: subprocess.check_call(["false"]), directory=project, sandbox=sandbox).failure
+    assert ("the sandbox may have denied that program" in failure.message) == (sandbox is not None)
+
+
 def test_a_crash_in_compiled_code_names_its_line() -> None:
     def crashes() -> None:
         import ctypes
