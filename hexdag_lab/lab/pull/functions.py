@@ -83,6 +83,8 @@ class FunctionMerge:
                 only(places, name)
             if places and self._has_older_remarks(places[-1], changes):
                 self._write(history, state, theirs)
+            if history.last.code.function.identity not in mine:
+                self._note_decorators(name, state, theirs)
             return True
         if self.is_edited(history):
             bases = [one for was, one in changes if was.own_code or was.version.number <= self._pulled]
@@ -96,10 +98,14 @@ class FunctionMerge:
         self._write(history, state, theirs)
         if places and (lost := self._own_remarks(places[-1], history)):
             space.notes.append(f"{name}: the run's function replaces your comment {lost[0]}")
+        self._note_decorators(name, state, theirs)
+        return True
+
+    def _note_decorators(self, name: str, state: NodeRevision, theirs: Piece) -> None:
         if theirs.text != state.code.function.text:
             kept = ", ".join(f"@{one}" for one in decorators_of(theirs))
-            space.notes.append(f"{name} keeps {kept}, which the run's function lacks; remove it for the run's results")
-        return True
+            fix = "remove it for the run's results, or add it to the run's text"
+            self._space.unapproved[name] = f"{name} keeps {kept}, which the run's function lacks; {fix}"
 
     @staticmethod
     def _has_older_remarks(place: Position, changes: list[tuple[NodeRevision, Piece]]) -> bool:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from ...core.dag.code.source_text import tree_bytes
 from ...core.dag.code_text import is_text
 from ...core.dag.source.pieces import Function, Piece, assigned, bound_by, global_names, is_plain_value, parsed
-from ...core.dag.source.statements import statement_of
+from ...core.dag.source.statements import statement_of, statements_in
 from .cells import Position
 from .definitions import check_order, overwritten
 from .history import NodeHistory
@@ -72,7 +72,7 @@ class Helpers:
 
     def _is_needed(self, history: NodeHistory, piece: Piece, names: set[str]) -> bool:
         """Return whether the file must get a piece that it lacks, if the code that is written reads some names."""
-        if piece.kind == "statement" or _is_imported_for_effect(piece, history):
+        if piece.kind == "statement" or _acts(piece) or _is_imported_for_effect(piece, history):
             return bool(names) or (piece.proposed and history.name not in self._space.kept)
         bound = bound_by(parsed(piece.text).body[0]) if piece.kind == "constant" else [piece.name.partition(".")[0]]
         return not names.isdisjoint(bound) or bool(piece.module and (names or piece.name))
@@ -200,6 +200,7 @@ class Helpers:
                 continue
             uses = [first[identity] for identity in space.project.identities(found[0], name) if identity in first]
             was_used = any(any(space.before.project.uses(one)) for one in space.before.project.bound(file, name))
+            was_used = was_used or any(_acts(use.piece) for use in uses)
             if uses and uses[0].piece.proposed and was_used and not any(space.project.uses(found[0])):
                 space.project = space.project.without(found[0])
         space.project = without_unused_imports(space.before.project, space.project, self._wanted)
@@ -221,6 +222,11 @@ class Helpers:
         """Return whether only proposed texts define a name in the latest version."""
         pieces = [self._first[file, name][identity].piece for identity in self._wanted.get((file, name), {})]
         return bool(pieces) and all(piece.proposed and piece.kind != "import" for piece in pieces)
+
+
+def _acts(piece: Piece) -> bool:
+    """Return whether a proposed definition runs a call or a decorator, and so counts even if nothing names it."""
+    return piece.proposed and piece.kind != "import" and any(one.acts for one in statements_in(piece.text))
 
 
 def _is_imported_for_effect(piece: Piece, history: NodeHistory) -> bool:

@@ -33,6 +33,7 @@ class Merged(NamedTuple):
         left_out: For each node whose change cannot be written, why.
         notes: What the owner should know about what was written.
         kept: The definitions and settings in which the owner's edit differs from the run.
+        unapproved: A sentence for each node that keeps a decorator which the run lacks.
     """
 
     project: Project
@@ -40,6 +41,7 @@ class Merged(NamedTuple):
     left_out: Mapping[str, str]
     notes: tuple[str, ...]
     kept: tuple[str, ...]
+    unapproved: tuple[str, ...]
 
 
 def merge(project: Project, nodes: Mapping[str, NodeHistory], *, only: Collection[str] | None = None) -> Merged:
@@ -79,7 +81,7 @@ class _Merge:
         if space.nodes and not self._present and not (began_empty and has_code):
             known = ", ".join(sorted(space.nodes)[:5])
             text = f"it defines none of the run's nodes ({known})"
-            raise Refused(text, rule="pull-file", fix="name the file or the folder that does")
+            raise Refused(text, rule="pull-file", fix=self._magic_fix() or "name the file or the folder that does")
         for history in sorted((space.nodes[name] for name in names), key=self._order):
             saved = space.sites, list(space.notes), set(space.taken)
             try:
@@ -98,7 +100,8 @@ class _Merge:
         if conflicts:
             raise Refused("\n".join(dict.fromkeys(conflicts)), rule="pull-conflict")
         notes, kept = (tuple(dict.fromkeys(lines)) for lines in (space.notes, space.kept))
-        return Merged(space.project, tuple(sorted(space.taken)), left_out, notes, kept)
+        unapproved = tuple(text for name, text in space.unapproved.items() if name not in left_out)
+        return Merged(space.project, tuple(sorted(space.taken)), left_out, notes, kept, unapproved)
 
     def _clashes(self) -> Iterator[str]:
         """The names that the merge has given to two nodes, so that the file would not load."""
@@ -165,7 +168,13 @@ class _Merge:
         name, text = history.name, f"{history.name} was changed in the run (v{history.last.version.number})"
         if (place := membership.renamed_to(self._space, history.functions())) is not None:
             return f"{text}, but is called {bound_by(place.node)[0]} in {place.where}; call it {name} for the pull"
-        return f"{text}, but is not defined here; if it has moved, pull into the folder that has its module"
+        fix = self._magic_fix() or "if it has moved, pull into the folder that has its module"
+        return f"{text}, but is not defined here; {fix}"
+
+    def _magic_fix(self) -> str:
+        """Return the fix if a notebook defines nodes by the cell magic, whose cells a pull does not edit."""
+        has_magic = any(cell.text.lstrip().startswith("%%node") for cell in self._space.project.cells)
+        return "a pull does not read %%node cells, so define their nodes with @hx.node" if has_magic else ""
 
     def _update(self, history: NodeHistory) -> None:
         space, name = self._space, history.name

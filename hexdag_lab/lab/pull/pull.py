@@ -32,7 +32,7 @@ class Pulled(NamedTuple):
     Attributes:
         diff: The unified diff of the files; for a notebook, of its cells.
         message: A commit message.
-        left_out: A sentence for each change of a node that cannot be written.
+        left_out: A sentence for each change of a node that cannot be written, and each decorator that was not approved.
         notes: Other reasons why the files may not give the run's results.
         kept: The definitions and settings in which the owner's edit differs from the run.
     """
@@ -74,6 +74,7 @@ def pull(connection: Connection, state: RunState, target: Path, *, check: bool) 
     notes = [note for merged in merges for note in merged.notes]
     notes += [f"{name} has a value that {who} set by hand, which cannot be written to a file" for name, who in by_hand]
     left_out = [f"{name} is not pulled: {why}" for merged in merges for name, why in merged.left_out.items()]
+    left_out += [text for merged in merges for text in merged.unapproved]
     if str(target) in edits:
         remarks = left_out if target == notebook else notes  # Jupyter itself updates the notebook of a script
         remarks += [_not_synced(target, path) for path in partners if path not in scripts]

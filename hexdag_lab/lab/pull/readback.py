@@ -11,8 +11,18 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 
 from ...core.dag.code_text import SOURCE, is_text
-from ...core.dag.source.pieces import Function, Piece, bound_by, global_names
-from ...core.dag.source.statements import BUILTINS, Statement, names_used, reached, statement_of, statements_in
+from ...core.dag.source.effects import Effects
+from ...core.dag.source.pieces import Function, Piece, bound_by, global_names, is_plain_value
+from ...core.dag.source.pullable import shared_effect
+from ...core.dag.source.statements import (
+    BUILTINS,
+    Statement,
+    names_pulled,
+    names_used,
+    reached,
+    statement_of,
+    statements_in,
+)
 from .cells import Position
 from .functions import functions_in_file, latest_function
 from .helpers import Helpers
@@ -29,8 +39,15 @@ def differences(space: Workspace, helpers: Helpers, nodes: Collection[str]) -> I
     A difference that is the owner's own edit is added to `space.kept` instead."""
     before, after = space.before.project, space.project
     histories = [space.nodes[name] for name in sorted(nodes) if space.nodes[name].removed is None]
+    sources = {
+        state.spec.params.get(SOURCE): state
+        for one in space.nodes.values()
+        for state in one.states
+        if is_text(state.spec)
+    }
+    all_texts = [_proposed(state) for state in sources.values()]
     for history in histories:
-        yield from _NodeCheck(space, helpers, history).differences()
+        yield from _NodeCheck(space, helpers, history, all_texts).differences()
     texts = [_proposed(history.last) for history in histories]
     for file in (file for file in after.files if after.files[file] != before.files.get(file)):
         yield from _hidden_names(before, after, file)
@@ -39,9 +56,10 @@ def differences(space: Workspace, helpers: Helpers, nodes: Collection[str]) -> I
 
 
 class _NodeCheck:
-    """Compares one node."""
+    """Compares one node. `texts` are all that the run has ever had."""
 
-    def __init__(self, space: Workspace, helpers: Helpers, history: NodeHistory) -> None:
+    def __init__(self, space: Workspace, helpers: Helpers, history: NodeHistory, texts: list[list[Statement]]) -> None:
+        self._texts = texts
         self._space, self._helpers, self._history = space, helpers, history
         self._before, self._after = space.before.project, space.project
         self._name, self._code = history.name, history.last.code
@@ -71,6 +89,58 @@ class _NodeCheck:
                 where = _where(self._after, file, used)
                 yield f"{name} would find another {used} in {where} than in the run; {_RENAME}"
         yield from self._hidden_by_scope(place)
+        yield from self._shared_effects(file)
+        yield from self._foreign_effects(file)
+        yield from self._reordered_effects(file)
+        yield from self._moved_helpers(file)
+
+    def _shared_effects(self, file: str) -> Iterator[str]:
+        """Yield what the text does to packages, modules and the owner's objects, which all nodes of a file share."""
+        hers = [statement for _, statement in self._before.statements(file)] if self._text else []
+        own = {name for one in self._text if not one.is_import for name in bound_by(one.node)}
+        imported = {name for one in (*hers, *self._text) if one.is_import for name in one.binds} - own
+        names = {piece.name for piece in self._code.pieces if not piece.proposed and not piece.module} - own
+        effects, entry = Effects(self._text, hers), self._code.function.name
+        for statement in self._text:
+            unseen = names - statement.changes  # each node compares the direct changes of its names
+            if problem := shared_effect(statement, effects, entry, imported=imported, hers=unseen):
+                yield f"{self._name}: {problem}, with run.rewrite(…)"
+
+    def _foreign_effects(self, file: str) -> Iterator[str]:
+        """Yield the statements of other texts, also of earlier ones, that change an object of the node in the file."""
+        places = {statement.text: place for place, statement in self._after.statements(file)}
+        imported = {name for _, one in self._after.statements(file) if one.is_import for name in one.binds}
+        names, own = set(self._names()) - imported, {statement.text for statement in self._text}
+        for text in self._texts:
+            for statement in (one for one in text if one.acts and one.text in places and one.text not in own):
+                for name in sorted(names & Effects(text).touched(statement)):
+                    where = places[statement.text].where
+                    yield f"{self._name} would find another {name} than in the run, because of {where}; {_RENAME}"
+
+    def _reordered_effects(self, file: str) -> Iterator[str]:
+        """Yield the objects that the statements of the text would change in another order."""
+        effects, lines = Effects(self._text), [statement.text for _, statement in self._after.statements(file)]
+        acting = [statement for statement in self._text if statement.acts and statement.text in lines]
+        touched = {name for statement in acting for name in effects.touched(statement)}
+        for name in sorted(touched):
+            approved = [one.text for one in acting if name in effects.touched(one) or name in one.needs]
+            if [line for line in lines if line in approved] != approved:
+                yield f"the statements that make {name} would not run in {file} as in {self._name}; {_RENAME}"
+
+    def _moved_helpers(self, file: str) -> Iterator[str]:
+        """Yield the names that mean something else in the module into which a definition of the text is written."""
+        project, entry = self._after, self._code.function.name
+        for statement in (one for one in self._text if not one.is_import and entry not in one.binds):
+            for helper in bound_by(statement.node):
+                places = project.defined(file, helper)
+                if not places or places[-1].cell.file == file:
+                    continue
+                if statement.meaning(helper) not in project.identities(places[-1], helper):
+                    continue  # the owner has edited it
+                home = places[-1].cell.file
+                for name in sorted(name for name in statement.reads if not _means_same(project, name, file, home)):
+                    what = f"the run's {helper} uses the {name} of {file}, but would be written to {home}"
+                    yield f"{what}; give {helper} another name in the run with run.rewrite(…)"
 
     def _is_rebound(self, statement: Statement, name: str) -> bool:
         """Return whether the text uses what a statement binds, before it gives the name another meaning."""
@@ -83,7 +153,7 @@ class _NodeCheck:
         pieces = [piece for piece in self._code.pieces if not piece.module and not piece.proposed]
         entry = self._code.function.name
         names = global_names(self._code.function.text).union(*(global_names(piece.text) for piece in pieces))
-        return sorted(names.union(names_used(self._text, entry)) - {entry})
+        return sorted(names.union(names_pulled(self._text, entry)) - {entry})
 
     def _has_approved(self, file: str, name: str) -> bool:
         """Return whether the statements that make a name in the file are those of the run."""
@@ -151,6 +221,16 @@ class _NodeCheck:
             variables -= {part.name for part in outer.body if part in place.cell.decorated and hasattr(part, "name")}
             for name in sorted(own & variables):
                 yield f"{self._name} would find the {name} of {outer.name}() in {place.cell.file}; {_RENAME}"
+
+
+def _means_same(project: Project, name: str, file: str, other: str) -> bool:
+    """Return whether a name is one definition in two files, or the same import or plain value."""
+    here, there = (project.defined(one, name)[-1:] for one in (file, other))
+    if here == there or not (here and there):
+        return here == there
+    common = project.identities(here[0], name) & project.identities(there[0], name)
+    is_changed = any(len(_writers(project, one, name)) > 1 for one in (file, other))
+    return any(one.startswith(b"import ") or (is_plain_value(one) and not is_changed) for one in common)
 
 
 def _hidden_names(before: Project, after: Project, file: str) -> Iterator[str]:

@@ -19,6 +19,7 @@ class Workspace:
         before: The nodes of the files as they were read.
         sites: The nodes of the files as they are now.
         notes: What the owner should know about what was written.
+        unapproved: For each node that keeps a decorator which the run lacks, a sentence that says so.
         kept: The definitions and settings in which the owner's edit differs from the run.
         taken: The numbers of the versions whose changes were written.
     """
@@ -28,6 +29,7 @@ class Workspace:
         self._modules = {name: history.states[0].module for name, history in nodes.items()}
         self.before = self.sites = NodeSites(project, self._modules)
         self.notes: list[str] = []
+        self.unapproved: dict[str, str] = {}
         self.kept: list[str] = []
         self.taken: set[int] = set()
 

@@ -10,6 +10,8 @@ from hexdag_lab.core.dag.source.statements import statement_of
 HERS = {
     "np": Definition("pipe", "np", "import", "import numpy as np"),
     "round": Definition("pipe", "round", "import", "from numpy import round"),
+    "CFG": Definition("pipe", "CFG", "constant", "CFG = {'a': [1]}"),
+    "register": Definition("pipe", "register", "function", "def register(f):\n    CFG['f'] = f"),
 }
 FIT = "def fit():\n    return 1\n"
 
@@ -28,6 +30,18 @@ FIT = "def fit():\n    return 1\n"
         ("np.random.seed(0)", r"np.random.seed\(…\) would act once .* move it into fit"),
         ("from sklearn import set_config\nset_config(assume_finite=True)", "set_config"),
         ("import math\nmath.pi = 3", "setting math.pi"),
+        ("_ = np.random.seed(0)", "np.random.seed"),
+        ("def setup():\n    np.random.seed(0)\nsetup()", "np.random.seed"),
+        ("import warnings\nwarnings.filterwarnings('error')", "filterwarnings"),
+        ("import os\nos.environ['X'] = '1'", "setting os.environ"),
+        ("import os\nX = os.environ.setdefault('X', '1')", "os.environ.setdefault"),
+        ("import os\nenv = os.environ\nenv.update(X='1')", "env.update"),
+        ("import decimal\ndecimal.getcontext().prec = 3", "prec would act once"),
+        ("cfg = CFG\ncfg['a'] = 5", "would change the owner's CFG"),
+        ("cols = CFG['a']\nmore = cols\nmore.append(2)", "would change the owner's CFG"),
+        ("cfg = dict(CFG)\ncfg['a'].append(2)", "would change the owner's CFG"),
+        ("A = CFG.pop('a')", "would change the owner's CFG"),
+        ("@register\ndef more(): pass", "would change the owner's CFG"),
     ],
 )
 def test_a_text_that_would_mean_something_else_in_a_file_is_refused(text, said):
@@ -41,6 +55,12 @@ def test_a_text_that_would_mean_something_else_in_a_file_is_refused(text, said):
         "from numpy import round",
         "from IPython.display import display",
         "import os\nimport os.path\nimport os",
+        "cfg = dict(CFG)\ncfg['a'] = 5",
+        "cols = CFG['a'][:]\ncols.append(2)",
+        "cfg = {**CFG}\ncfg.update(b=1)",
+        "A = np.append(np.sort([2, 1]), 3)\nA[0] = np.pi",
+        "import torch\nG = torch.Generator().manual_seed(0)",
+        "from sklearn.linear_model import Ridge\nM = Ridge().set_params(alpha=2)\nM.tol = 1",
         "RNG = np.random.default_rng(0)",
         "import warnings\nwarnings.filterwarnings('ignore')",
         "IDS = [id for id in range(3)]",

@@ -210,3 +210,9 @@ def test_a_cell_with_a_broken_field_is_refused_or_kept(key, value):
         refusal = ""
         assert json.loads(document.with_cells(document.cells)) == notebook
     assert ("a.ipynb is not a notebook" in refusal) is (key == "cell_type" or (key == "source" and value != []))
+
+
+def test_a_node_in_a_cell_magic_is_named_as_the_cause(behind):
+    notebook = behind.home / "magic.ipynb"
+    notebook.write_text(json.dumps(notebook_of("%%node\ndef fit():\n    return 1")))
+    assert "does not read %%node cells, so define their nodes with @hx.node" in behind.refusal(notebook)

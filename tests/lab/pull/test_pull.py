@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.pull.pull import pull
 from tests.lab.pull.conftest import FIT, NEW, OLD, PIPELINE
 
 VARIANTS = PIPELINE.replace(
@@ -277,7 +278,11 @@ def test_a_function_keeps_its_decorators_and_the_pull_says_that_the_run_lacks_on
     with pytest.warns(UserWarning, match="fit keeps @logged"):
         run.pull(folder.file)
     assert folder.text == text.replace(OLD, NEW)
-    assert run.pull(folder.file) == ""
+    with pytest.warns(UserWarning, match="fit keeps @logged"):
+        assert run.pull(folder.file) == ""
+    assert "fit keeps @logged" in pull(run._connection, run.state, folder.file, check=True).left_out[0]
+    folder.edit("@logged\n", "")
+    assert not pull(run._connection, run.state, folder.file, check=True).left_out
 
 
 def test_an_approved_comment_is_written_and_a_replaced_one_is_named(folder):

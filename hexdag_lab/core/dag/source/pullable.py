@@ -5,20 +5,17 @@ Each text runs in a namespace of its own, before each attempt. A file has one na
 
 from __future__ import annotations
 
-import ast
-import re
 from collections.abc import Collection, Container, Iterable, Mapping
 
 from ...base.errors import SchemaError
 from ..code_text import SOURCE, is_text
 from ..dag import Dag
 from .definitions import Definition, GlobalName
+from .effects import Effects
 from .names import is_same
 from .pieces import bound_by
 from .proposed import names_in
-from .statements import BUILTINS, Statement, names_used, run_at_once, statements_in
-
-_SETS_STATE = re.compile(r"seed|^set_")  #: np.random.seed, torch.manual_seed, sklearn.set_config, pd.set_option
+from .statements import BUILTINS, Statement, names_pulled, names_used, statements_in
 
 
 def check_takes_effect(
@@ -74,6 +71,9 @@ def check_pullable(node: str, source: str, entry: str, hers: Mapping[str, Defini
     statements = statements_in(source)
     imported = {name for name, part in hers.items() if part.kind == "import"}
     imported.update(*(one.binds for one in statements if one.is_import))
+    decorators = {name for one in statements if hasattr(one.node, "decorator_list") for name in one.calls}
+    functions = (part.text for name, part in hers.items() if name in decorators and part.kind == "function")
+    effects = Effects(statements, [one for text in functions for one in statements_in(text)])
     for statement in statements:
         hidden = [name for name in sorted(statement.binds & BUILTINS) if name not in hers and name not in nodes]
         if statement.stars:
@@ -85,25 +85,24 @@ def check_pullable(node: str, source: str, entry: str, hers: Mapping[str, Defini
         if entry in statement.needs:
             what = f"the text uses {entry} outside of a function, but in the owner's file that is a node"
             raise SchemaError(f"{node}: {what}; remove `{statement.headline}`, or write it as a decorator")
-        if setting := _package_setting(statement, imported):
-            what = f"{setting} would act once on all of the owner's file, and not on each attempt of {node}"
-            raise SchemaError(f"{node}: {what}; move it into {entry}")
+        if problem := shared_effect(statement, effects, entry, imported=imported, hers=hers):
+            raise SchemaError(f"{node}: {problem}")
         for name in bound_by(statement.node):
             if len({one.meaning(name) for one in statements if name in one.binds}) > 1:
                 what = f"the text binds {name} twice, but the owner's file can hold only one definition of it"
                 raise SchemaError(f"{node}: {what}; bind it once, or use two names")
 
 
-def _package_setting(statement: Statement, imported: Container[str]) -> str:
-    """Return the part of a statement that seeds or configures a package, or replaces a member of it; else ""."""
-    for part in run_at_once(statement.node):
-        match part:
-            case ast.Expr(ast.Call(func=function)):
-                path = ast.unparse(function).split(".")
-                if path[0] in imported and _SETS_STATE.search(path[-1]):
-                    return f"{'.'.join(path)}(…)"
-            case ast.Attribute(ctx=ast.Store()) if ast.unparse(part).partition(".")[0] in imported:
-                return f"setting {ast.unparse(part)}"
+def shared_effect(
+    statement: Statement, effects: Effects, entry: str, *, imported: Container[str], hers: Container[str]
+) -> str:
+    """Return why a statement of a text would reach other nodes once it is in a file, and the fix; else ""."""
+    if setting := effects.setting(statement, imported):
+        return f"{setting} would act once on all of the owner's file, and not on each attempt; move it into {entry}"
+    for name in effects.changed(statement):
+        if name in hers and name not in imported:
+            what = f"`{statement.headline}` would change the owner's {name} for all nodes of her file"
+            return f"{what}; change a copy with another name, such as copy.deepcopy({name})"
     return ""
 
 
@@ -135,8 +134,10 @@ def _definitions(dag: Dag, node: str) -> tuple[str, dict[str, list[bytes]]]:
     assert spec.source is not None
     statements, entry = statements_in(str(spec.params[SOURCE])), spec.code.name
     defined = {name for one in statements for name in one.binds if one.is_definition or name in bound_by(one.node)}
-    names = [name for name in names_used(statements, entry) if name in defined and name != entry]
-    meanings = {name: [one.meaning(name) for one in statements if one.writes(name)] for name in names}
+    names = [name for name in names_pulled(statements, entry) if name in defined and name != entry]
+    effects, imported = Effects(statements), {name for one in statements if one.is_import for name in one.binds}
+    written = [(one, one.binds | one.changes | (effects.touched(one) - imported)) for one in statements]
+    meanings = {name: [one.meaning(name) for one, writes in written if name in writes] for name in names}
     return spec.source.module, {name: list(dict.fromkeys(meaning)) for name, meaning in meanings.items()}
 
 

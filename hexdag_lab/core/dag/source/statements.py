@@ -10,11 +10,12 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
+from ..code.source_text import is_node
 from .pieces import Function, bound_by, global_names, has_no_effect, identity_of, parsed
 
 _OF_SHELLS = frozenset({"copyright", "credits", "display", "exit", "get_ipython", "help", "license", "quit"})
 BUILTINS = frozenset(name for name in vars(builtins) if not name.startswith("_")) - _OF_SHELLS
-_CHANGING_METHODS = frozenset(
+CHANGING_METHODS = frozenset(
     {
         "add",
         "append",
@@ -23,6 +24,7 @@ _CHANGING_METHODS = frozenset(
         "extend",
         "insert",
         "pop",
+        "popitem",
         "remove",
         "reverse",
         "setdefault",
@@ -41,7 +43,7 @@ class Statement(NamedTuple):
         changes: The names of the containers and objects that it changes in place.
         reads: The names that it reads, also later, when its functions are called.
         needs: The names that it reads at once.
-        calls: The names that it calls at once.
+        calls: The names that it calls at once, also as decorators and base classes.
         stars: The modules from which it imports `*`.
     """
 
@@ -62,6 +64,12 @@ class Statement(NamedTuple):
     def is_definition(self) -> bool:
         """Whether it is a plain `def`, `class`, import or assignment, which is of no use unless a name of it is."""
         return bool(bound_by(self.node)) and not self.changes and not self.stars
+
+    @property
+    def acts(self) -> bool:
+        """Whether it may have an effect even if nothing uses its names, as a call or a decorator may."""
+        is_node_function = any(map(is_node, getattr(self.node, "decorator_list", ())))
+        return not self.is_definition or (bool(self.calls) and not is_node_function)
 
     @property
     def headline(self) -> str:
@@ -96,8 +104,10 @@ def statement_of(text: str) -> Statement:
     """Read one valid statement."""
     [node] = parsed(text).body
     parts = list(run_at_once(node))
-    reads = global_names(text) | {_root(part.target) for part in parts if isinstance(part, ast.AugAssign)}
+    reads = global_names(text) | {root_of(part.target) for part in parts if isinstance(part, ast.AugAssign)}
     called = [part.func for part in parts if isinstance(part, ast.Call)]
+    called += [one for part in parts for one in getattr(part, "decorator_list", ()) if not is_node(one)]
+    called += [base for part in parts if isinstance(part, ast.ClassDef) for base in part.bases]
     stars = (part for part in parts if isinstance(part, ast.ImportFrom) and part.names[0].name == "*")
     return Statement(
         text,
@@ -106,7 +116,7 @@ def statement_of(text: str) -> Statement:
         changes=reads.intersection(map(_changed, parts)),
         reads=reads,
         needs=reads.intersection(part.id for part in parts if isinstance(part, ast.Name)),
-        calls=reads.intersection(map(_root, called)),
+        calls=reads.intersection(map(root_of, called)),
         stars=frozenset("." * part.level + (part.module or "") for part in stars),
     )
 
@@ -134,8 +144,14 @@ def reached(names: Iterable[str], writers: Callable[[str], Iterable[Statement]])
 
 def names_used(statements: Sequence[Statement], entry: str) -> list[str]:
     """Return the global names that the function of a text reaches, or one of its statements with an effect."""
-    effects = (statement.reads for statement in statements if not statement.is_definition)
+    effects = (statement.reads for statement in statements if statement.acts)
     return reached({entry}.union(*effects), lambda name: (one for one in statements if one.writes(name)))
+
+
+def names_pulled(statements: Sequence[Statement], entry: str) -> list[str]:
+    """Return the `names_used`, and those that a file gets because their definitions have an effect."""
+    acting = (statement.binds for statement in statements if statement.is_definition and statement.acts)
+    return sorted(set(names_used(statements, entry)).union(*acting))
 
 
 def _bound(text: str, node: ast.stmt) -> frozenset[str]:
@@ -155,14 +171,14 @@ def _bound(text: str, node: ast.stmt) -> frozenset[str]:
 
 def _changed(part: ast.AST) -> str:
     if isinstance(part, ast.Attribute | ast.Subscript) and not isinstance(part.ctx, ast.Load):
-        return _root(part)
+        return root_of(part)
     if isinstance(part, ast.Expr) and isinstance(part.value, ast.Call):
         method = part.value.func
-        return _root(method) if isinstance(method, ast.Attribute) and method.attr in _CHANGING_METHODS else ""
+        return root_of(method) if isinstance(method, ast.Attribute) and method.attr in CHANGING_METHODS else ""
     return ""
 
 
-def _root(expression: ast.expr) -> str:
+def root_of(expression: ast.expr) -> str:
     """Return the name with which `a.b[0].c` begins; "" if it begins with something else."""
     while isinstance(expression, ast.Attribute | ast.Subscript):
         expression = expression.value
