@@ -18,7 +18,7 @@ from ..core.machine import messages as ms
 from ..core.machine.execution.attempts import NOTHING
 from ..core.runs.attempt import Task
 from ..core.runs.run import Failure
-from ..core.runs.sandbox import Comparison, Measure
+from ..core.runs.sandbox import Measure, ScoreComparison
 from ..core.runs.value import Kept
 from .simpool import Broken
 
@@ -140,7 +140,7 @@ class ConfinedPool:
         rows = ROWS - (not self._is_unchanged(task) and self._rng.random() < 0.05)
         return Measure(self.score_of(result.sha256), rows, values=result if task.confined.paired else None)
 
-    def _change(self, comparison: Comparison) -> Measure:
+    def _change(self, comparison: ScoreComparison) -> Measure:
         before = mean(self.score_of(values.sha256) for values in comparison.before)
         after = mean(self.score_of(values.sha256) for values in comparison.after)
         return Measure(after - before, interval=(after - before - 0.1, after - before + 0.1), differing=ROWS)

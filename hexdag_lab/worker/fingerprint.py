@@ -23,7 +23,7 @@ MOST_ITEMS = 200  #: of a container, or columns of a frame
 MOST_PIECES = 5_000  #: arrays and other values in all
 DEPTH = 6
 
-Piece = bytes | NDArray[np.float64]
+_Ingredient = bytes | NDArray[np.float64]
 
 
 def fingerprint_of(value: Any) -> Fingerprint:
@@ -40,7 +40,7 @@ def fingerprint_of(value: Any) -> Fingerprint:
     return Fingerprint(digest.hexdigest(), _projection(np.array(sketches)) / sqrt(len(sketches)))
 
 
-def _pieces(value: Any, depth: int) -> Iterator[Piece]:
+def _pieces(value: Any, depth: int) -> Iterator[_Ingredient]:
     """Yield the floats in a value as arrays, and all else as bytes."""
     if isinstance(value, Score):
         yield from _array_pieces(np.append(value.parts, value), depth)
@@ -61,7 +61,7 @@ def _exact(value: int | str | bytes | None) -> bytes:
     return value or b""
 
 
-def _container_pieces(value: Any, depth: int) -> Iterator[Piece]:
+def _container_pieces(value: Any, depth: int) -> Iterator[_Ingredient]:
     if isinstance(value, dict):
         keys = sorted((key for key in value if isinstance(key, int | str)), key=str)
         for key in _sample(keys, MOST_ITEMS):
@@ -81,7 +81,7 @@ def _container_pieces(value: Any, depth: int) -> Iterator[Piece]:
         yield from _array_pieces(np.asarray(value), depth)
 
 
-def _sequence_pieces(items: list[Any] | tuple[Any, ...], depth: int) -> Iterator[Piece]:
+def _sequence_pieces(items: list[Any] | tuple[Any, ...], depth: int) -> Iterator[_Ingredient]:
     yield _exact(len(items))
     sample = _sample(items, MOST_NUMBERS)
     if all(isinstance(item, str) for item in sample):
@@ -93,7 +93,7 @@ def _sequence_pieces(items: list[Any] | tuple[Any, ...], depth: int) -> Iterator
             yield from _pieces(item, depth)
 
 
-def _array_pieces(array: NDArray[Any], depth: int) -> Iterator[Piece]:
+def _array_pieces(array: NDArray[Any], depth: int) -> Iterator[_Ingredient]:
     yield _exact(str(array.shape))
     sample = array.flat[:: _step(array.size, MOST_NUMBERS)]
     if array.dtype.kind == "f":

@@ -24,7 +24,7 @@ from ..core.base.field_types import DirectedNumber, Direction, brief
 from ..core.runs.metrics import named_direction
 from ..core.runs.result_metrics import as_number
 from .row_hashes import mixed
-from .score_rows import Rows
+from .score_rows import ScoredRows
 
 Metric = Callable[..., Any]
 
@@ -151,7 +151,7 @@ def score(
     direction = _direction(name, best)
     if isinstance(metric, partial):  # its keywords may have a value for each row, too
         keywords = metric.keywords | keywords
-    rows = Rows(labels, predictions, groups, keywords)
+    rows = ScoredRows(labels, predictions, groups, keywords)
     value = _value_of_all(metric, name, rows)
     try:
         parts, why = _pseudo_values(metric, name, rows, value), ""
@@ -192,7 +192,7 @@ def _direction(name: str, best: Any) -> Direction:
     return "max" if best == "max" else "min"
 
 
-def _value_of_all(metric: Metric, name: str, rows: Rows) -> float:
+def _value_of_all(metric: Metric, name: str, rows: ScoredRows) -> float:
     try:
         result = metric(rows.labels, rows.predictions, **rows.keywords)
     except Exception as error:  # a user's function
@@ -215,7 +215,7 @@ def _value_of_all(metric: Metric, name: str, rows: Rows) -> float:
     return value
 
 
-def _works_swapped(metric: Metric, rows: Rows) -> bool:
+def _works_swapped(metric: Metric, rows: ScoredRows) -> bool:
     try:
         with _quiet():
             return isfinite(metric(rows.predictions, rows.labels, **rows.keywords))
@@ -236,7 +236,7 @@ def _part_count(rows: int, units: int) -> int:
     return min(units, MOST_PARTS, max(FEWEST_PARTS, ROW_BUDGET // rows))
 
 
-def _pseudo_values(metric: Metric, name: str, rows: Rows, value: float) -> NDArray[np.float64]:
+def _pseudo_values(metric: Metric, name: str, rows: ScoredRows, value: float) -> NDArray[np.float64]:
     if rows.count == 1:
         raise _NoInterval("one row gives no interval; score more rows")
     if rows.unit_count == 1:
@@ -268,7 +268,7 @@ def _pseudo_values(metric: Metric, name: str, rows: Rows, value: float) -> NDArr
     return parts
 
 
-def _value_of_some(metric: Metric, name: str, rows: Rows, keep: NDArray[np.bool_]) -> float:
+def _value_of_some(metric: Metric, name: str, rows: ScoredRows, keep: NDArray[np.bool_]) -> float:
     labels, predictions, keywords = rows.select(keep)
     try:
         value = as_number(metric(labels, predictions, **keywords))

@@ -23,7 +23,7 @@ _IF_MISSING = {
 }
 
 
-class Rows:
+class ScoredRows:
     """The arguments of a metric, and their groups.
 
     Attributes:

@@ -215,7 +215,7 @@ def _size(given: object) -> int:
 
 @record
 class Measure:
-    """The score that a node's result gives, or the outcome of a `Comparison`.
+    """The score that a node's result gives, or the outcome of a `ScoreComparison`.
 
     mean       the number, or the mean of a sequence
     count      the length of the sequence; None for a number
@@ -255,7 +255,7 @@ class Measure:
         return "rows" if self.rows else "values"
 
 
-class Comparison(NamedTuple):
+class ScoreComparison(NamedTuple):
     """The stored scores of some fits of the baseline and of a change, and the level of their interval."""
 
     before: tuple[Kept, ...]
@@ -293,4 +293,4 @@ class Confined(NamedTuple):
     look: bool = False
     try_plain: bool = False
     outputs: tuple[str, ...] = ()
-    compare: Comparison | None = None
+    compare: ScoreComparison | None = None

@@ -14,7 +14,7 @@ _HEADER = re.compile(r"^# +jupytext:\s*\n(?:# {4,}.*\n)*?# {4,}formats: *(\S+)",
 _SETTINGS = ("jupytext.toml", ".jupytext.toml", "pyproject.toml")
 
 
-class _Format(NamedTuple):
+class _PairedFormat(NamedTuple):
     """How a file of a pair is named: `folders/{prefix}NAME{ending}`."""
 
     folders: tuple[str, ...]
@@ -62,15 +62,15 @@ def _configured(formats: Any) -> Iterator[str]:
             yield from _configured(pairing)
 
 
-def _format(text: str) -> _Format:
+def _format(text: str) -> _PairedFormat:
     start, _, ending = text.strip().partition(":")[0].rpartition("/")
     folders, _, prefix = start.rpartition("/")
     ending = {"auto": "py", "notebook": "ipynb", "script": "py", "markdown": "md"}.get(ending, ending)
     parts = PurePosixPath(folders.strip("/")).parts
-    return _Format(parts, prefix, ending if "." in ending else f".{ending}")
+    return _PairedFormat(parts, prefix, ending if "." in ending else f".{ending}")
 
 
-def _partner(file: Path, own: _Format, other: _Format) -> Path | None:
+def _partner(file: Path, own: _PairedFormat, other: _PairedFormat) -> Path | None:
     """Return the path of a file in another format; None if it does not have the format `own`."""
     if not (file.name.startswith(own.prefix) and file.name.endswith(own.ending)):
         return None

@@ -43,7 +43,7 @@ from ..thread import cancelled, submitted
 from .admission import ProposedCode, admit
 from .batch import Batch
 from .commands import Consumer
-from .effect_handlers import Discard, EffectHandlers
+from .effect_handlers import DiscardBlobs, EffectHandlers
 from .health import keep_health, tell_health
 from .housekeeping import Housekeeping
 from .inbox import Inbox, Item, settle
@@ -69,7 +69,7 @@ class Controller:
 
     def __init__(
         self, store: Store, pool: Pool, shipping: Shipping, owner_id: str, keys: Keys | None = None,
-        ttl: float | None = None, *, site: Site, discard: Discard | None = None,
+        ttl: float | None = None, *, site: Site, discard: DiscardBlobs | None = None,
     ) -> None:  # fmt: skip
         self._store, self._pool, self._shipping, self._keys = store, pool, shipping, keys or Keys()
         self._journal = Journal(store, shipping.blobs, shipping.key)

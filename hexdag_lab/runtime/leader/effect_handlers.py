@@ -36,7 +36,7 @@ _log = logging.getLogger(__name__)
 
 RunWork = Callable[[], Awaitable[Any] | None]
 """A call that does not raise. What it returns is awaited."""
-Discard = Callable[[Collection[str]], Awaitable[None]]
+DiscardBlobs = Callable[[Collection[str]], Awaitable[None]]
 """Removes those of some blobs that nobody else uses."""
 
 
@@ -52,7 +52,7 @@ class EffectHandlers:
         put: Callable[[str, Any], None],
         site: Site,
         surroundings: RunSurroundings,
-        discard: Discard | None = None,
+        discard: DiscardBlobs | None = None,
     ) -> None:
         self._pool, self._desk, self._shipping, self._cache, self._put = pool, desk, shipping, cache, put
         self._site, self._surroundings, self._discard = site, surroundings, discard

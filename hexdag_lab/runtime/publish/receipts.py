@@ -102,7 +102,7 @@ def _metrics(view: RunView, records: Mapping[str, NodeRecord]) -> dict[str, Mapp
     return {name: found for name, rec in records.items() if (found := preview_in(view, name, rec).metrics)}
 
 
-class Score(NamedTuple):
+class VersionScore(NamedTuple):
     """The objective of a version: the name of its metric, and its best value, if it has a current one."""
 
     metric: str
@@ -113,15 +113,15 @@ class VersionScores:
     """The objective of each version of one run. Values that cannot change any more are read once."""
 
     def __init__(self) -> None:
-        self._fixed: dict[int, Score | None] = {}
+        self._fixed: dict[int, VersionScore | None] = {}
         self._read: dict[Kept | None, Mapping[str, float]] = {}  # most results are in many versions
 
-    def of(self, view: RunView) -> dict[int, Score]:
+    def of(self, view: RunView) -> dict[int, VersionScore]:
         """Return the score of each version that has an objective, by its number."""
         found = {version.number: self._score(view, version.number) for version in view.versions}
         return {number: score for number, score in found.items() if score is not None}
 
-    def _score(self, view: RunView, number: int) -> Score | None:
+    def _score(self, view: RunView, number: int) -> VersionScore | None:
         state = view.state
         if number in self._fixed and number < state.version:
             return self._fixed[number]
@@ -130,7 +130,7 @@ class VersionScores:
         ended = ended_in(state, number, objective.nodes if objective else ())
         results = current_results(dag, records_in(state, number), ended)
         found = {name: self._metrics(view, name, rec) for name, rec in results.items()}
-        score = objective and Score(objective.metric, objective.top(found))
+        score = objective and VersionScore(objective.metric, objective.top(found))
         if ended.done and number < state.version:
             self._fixed[number] = score
         return score

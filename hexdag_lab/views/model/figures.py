@@ -8,12 +8,12 @@ from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import ExperimentRecord
 from ...core.votes.digits import duration, margin_of, rounded, rounded_gain, rounded_pair, rounded_score, rounded_share
 from . import wording
-from .study_data import BestFigures, Figures, MetricFigure
+from .study_data import BestFigures, ExperimentFigures, MetricFigure
 
 MOST_METRICS = 12  #: other numbers of an experiment that are shown
 
 
-def figures(study: StudyState, record: ExperimentRecord) -> Figures:
+def figures(study: StudyState, record: ExperimentRecord) -> ExperimentFigures:
     """Return an experiment's figures. Those that it does not have are empty."""
     gain, noise = gain_of(study, record), noise_of(study, record)
     margin = _margin(study, record)

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from ...core.machine.state import RunState
 from ...core.votes.ballot import Choice
 from ...core.votes.proposal import Proposal
-from ...runtime.publish.receipts import Score
+from ...runtime.publish.receipts import VersionScore
 from .wording import clean, number
 
 
@@ -33,7 +33,7 @@ def versions(state: RunState) -> tuple[VersionRow, ...]:
     return tuple(rows)
 
 
-def objective_column(scores: Mapping[int, Score]) -> tuple[str, dict[int, str]]:
+def objective_column(scores: Mapping[int, VersionScore]) -> tuple[str, dict[int, str]]:
     """The heading of the column with the objective, and its text for each version. Empty if none has an objective."""
     heading = scores[max(scores)].metric if scores else ""
     texts = {
@@ -44,7 +44,7 @@ def objective_column(scores: Mapping[int, Score]) -> tuple[str, dict[int, str]]:
     return clean(heading, 40), texts
 
 
-def history_table(state: RunState, scores: Mapping[int, Score]) -> tuple[list[str], list[list[str]]]:
+def history_table(state: RunState, scores: Mapping[int, VersionScore]) -> tuple[list[str], list[list[str]]]:
     """The headings and rows of a table with all versions, then the proposals that were not applied."""
     objective, texts = objective_column(scores)
     heads = ["version", "by", "change", "reason", "votes", *filter(None, [objective])]

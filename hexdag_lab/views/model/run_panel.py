@@ -19,7 +19,7 @@ from ...core.votes.digits import margin_of, rounded_pair
 from ...core.votes.evidence import Evidence
 from ...core.votes.proposal import ProposalState
 from ...runtime.publish.node_output import Line
-from ...runtime.publish.receipts import Score
+from ...runtime.publish.receipts import VersionScore
 from ...runtime.publish.results_shown import Receipt, told_apart
 from ...runtime.publish.run_view import RunView, settings_of
 from ...worker.metrics import as_json
@@ -154,7 +154,7 @@ def short(value: Any) -> str:
 
 
 def history(
-    state: RunState, events: Sequence[AnyEvent], scores: Mapping[int, Score], search: str, viewer: str = ""
+    state: RunState, events: Sequence[AnyEvent], scores: Mapping[int, VersionScore], search: str, viewer: str = ""
 ) -> dict[str, Any]:
     """The versions with their reasons, votes and objective, the proposals that were not applied, and the latest
     events."""

@@ -69,7 +69,7 @@ class MetricFigure(TypedDict):
     is_much_worse: bool
 
 
-class Figures(TypedDict):
+class ExperimentFigures(TypedDict):
     """An experiment's figures as text. `change` is against its parent, and `is_clear` if `noise` cannot explain it."""
 
     score: str
@@ -94,7 +94,7 @@ class ExperimentRow(TypedDict):
     score: float | None
     seconds: float
     error: str
-    figures: NotRequired[Figures]
+    figures: NotRequired[ExperimentFigures]
 
 
 class OutputData(TypedDict):

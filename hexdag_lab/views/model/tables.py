@@ -12,7 +12,7 @@ from ...core.votes.agent import Seat
 from ...core.votes.calls import CallOutcome, Usage
 from ...core.votes.proposal import ProposalState
 from ...core.votes.trust import Standing
-from ...runtime.publish.receipts import Score
+from ...runtime.publish.receipts import VersionScore
 from . import models, outcomes, wording
 from .page_data import TableCell, TableData, Tone, TonedText
 from .wording import clean
@@ -139,7 +139,7 @@ def _region(row: Region) -> _Row:
     )
 
 
-def versions(state: RunState, scores: Mapping[int, Score]) -> TableData:
+def versions(state: RunState, scores: Mapping[int, VersionScore]) -> TableData:
     """All versions with their scores, then the proposals that were not applied."""
     heads, rows = outcomes.history_table(state, scores)
     return table(heads, rows, numbers=heads[5:])

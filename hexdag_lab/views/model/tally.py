@@ -45,11 +45,13 @@ def needed(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str, 
 
 
 class Risk(NamedTuple):
-    """How carefully voters should look at a proposal, and why. `only_adds`: it adds nodes, at most at a cost."""
+    """How carefully voters should look at a proposal, and why."""
 
     tier: str
     why: str
-    only_adds: bool = False
+
+
+ONLY_ADDS, ONLY_COSTS = Risk(LOW, "only adds nodes"), Risk(MIDDLE, "costs money")
 
 
 def risk(state: RunState, proposal: Proposal) -> Risk:
@@ -81,9 +83,7 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
     found = (
         Risk(tier, why) for tier, facts in ((HIGH, high), (MIDDLE, middle)) for why, holds in facts.items() if holds
     )
-    if effect and effect.cost:
-        return next(found, Risk(MIDDLE, "costs money", only_adds=True))
-    return next(found, Risk(LOW, "only adds nodes", only_adds=True))
+    return next(found, ONLY_COSTS if effect and effect.cost else ONLY_ADDS)
 
 
 def _discards(state: RunState, proposal: Proposal) -> bool:
@@ -107,7 +107,7 @@ def _is_precious(state: RunState, name: str) -> bool:
 
 def is_routine(state: RunState, proposal: Proposal) -> bool:
     """Whether a proposal only adds nodes with known code, so that the table of their parameters says it all."""
-    return bool(proposal.changeset.added) and risk(state, proposal).only_adds
+    return bool(proposal.changeset.added) and risk(state, proposal) in (ONLY_ADDS, ONLY_COSTS)
 
 
 def may_approve_together(state: RunState, proposal: Proposal) -> bool:

@@ -26,7 +26,7 @@ from ...core.machine.studies.opening import evidence_now, handover
 from ...core.runs.run import NodeState
 from ...core.votes.proposal import Proposal
 from ...core.votes.study import UNCONFINED
-from ...runtime.publish.receipts import Score
+from ...runtime.publish.receipts import VersionScore
 from ..model import card_model, models, outcomes, wording
 from ..model.questions import question_card
 from ..model.shown_diff import review
@@ -297,7 +297,7 @@ def _checks(checks: tuple[tuple[bool, str], ...]) -> Text:
     return Text("  ").join(parts)
 
 
-def versions(state: RunState, width: int = 100, scores: Mapping[int, Score] | None = None) -> Table:
+def versions(state: RunState, width: int = 100, scores: Mapping[int, VersionScore] | None = None) -> Table:
     """All versions of the graph with their `scores`, then the proposals that were not applied."""
     heads, rows = outcomes.history_table(state, scores or {})
     title = f"{state.run}: who changed what, and why"

@@ -16,7 +16,7 @@ from ...core.votes.study import better
 from ...lab import Experiment, Study
 from ..model import wording
 from ..model.figures import best_figures, figures, gain_of
-from ..model.study_data import Figures, MetricFigure
+from ..model.study_data import ExperimentFigures, MetricFigure
 from .terminal import diff
 
 LONGEST = 200  #: characters of a reason or an error in a list
@@ -56,11 +56,11 @@ def ledger(study: Study) -> Table:
     return table
 
 
-def _score(record: ExperimentRecord, texts: Figures) -> str:
+def _score(record: ExperimentRecord, texts: ExperimentFigures) -> str:
     return texts["score"] or record.state.value.lower()
 
 
-def _gain(gain: float, texts: Figures, *, signed: bool) -> str:
+def _gain(gain: float, texts: ExperimentFigures, *, signed: bool) -> str:
     """The size of a change with its noise. Its sign is that of the gain, whichever way is better."""
     size = texts["change"].lstrip("+-")
     if signed and size != texts["change"]:

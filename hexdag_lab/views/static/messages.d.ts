@@ -779,12 +779,12 @@ export interface ExperimentRow {
   score: number | null;
   seconds: number;
   error: string;
-  figures?: Figures;
+  figures?: ExperimentFigures;
 }
 /**
  * An experiment's figures as text. `change` is against its parent, and `is_clear` if `noise` cannot explain it.
  */
-export interface Figures {
+export interface ExperimentFigures {
   score: string;
   change: string;
   noise: string;

@@ -24,7 +24,7 @@ from ...core.runs.attempt import Task
 from ...core.runs.files import NO_FILES, Files, Stamp
 from ...core.runs.fingerprint import Fingerprint
 from ...core.runs.run import Failure
-from ...core.runs.sandbox import Comparison, Denial, Measure, Sandbox, explain_denials
+from ...core.runs.sandbox import Denial, Measure, Sandbox, ScoreComparison, explain_denials
 from ...core.runs.surroundings import Surroundings
 from ...core.runs.value import Kept
 from ..comparison import Values, compared
@@ -38,7 +38,7 @@ from ..surroundings import settings
 from ..thread_limits import ALL
 from .access import LAB_FOLDER, Readable, absolute
 from .confine import obstacle
-from .denials import Request, Withheld, requests_in, written
+from .denials import LoggedRequest, Restrictions, requests_in, written
 from .displays import checked_output, checked_preview
 from .exchange import Exchanged, exchange
 from .job import SMALL, Job
@@ -96,13 +96,13 @@ class _ConfinedAttempt:
         self._variables = variables_for(self._sandbox, self._environment)
         self._withheld = None if self._sandbox is None else self._withheld_by(self._sandbox)
 
-    def _withheld_by(self, sandbox: Sandbox) -> Withheld:
+    def _withheld_by(self, sandbox: Sandbox) -> Restrictions:
         confined, directory = self._confined, self._directory
         outputs = [absolute(path, directory) for path in confined.outputs]
         hidden = (*(self._task.site.own if self._task.site else ()), str(Path(directory, LAB_FOLDER)), *outputs)
         readable = _readable(confined.study, sandbox.read, directory, (self._home, *sys.path))
         readable = readable.with_files(confined.files, directory).without(hidden)
-        return Withheld(sandbox, directory, readable, self._environment.keys() - self._variables.keys(), outputs)
+        return Restrictions(sandbox, directory, readable, self._environment.keys() - self._variables.keys(), outputs)
 
     def run(self, code: bytes, wanted: Callable[[], bool]) -> ms.Message:
         """Return the report that ends the attempt."""
@@ -145,7 +145,7 @@ class _ConfinedAttempt:
         denied = () if self._withheld is None else self._withheld.denials(requests)
         return replace(succeeded, denied=denied, wrote=written(requests, self._directory))
 
-    def _failed(self, failure: Failure, seconds: float, output: bytes, requests: list[Request]) -> ms.Failed:
+    def _failed(self, failure: Failure, seconds: float, output: bytes, requests: list[LoggedRequest]) -> ms.Failed:
         denied: tuple[Denial, ...] = ()
         if self._withheld is not None:
             denied = self._withheld.denials(requests, _error_text(failure, output))
@@ -253,7 +253,7 @@ class _ConfinedAttempt:
         earlier: Values = plain.loads(inline.inline or b"")
         return earlier
 
-    def _compare(self, comparison: Comparison) -> ms.Message:
+    def _compare(self, comparison: ScoreComparison) -> ms.Message:
         """Return the report of a comparison. It reads only plain data, so it needs no process of its own."""
         before = [self._values(kept) for kept in comparison.before]
         after = [self._values(kept) for kept in comparison.after]

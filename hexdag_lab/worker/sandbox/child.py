@@ -48,9 +48,9 @@ from .job import CRASH, REQUESTS, SIZES, SMALL, Job
 from .landlock import WRITE, PathRule
 from .libc import PR_SET_PDEATHSIG, prctl
 from .limits import MOST_FILE, MOST_RESULT
-from .observer import Observer, RequestLog, log_missing_variables, log_writes, stop_logging_variables
+from .observer import RequestLog, RequestObserver, log_missing_variables, log_writes, stop_logging_variables
 from .project_modules import ProjectFinder, SentFinder
-from .stand_in import StandIn
+from .stand_in import StandInFolder
 
 CHANNEL = 3  #: the descriptor on which the job arrives and the reply leaves
 _SUPERVISOR = 4
@@ -108,7 +108,7 @@ def _detach(server: int, channel: int, stdout: int, stderr: int, supervisor: int
     sys.stdout, sys.stderr = (os.fdopen(number, "w", 1, "utf-8", "replace", closefd=False) for number in (1, 2))
 
 
-def _enter(job: Job, folder: Path, supervisor: socket.socket) -> Observer | None:
+def _enter(job: Job, folder: Path, supervisor: socket.socket) -> RequestObserver | None:
     """Take the surroundings of the job, and enter its sandbox if it has one."""
     confined, observer = job.task.confined, None
     assert confined is not None
@@ -132,14 +132,16 @@ def _enter(job: Job, folder: Path, supervisor: socket.socket) -> Observer | None
     return observer
 
 
-def _enter_sandbox(job: Job, sandbox: Sandbox, directory: str, folder: Path, supervisor: socket.socket) -> Observer:
+def _enter_sandbox(
+    job: Job, sandbox: Sandbox, directory: str, folder: Path, supervisor: socket.socket
+) -> RequestObserver:
     readable, abi, temporary = job.readable, landlock.version(), str(folder / "tmp")
     assert readable is not None
     log_missing_variables(log := RequestLog(str(folder / REQUESTS)))
     shared = shared_memory.provide(sandbox, [str(folder), *readable.allowed, *readable.installed, *readable.hidden])
     if not shared:
         log.add("shared_memory", "", routine=True)
-    stand_in = StandIn(str(folder / "root"), readable)
+    stand_in = StandInFolder(str(folder / "root"), readable)
     stand_in.lay_out(directory, job.home, _texts_of(job))
     os.chdir(stand_in.twin(directory))
     aliases = private_folders.enter(folder.parent, stand_in.twin(job.home), temporary)
@@ -159,7 +161,7 @@ def _enter_sandbox(job: Job, sandbox: Sandbox, directory: str, folder: Path, sup
     seccomp.restrict(abi, network=sandbox.network, gpu=sandbox.gpu, supervisor=supervisor)
 
     libraries.adapt(has_shared_memory=bool(shared), can_move=abi >= landlock.MOVES)
-    observer = Observer(log, stand_in, readable, writable, aliases)
+    observer = RequestObserver(log, stand_in, readable, writable, aliases)
     observer.install(network=sandbox.network)
     return observer
 

@@ -44,7 +44,7 @@ _PATH = re.compile(r"""(?<=['"<])[^'"<>\n]{1,500}(?=['">])|(?<![\w~.+/-])[\w~+-]
 _CACHE = re.compile(r"~/(\.cache/([^/]+)|(scikit_learn_data|nltk_data|seaborn-data|\.keras/(?:models|datasets)))")
 
 
-class Request(NamedTuple):
+class LoggedRequest(NamedTuple):
     """A line of the log."""
 
     kind: RequestKind
@@ -55,12 +55,12 @@ class Request(NamedTuple):
 _LINE = TypeAdapter(tuple[RequestKind, str, bool])
 
 
-def requests_in(log: bytes) -> list[Request]:
+def requests_in(log: bytes) -> list[LoggedRequest]:
     """Return the valid lines of a log."""
     requests, counts = [], Counter[tuple[str, bool]]()
     for line in dict.fromkeys(log.splitlines()):
         with suppress(ValueError):
-            request = Request(*_LINE.validate_json(line, strict=True))
+            request = LoggedRequest(*_LINE.validate_json(line, strict=True))
             counts[request.kind, request.routine] += 1
             is_within_limits = counts[request.kind, request.routine] <= MOST_REQUESTS and len(request.name) <= MOST_NAME
             if is_within_limits and request.name.isprintable():
@@ -68,7 +68,7 @@ def requests_in(log: bytes) -> list[Request]:
     return requests
 
 
-def _in_vain(requests: list[Request]) -> Iterator[Request]:
+def _in_vain(requests: list[LoggedRequest]) -> Iterator[LoggedRequest]:
     """The requests, except those for what the attempt has then made itself, and except earlier routine sockets."""
     files = {folder for request in requests if request.kind == "wrote" for folder in lineage(request.name)}
     variables = {request.name for request in requests if request.kind == "set"}
@@ -85,7 +85,7 @@ def _in_vain(requests: list[Request]) -> Iterator[Request]:
 
 
 @dataclass(frozen=True, slots=True)
-class Withheld:
+class Restrictions:
     """What one attempt does not get.
 
     Attributes:
@@ -102,7 +102,7 @@ class Withheld:
     variables: Collection[str]
     outputs: Collection[str]
 
-    def denials(self, requests: list[Request], error: str = "") -> tuple[Denial, ...]:
+    def denials(self, requests: list[LoggedRequest], error: str = "") -> tuple[Denial, ...]:
         """Return what was denied. Routine requests count only if the text of the `error` points to them."""
         paths = list(dict.fromkeys(_PATH.findall(error))) if _OF_FILES.search(error) else []
         denials: list[Denial] = []
@@ -113,7 +113,7 @@ class Withheld:
             denials += self._named_by(error, paths, denials)
         return tuple(_merged(denials))[:MOST_DENIALS]
 
-    def _explains(self, request: Request, error: str, paths: list[str]) -> bool:
+    def _explains(self, request: LoggedRequest, error: str, paths: list[str]) -> bool:
         match request.kind:
             case "shared_memory":
                 return bool(_OF_SHARED_MEMORY.search(error))
@@ -126,7 +126,7 @@ class Withheld:
             return bool(_OF_NETWORK.search(error)) or (cache[2] or cache[3]) in error
         return request.name in paths
 
-    def _checked(self, request: Request) -> Iterator[Denial]:
+    def _checked(self, request: LoggedRequest) -> Iterator[Denial]:
         match request.kind:
             case "variable" if request.name in self.variables and re.fullmatch(r"[^\s=]+", request.name):
                 yield Denial("variable", request.name)
@@ -182,7 +182,7 @@ class Withheld:
             yield from self._of_reading(path)
 
 
-def written(requests: list[Request], directory: str) -> tuple[str, ...]:
+def written(requests: list[LoggedRequest], directory: str) -> tuple[str, ...]:
     """Return the first files that an attempt has left."""
     paths = sorted(os.path.normpath(request.name) for request in requests if request.kind == "wrote")
     return tuple(spelled(path, directory) for path in paths[:MOST_WRITTEN])

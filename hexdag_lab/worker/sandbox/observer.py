@@ -26,7 +26,7 @@ from ..files.stamps import is_below
 from ..module_files import is_library_file
 from .access import Readable
 from .confine import PACKAGE
-from .stand_in import StandIn
+from .stand_in import StandInFolder
 
 #: "probe" asks whether a file is there, or lists a folder. "wrote" is a file that the code has left. "set" is a
 #: variable that a library sets for itself, as it has in the owner's process.
@@ -125,7 +125,7 @@ class _NotAllowed(Exception):
     """The code reads a file that has no twin."""
 
 
-class Observer:
+class RequestObserver:
     """Observes this process and its forks, once it is installed.
 
     Args:
@@ -139,7 +139,7 @@ class Observer:
     def __init__(
         self,
         log: RequestLog,
-        stand_in: StandIn,
+        stand_in: StandInFolder,
         readable: Readable,
         writable: tuple[str, ...],
         aliases: Mapping[str, str],

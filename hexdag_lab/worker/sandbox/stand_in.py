@@ -1,4 +1,4 @@
-"""`StandIn`: a private folder that takes the place of the working directory and of the home folder.
+"""`StandInFolder`: a private folder that takes the place of the working directory and of the home folder.
 
 The file /a/b has its twin at ROOT/a/b, so that relative paths, `..` and `~` all lead to twins. The twin of an allowed
 path is a link to it. Other files have none, which leaves their names free for writing. None of this guards anything:
@@ -26,7 +26,7 @@ MOST_NAMED = 200  #: folders that are made in advance
 _DEFAULT_FOLDERS = b"catboost_info"
 
 
-class StandIn:
+class StandInFolder:
     """The twins below `root`. Methods take the absolute paths of the originals."""
 
     def __init__(self, root: str, readable: Readable) -> None:

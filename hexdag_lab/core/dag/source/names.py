@@ -18,7 +18,7 @@ from ..dag import Dag
 from .definitions import Definition, GlobalName, needed
 from .pieces import Function, identity_of
 from .proposed import bindings, names_in, only_in_annotations, packages_in, required_imports
-from .reach import Reach
+from .reach import NameGraph
 
 
 def resolved(
@@ -150,7 +150,7 @@ def check_withheld(node: str, source: str, module: str, known: Mapping[GlobalNam
     if not any(part.kind == "withheld" for part in known.values()):
         return
     words = set(re.findall(r"\w+", source))
-    for place in Reach(known).of_text(source, module):
+    for place in NameGraph(known).of_text(source, module):
         part = known.get(place)
         if part is None or part.kind != "withheld":
             continue

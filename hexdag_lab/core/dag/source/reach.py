@@ -20,7 +20,7 @@ _Path = tuple[str, tuple[str, ...]]
 """A module, and the attributes that are read from it in a row. Without any, all of it is used."""
 
 
-class Reach:
+class NameGraph:
     """The uses among definitions. A module's file counts statement by statement, and not as a whole.
 
     Attributes:

@@ -14,7 +14,7 @@ from ...dag.code_text import SOURCE
 from ...runs.experiment import BASELINE, Evaluation, ExperimentRecord
 from ...runs.fingerprint import EXACT
 from ...runs.run import NodeState
-from ...runs.sandbox import Comparison, Denial, Measure, explain_denials
+from ...runs.sandbox import Denial, Measure, ScoreComparison, explain_denials
 from ...votes.digits import rounded_pair
 from ..state import RunState
 from ..step import Step
@@ -27,7 +27,7 @@ FAR = 15  #: standard deviations; by chance, a fit is that far from five others 
 FEWEST_SCORES = 4  #: different ones, from which a standard deviation means something
 
 
-class Fit(NamedTuple):
+class ExperimentFit(NamedTuple):
     """One run of an experiment's nodes, down to the objective or the holdout."""
 
     experiment: ExperimentRecord
@@ -45,8 +45,8 @@ class Fits(NamedTuple):
     seconds        the run time of the experiment's nodes, down to the objective
     """
 
-    missing: tuple[Fit, ...] = ()
-    comparison: Comparison | None = None
+    missing: tuple[ExperimentFit, ...] = ()
+    comparison: ScoreComparison | None = None
     before: tuple[Measure, ...] = ()
     after: tuple[Measure, ...] = ()
     change: Measure | None = None
@@ -114,17 +114,17 @@ def _sides(state: RunState, chosen: ExperimentRecord) -> tuple[ExperimentRecord,
     return study_of(state).experiments[BASELINE], chosen
 
 
-def _fit(state: RunState, experiment: ExperimentRecord, name: str, judge: str = "") -> Fit:
+def _fit(state: RunState, experiment: ExperimentRecord, name: str, judge: str = "") -> ExperimentFit:
     """Return a fit down to `judge`: by default the holdout, or the objective if there is none."""
     terms = study_of(state).terms
-    return Fit(experiment, progress(state, experiment, judge or terms.holdout_node or terms.objective, name))
+    return ExperimentFit(experiment, progress(state, experiment, judge or terms.holdout_node or terms.objective, name))
 
 
 def _fresh(number: int) -> str:
     return f"fit {number}"
 
 
-def _pairs(state: RunState, chosen: ExperimentRecord) -> list[tuple[Fit, Fit]]:
+def _pairs(state: RunState, chosen: ExperimentRecord) -> list[tuple[ExperimentFit, ExperimentFit]]:
     """Return the fits that the search and the run have made, each with the one that repeats it."""
     study = study_of(state)
     terms, baseline = study.terms, study.experiments[BASELINE]
@@ -136,13 +136,13 @@ def _pairs(state: RunState, chosen: ExperimentRecord) -> list[tuple[Fit, Fit]]:
     return pairs
 
 
-def _refits(state: RunState, chosen: ExperimentRecord) -> tuple[list[Fit], list[Fit]]:
+def _refits(state: RunState, chosen: ExperimentRecord) -> tuple[list[ExperimentFit], list[ExperimentFit]]:
     names = [_fresh(number + 1) for number in range(study_of(state).terms.repeats)]
     before, after = ([_fit(state, side, name) for name in names] for side in _sides(state, chosen))
     return before, after
 
 
-def _is_random(state: RunState, pairs: list[tuple[Fit, Fit]]) -> bool:
+def _is_random(state: RunState, pairs: list[tuple[ExperimentFit, ExperimentFit]]) -> bool:
     control = study_of(state).control
     if control is not None and control.outcome == "random":
         return True
@@ -157,7 +157,7 @@ def _run_time(search: Progress, again: Progress) -> float | None:
     return sum(min(done.seconds, search.done.get(name, done).seconds) for name, done in again.done.items())
 
 
-def _holdout_scores(state: RunState, fits: list[Fit]) -> tuple[Measure, ...]:
+def _holdout_scores(state: RunState, fits: list[ExperimentFit]) -> tuple[Measure, ...]:
     if not study_of(state).terms.holdout_node:
         return ()
     measures = (measure_of(state, fit.progress) for fit in fits if fit.progress.succeeded)
@@ -165,7 +165,11 @@ def _holdout_scores(state: RunState, fits: list[Fit]) -> tuple[Measure, ...]:
 
 
 def _obstacle(
-    state: RunState, chosen: ExperimentRecord, fits: list[Fit], before: tuple[Measure, ...], after: tuple[Measure, ...]
+    state: RunState,
+    chosen: ExperimentRecord,
+    fits: list[ExperimentFit],
+    before: tuple[Measure, ...],
+    after: tuple[Measure, ...],
 ) -> str:
     """Return why some fits give no verdict, as far as they have ended; "" if nothing speaks against one."""
     terms = study_of(state).terms
@@ -178,7 +182,7 @@ def _obstacle(
     )
 
 
-def _sandbox_effect(state: RunState, chosen: ExperimentRecord, fits: list[Fit]) -> str:
+def _sandbox_effect(state: RunState, chosen: ExperimentRecord, fits: list[ExperimentFit]) -> str:
     """Return why the owner may get other results than the sandbox did; "" if nothing says so."""
     study = study_of(state)
     if study.control is None:
@@ -214,7 +218,7 @@ def _mentions(chosen: ExperimentRecord, denial: Denial) -> bool:
     return bool(denial.name) and any(denial.name in str(spec.params.get(SOURCE, "")) for spec in specs)
 
 
-def _failure(state: RunState, fits: list[Fit]) -> str:
+def _failure(state: RunState, fits: list[ExperimentFit]) -> str:
     for experiment, fit in fits:
         if fit.failed is not None:
             whose = "the baseline" if experiment.id == BASELINE else experiment.id
@@ -237,7 +241,7 @@ def _with_change(state: RunState, fits: Fits) -> Fits:
     before, after = (tuple(score.values for score in side if score.values) for side in (fits.before, fits.after))
     if not before or len(before) != len(after):
         return fits._replace(why="The holdout gave no values to compare.")
-    comparison = Comparison(before, after, confidence_of(len(study.proposed)))
+    comparison = ScoreComparison(before, after, confidence_of(len(study.proposed)))
     evaluation: Evaluation | None = study.evaluations.get(_key(comparison))
     if evaluation is None or evaluation.state in (NodeState.READY, NodeState.RUNNING):
         return fits._replace(comparison=comparison)
@@ -246,6 +250,6 @@ def _with_change(state: RunState, fits: Fits) -> Fits:
     return fits._replace(change=evaluation.measure)
 
 
-def _key(comparison: Comparison) -> str:
+def _key(comparison: ScoreComparison) -> str:
     sides = [[values.sha256 for values in side] for side in (comparison.before, comparison.after)]
     return hash_of(("comparison/1", sides, comparison.confidence)).hex()

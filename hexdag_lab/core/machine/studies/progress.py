@@ -13,7 +13,7 @@ from ...runs.experiment import Evaluation, ExperimentRecord
 from ...runs.files import PATTERNS
 from ...runs.inputs import taken
 from ...runs.run import Failure, NodeRecord, NodeState
-from ...runs.sandbox import Comparison, Confined, Denial, Measure
+from ...runs.sandbox import Confined, Denial, Measure, ScoreComparison
 from ...runs.value import Kept
 from .. import effects as ef
 from .. import events as ev
@@ -179,7 +179,7 @@ def start(step: Step, experiment: ExperimentRecord, fit: Progress) -> None:
         step.act(ef.Submit(tuple(tasks)))
 
 
-def start_comparison(step: Step, chosen: ExperimentRecord, key: str, comparison: Comparison) -> None:
+def start_comparison(step: Step, chosen: ExperimentRecord, key: str, comparison: ScoreComparison) -> None:
     """Let a worker compare scores of the holdout, because their values are in the blob store."""
     node = study_of(step.state).terms.holdout_node
     if (fence := _begin(step, chosen, node, key)) is not None:

@@ -13,7 +13,7 @@ from ...dag.node import part_of
 from ...dag.source.definitions import Definition, GlobalName
 from ...dag.source.hidden import Hidden, withheld
 from ...dag.source.literals import literal
-from ...dag.source.reach import Reach
+from ...dag.source.reach import NameGraph
 from ...runs.inputs import taken
 from ...runs.value import Kept
 
@@ -71,7 +71,7 @@ class Withheld:
         cut = {
             place for place, part in offered.items() if part.kind in ("withheld", "module")
         }  # as the terms keep them
-        self._reach = Reach(self._known | {place: used[place] for place in cut & used.keys()})
+        self._reach = NameGraph(self._known | {place: used[place] for place in cut & used.keys()})
         self.hidden = Hidden(own, self._reach.with_users(dict(self._of_holdout(own)), exempt=self._used_by(scored)))
 
         labels = label_nodes(dag, may_change, *filter(None, (objective, holdout)))
