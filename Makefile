@@ -1,10 +1,12 @@
 # `make demo` and `make test` need make and a Python (3.11 - 3.14), nothing else. Each target first brings .venv
 # up to requirements.lock and pyproject.toml; where it is, the network is not asked.
 BIN := .venv/bin
-PYTEST := $(BIN)/python -m pytest --dist worksteal -n
+# Each run prints its slowest tests, and leaves the duration of every test in build/TARGET.xml.
+DURATIONS = --durations=15 --junitxml=build/$@$(1).xml
+PYTEST = $(BIN)/python -m pytest $(call DURATIONS) --dist worksteal -n
 CORES := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
 # The cells of a notebook are tests that need each other, so a notebook stays in one process.
-NOTEBOOKS := $(BIN)/python -m pytest -p nbval.plugin --nbval --nbval-current-env -n logical --dist loadfile notebooks
+NOTEBOOKS = $(BIN)/python -m pytest $(call DURATIONS,-notebooks) -p nbval.plugin --nbval --nbval-current-env -n logical --dist loadfile notebooks
 # What may differ from one Python to the next: digests, the identity of code, types, pickles.
 PYTHONS := tests/pythons tests/core/dag/test_code.py tests/core/dag/test_types.py tests/worker/test_ship.py
 # $(call tests-with,PATTERN): the test files in which a line matches. To load all the others takes ten seconds.
@@ -41,21 +43,21 @@ test: install ## what each change has to pass: lint and the quick tests
 	@sh .ci/packages
 	$(call beside,lint,$$(($(CORES) + 1)),not slow)
 
-test-slow: node-modules ## the tests marked slow, such as those with a browser; the notebooks; the documentation; the other Pythons
-	@sh .ci/packages & a=$$!; sh .ci/ipykernel-6 & b=$$!; sh .ci/jupyter-ai & c=$$!; sh .ci/s3; wait $$a && wait $$b && wait $$c
+test-slow: node-modules ## the tests marked slow, such as those with a browser; the notebooks; the documentation
+	@sh .ci/packages
 	$(NOTEBOOKS)
-	$(call beside,extension-check docs pythons,logical,slow and not alone and not local_llm)
-	$(BIN)/python -m pytest -m "slow and alone" $(call tests-with,mark\.alone)
+	$(call beside,extension-check docs,logical,slow and not alone and not local_llm)
+	$(BIN)/python -m pytest $(call DURATIONS,-alone) -m "slow and alone" $(call tests-with,mark\.alone)
 
 test-deep: export HEXDAG_DEPTH := deep
-test-deep: install ## before a release: all seeds and ballots, large graphs, a small real model, torch in the sandbox, the notebooks three times
-	@sh .ci/packages
+test-deep: node-modules ## before a release: all seeds and sizes, side environments, fresh installs, the other Pythons, a small real model
+	@sh .ci/packages && sh .ci/ipykernel-6 && sh .ci/jupyter-ai && sh .ci/s3
 	$(PYTEST) logical --timeout 3000 $(call tests-with,^from (tests\.depth|hypothesis) import)
 	for time in first second third; do $(NOTEBOOKS) || exit; done
 	@sh .ci/local-llm
 	$(BIN)/python -m pytest -m local_llm
 	@$(MAKE) --no-print-directory test-training
-	@sh .ci/pythons tests/core tests/laws tests/pythons
+	@sh .ci/pythons tests/core tests/laws tests/pythons tests/worker/test_ship.py
 
 test-training: install ## torch, CatBoost, numba and a Hugging Face model in the sandbox, from an environment of their own
 	@sh .ci/training

@@ -15,6 +15,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.depth import deep
+
 ROOT = Path(__file__).parents[1]
 STATIC = "hexdag_lab/views/static"
 BUILT_EXTENSION = "extensions/jupyterlab/data/share/jupyter/labextensions/hexdag-lab"
@@ -126,6 +128,7 @@ export function Outcome({ done }: { done: DoneMessage }) {
 """
 
 
+@deep
 @pytest.mark.slow
 @pytest.mark.process
 @pytest.mark.timeout(300)
@@ -139,6 +142,7 @@ def test_each_bad_new_file_fails_and_a_good_one_that_imports_an_exempt_one_passe
     assert len(problems) == len(BAD_FILES), problems
 
 
+@deep
 @pytest.mark.slow
 @pytest.mark.process
 @pytest.mark.timeout(300)
@@ -163,6 +167,7 @@ def test_a_page_that_departs_from_the_declared_messages_fails(copy: Copy) -> Non
     }
 
 
+@deep
 @pytest.mark.slow
 @pytest.mark.process
 @pytest.mark.timeout(300)
@@ -176,6 +181,7 @@ def test_bundles_and_message_types_are_out_of_date_until_they_are_built_again(co
     assert copy.problems("bundles") == copy.problems("bundles", "--check") == []
 
 
+@deep
 @pytest.mark.slow
 @pytest.mark.process
 @pytest.mark.timeout(300)

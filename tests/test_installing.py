@@ -11,6 +11,8 @@ from zipfile import ZipFile
 import pytest
 from flit_core import buildapi
 
+from tests.depth import deep
+
 pytestmark = pytest.mark.process
 ROOT = Path(__file__).parents[1]
 BIN = Path(sys.executable).parent
@@ -54,20 +56,19 @@ def test_the_wheel_declares_the_licences_of_the_bundled_code(wheel: Path) -> Non
 
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
-def test_a_clone_and_a_wheel_run_the_demo_in_an_empty_environment(wheel: Path, tmp_path: Path) -> None:
-    started = {}
-    for source, wanted in (("clone", f"hexdag-lab @ git+file://{ROOT}"), ("wheel", str(wheel))):
-        programs = environment(tmp_path / source, (wanted,))
-        (home := tmp_path / f"{source}-home").mkdir()
-        with (tmp_path / f"{source}.txt").open("w") as said:
-            command = [programs / "hexdag-lab", "demo", "--yes", "--pool", "inline"]
-            started[source] = subprocess.Popen(command, cwd=home, stdin=subprocess.DEVNULL, stdout=said, stderr=said)
-    ended = {source: process.wait(900) for source, process in started.items()}
-    said = {source: (tmp_path / f"{source}.txt").read_text("utf-8") for source in started}
-    assert ended == {"clone": 0, "wheel": 0}, said
-    assert all("The change is pulled into your file" in text for text in said.values())
+@pytest.mark.parametrize("source", ["wheel", pytest.param("clone", marks=deep)])
+def test_an_installation_runs_the_demo_in_an_empty_environment(source: str, wheel: Path, tmp_path: Path) -> None:
+    wanted = {"wheel": str(wheel), "clone": f"hexdag-lab @ git+file://{ROOT}"}[source]
+    programs = environment(tmp_path / "environment", (wanted,))
+    home = tmp_path / "home"
+    home.mkdir()
+    command = [programs / "hexdag-lab", "demo", "--yes", "--pool", "inline"]
+    done = subprocess.run(command, cwd=home, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "The change is pulled into your file" in done.stdout + done.stderr
 
 
+@deep
 @pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_a_small_installation_runs_a_graph_and_says_what_it_lacks(wheel: Path, tmp_path: Path) -> None:

@@ -58,7 +58,7 @@ class _WorldAudit:
         self.began: dict[str, float] = {}
         self.shown: dict[str | None, float] = {}
 
-    def walk(self, events: Iterable[ev.AnyEvent]) -> Iterator[str]:
+    def walk(self, events: Iterable[ev.AnyEvent]) -> Iterator[str]:  # noqa: C901
         seq = 0
         for event in events:
             if event.seq != seq + 1:

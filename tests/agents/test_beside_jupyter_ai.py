@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from tests.depth import deep
 
 PYTHON = Path(__file__).parents[2] / ".venv-jupyter-ai" / "bin" / "python"
 SERVER = f"""
@@ -21,6 +22,7 @@ sys.exit(main(["mcp", "--agent", "claude"]))
 HELLO = {"protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": {"name": "test", "version": "1"}}
 
 
+@deep
 @pytest.mark.slow
 @pytest.mark.process
 @pytest.mark.skipif(not PYTHON.exists(), reason="Jupyter AI is not here: sh .ci/jupyter-ai")

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.depth import deep
 from tests.runtime.kit import until
 from tests.runtime.pools.cluster_of_others import free_port
 
@@ -32,7 +33,7 @@ class Claude(BaseAcpPersona):
     def defaults(self):
         return PersonaDefaults(name="Claude", description="a script", avatar_path="", system_prompt="")
 """
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [deep, pytest.mark.slow, pytest.mark.timeout(300)]
 
 
 @pytest.fixture

@@ -8,9 +8,11 @@ from typing import Any
 
 import pytest
 
+from tests.depth import deep
+
 from .kernels import SIX, Kernel
 
-VERSIONS = [pytest.param(7, id="ipykernel7"), pytest.param(6, id="ipykernel6", marks=pytest.mark.slow)]
+VERSIONS = [pytest.param(7, id="ipykernel7"), pytest.param(6, id="ipykernel6", marks=[pytest.mark.slow, deep])]
 OPEN = """
 import time, hexdag_lab as hx
 from pathlib import Path

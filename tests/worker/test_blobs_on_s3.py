@@ -9,6 +9,8 @@ from typing import Any
 
 import pytest
 
+from tests.depth import deep
+
 PACKAGES = Path(__file__).parents[2] / ".venv-s3"
 PROGRAM = """
 import json, os
@@ -49,6 +51,7 @@ seen["away"] = error(lambda: FileBlobs("s3://bucket/lab").get(name))
 print(json.dumps(seen))
 """
 pytestmark = [
+    deep,
     pytest.mark.slow,
     pytest.mark.server,
     pytest.mark.skipif(not PACKAGES.exists(), reason="s3fs and moto are not here: sh .ci/s3"),

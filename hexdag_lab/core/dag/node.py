@@ -110,7 +110,7 @@ class NodeSpec:
     _digest: bytes | None = field(default=None, repr=False)
     _placed: NodeSpec | None = field(default=None, repr=False)  # the same without `deps`
 
-    def __post_init__(self) -> None:
+    def __post_init__(self) -> None:  # noqa: C901
         put = object.__setattr__
         put(self, "name", name_of(self.name))
         check_name(self.name)

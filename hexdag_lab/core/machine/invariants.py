@@ -28,7 +28,7 @@ def violations(state: RunState) -> list[str]:
     return [text for part in parts for text in part(state)]
 
 
-def _nodes(state: RunState) -> Iterator[str]:
+def _nodes(state: RunState) -> Iterator[str]:  # noqa: C901
     if set(state.cleanups) != {name for name, entry in state.dag.entries.items() if entry.spec.always}:
         yield "the clean-up of the run is not that of the head version"
     if set(state.nodes) != set(state.dag.entries):

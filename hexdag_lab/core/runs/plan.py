@@ -38,7 +38,7 @@ class Plan:
     refusals: tuple[Refusal, ...] = ()
 
 
-def plan(old: Dag, new: Dag, changeset: Changeset, look: RecordOf, cleanups: Iterable[str] = ()) -> Plan:
+def plan(old: Dag, new: Dag, changeset: Changeset, look: RecordOf, cleanups: Iterable[str] = ()) -> Plan:  # noqa: C901
     """The impact of applying `changeset` (old -> new); `look(name)` returns a node's record.
 
     `cleanups`: the names of its clean-up nodes."""

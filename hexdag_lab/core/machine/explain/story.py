@@ -88,7 +88,7 @@ def _concerns(event: ev.AnyEvent, node: str) -> bool:
     return bool(event.node == node)
 
 
-def _about_run(event: ev.AnyEvent, node: str | None) -> str:
+def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
     match event:
         case ev.RunStarted():
             return f"run {event.run} started by {event.by}"
@@ -175,7 +175,7 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:
     return str(event.kind)
 
 
-def _about_node(event: ev.AnyEvent) -> str:
+def _about_node(event: ev.AnyEvent) -> str:  # noqa: C901
     name = event.node
     match event:
         case ev.NodeStarted():
