@@ -13,7 +13,7 @@ from typing import Any
 
 from ..core.base.frozen import FrozenDict
 from ..core.base.persistent.overlay import Overlay
-from ..core.dag.source.hidden import HIDDEN, NOTHING_HIDDEN, Hidden
+from ..core.dag.code.display.hidden import HIDDEN, NOTHING_HIDDEN, Hidden
 from ..core.machine import events as ev
 from ..core.machine.explain.story import story
 from ..core.machine.explain.why import why

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from ..agents.prompt_context import framed_lines
-from ..core.dag.source.hidden import NOTHING_HIDDEN, Hidden
+from ..core.dag.code.display.hidden import NOTHING_HIDDEN, Hidden
 from ..core.machine.explain.conversation import previous, rivals, thread
 from ..core.machine.explain.diffs import revision_diff
 from ..core.machine.state import RunState

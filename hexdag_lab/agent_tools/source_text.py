@@ -6,12 +6,12 @@ from collections.abc import Container, Iterable, Mapping
 
 from ..agents.prompt_context import framed_lines
 from ..core.base.errors import Refused
+from ..core.dag.code.display.hidden import HIDDEN, Hidden, withheld
 from ..core.dag.code.secrets import masked, masked_code
-from ..core.dag.code_text import is_text, own_params, undecorated
+from ..core.dag.code.source.definitions import Definition, GlobalName, file_text, needed
+from ..core.dag.code.source.text_nodes import is_text, own_params, undecorated
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
-from ..core.dag.source.definitions import Definition, GlobalName, file_text, needed
-from ..core.dag.source.hidden import HIDDEN, Hidden, withheld
 from ..lab import Run
 from ..lab.source_change import source_of
 from ..lab.study.changes import offered_names, withheld_in

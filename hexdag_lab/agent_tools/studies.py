@@ -7,9 +7,9 @@ from dataclasses import replace
 from types import MappingProxyType
 
 from ..core.base.errors import Refused
+from ..core.dag.code.display.hidden import Hidden
+from ..core.dag.code.source.definitions import Definition, GlobalName
 from ..core.dag.dag import Dag
-from ..core.dag.source.definitions import Definition, GlobalName
-from ..core.dag.source.hidden import Hidden
 from ..core.machine.studies.experiments import barred
 from ..core.machine.studies.withheld import Withheld, holdout_only
 from ..core.votes.study import StudyTerms, is_study, listed, parent_of

@@ -11,7 +11,7 @@ from typing import Any
 from ..agents.prompt_context import framed, framed_lines
 from ..core.base.safe_text import safe_line
 from ..core.dag.code.secrets import masked
-from ..core.dag.code_text import SOURCE, own_params
+from ..core.dag.code.source.text_nodes import SOURCE, own_params
 from ..core.dag.dag import Dag
 from ..core.machine.explain.diffs import experiment_diff
 from ..core.machine.studies.control import describe_control

@@ -27,7 +27,7 @@ from ..core.base.errors import DagError, HexdagError, Refused
 from ..core.base.frozen import FrozenDict
 from ..core.base.limits import MOST_CALLS, RateLimit
 from ..core.dag.changeset import Changeset, Handling
-from ..core.dag.source.hidden import HIDDEN
+from ..core.dag.code.display.hidden import HIDDEN
 from ..core.machine.explain.diffs import versions_diff
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import terms_of

@@ -18,12 +18,12 @@ from typing import Any
 
 from ..core.dag.catalog import operation_of
 from ..core.dag.changeset import Changeset
+from ..core.dag.code.display.hidden import NOTHING_HIDDEN, Hidden
+from ..core.dag.code.display.text_diff import TextDiff, source_or_note
 from ..core.dag.code.secrets import masked_code
-from ..core.dag.code_text import is_text, own_params
+from ..core.dag.code.source.text_nodes import is_text, own_params
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
-from ..core.dag.source.hidden import NOTHING_HIDDEN, Hidden
-from ..core.dag.source.text_diff import TextDiff, source_or_note
 from ..core.dag.structure.entry import existing_nodes
 from ..core.machine.explain.diffs import proposal_diff
 from ..core.machine.explain.review import objective_note

@@ -13,7 +13,7 @@ from pydantic import BaseModel, ConfigDict, Field, model_validator
 from ..core.base.errors import SchemaError
 from ..core.base.limits import MOST_SOURCE
 from ..core.dag.catalog import HIGH, Operation
-from ..core.dag.source.proposed import checked_tree
+from ..core.dag.code.proposed_text.parsing import checked_tree
 from ..worker import source as worker
 
 

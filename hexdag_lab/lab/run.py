@@ -21,16 +21,16 @@ from ..core.base.errors import DagError, UnknownNode
 from ..core.base.frozen import FrozenDict
 from ..core.base.safe_text import safe
 from ..core.dag.changeset import Changeset, Handling
+from ..core.dag.code.proposed_text.names import new_packages
 from ..core.dag.code.secrets import masked
+from ..core.dag.code.source.literals import literal, whole_value
+from ..core.dag.code.source.text_nodes import DIGEST, SOURCE, own_data, own_params
 from ..core.dag.code_change import nodes_of, reloaded
-from ..core.dag.code_text import DIGEST, SOURCE, own_data, own_params
 from ..core.dag.dag import Dag
 from ..core.dag.diff import Diff
 from ..core.dag.node import NodeLike, NodeRef, NodeSpec, names_of
 from ..core.dag.node import name_of as node_name
 from ..core.dag.options import Amount, exact
-from ..core.dag.source.literals import literal, whole_value
-from ..core.dag.source.names import new_packages
 from ..core.dag.structure.entry import existing_nodes
 from ..core.machine import messages as ms
 from ..core.machine.events import AnyEvent, ResultsPruned

@@ -16,21 +16,21 @@ from ..core.base.errors import DagError, HexdagError, SchemaError, UnboundParame
 from ..core.base.frozen import FrozenDict
 from ..core.base.limits import limited_nesting
 from ..core.dag.changeset import Changeset, Handling
-from ..core.dag.code.annotations import hints
-from ..core.dag.code.params import objects_in, params_of
+from ..core.dag.code.display.text_diff import FunctionText
+from ..core.dag.code.identity.definition_source import is_node
+from ..core.dag.code.proposed_text.names import check_bindings, check_classes, check_imports, check_withheld, resolved
+from ..core.dag.code.proposed_text.parsing import checked_tree, names_in, without
+from ..core.dag.code.proposed_text.pullable import check_pullable, check_takes_effect
 from ..core.dag.code.secrets import masked_code
-from ..core.dag.code.source_text import is_node
+from ..core.dag.code.signature.annotations import hints
+from ..core.dag.code.signature.params import objects_in, params_of
+from ..core.dag.code.source.capture import definitions_of
+from ..core.dag.code.source.definitions import Definition, GlobalName, NodeSource, needed
+from ..core.dag.code.source.pieces import Function
+from ..core.dag.code.source.text_nodes import DIGEST, REPLACED, SOURCE, TEXT_PARAMS, is_text, own_params, undecorated
 from ..core.dag.code_change import reloaded
-from ..core.dag.code_text import DIGEST, REPLACED, SOURCE, TEXT_PARAMS, is_text, own_params, undecorated
 from ..core.dag.dag import Dag
 from ..core.dag.node import CALLBACKS, MODELS, NodeSpec, part_of
-from ..core.dag.source.capture import definitions_of
-from ..core.dag.source.definitions import Definition, GlobalName, NodeSource, needed
-from ..core.dag.source.names import check_bindings, check_classes, check_imports, check_withheld, resolved
-from ..core.dag.source.pieces import Function
-from ..core.dag.source.proposed import checked_tree, names_in, without
-from ..core.dag.source.pullable import check_pullable, check_takes_effect
-from ..core.dag.source.text_diff import FunctionText
 from ..core.dag.structure.entry import Entry, unknown_node
 from ..core.dag.wiring import Wire, wire
 from ..core.machine.state import RunState

@@ -10,8 +10,8 @@ from typing import Any, Literal
 from ..core.base.canon import digest
 from ..core.base.errors import DagError, Refused
 from ..core.dag.changeset import Changeset
-from ..core.dag.code.callback import Callback
-from ..core.dag.code.function_code import Code, Param
+from ..core.dag.code.identity.function_code import Code, Param
+from ..core.dag.code.signature.callback import Callback
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
 from ..core.machine.proposals.other_results import rerun, rerun_stale, retried, reverted, set_by_hand

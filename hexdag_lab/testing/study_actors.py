@@ -12,7 +12,7 @@ from ..core.base.canon import digest
 from ..core.base.errors import DagError
 from ..core.base.frozen import FrozenDict
 from ..core.dag.changeset import Changeset
-from ..core.dag.code.function_code import Code, Param
+from ..core.dag.code.identity.function_code import Code, Param
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
 from ..core.machine import messages as ms

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ..core.dag.code_text import is_text
+from ..core.dag.code.source.text_nodes import is_text
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
 from ..core.machine import events as ev

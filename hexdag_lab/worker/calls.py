@@ -8,7 +8,7 @@ from reprlib import Repr
 from typing import Any
 
 from ..core.base.errors import SchemaError
-from ..core.dag.code.models import is_model
+from ..core.dag.code.signature.models import is_model
 from ..core.runs.attempt import Task
 from .ship import Loaded, parameters_of
 

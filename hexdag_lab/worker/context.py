@@ -20,10 +20,10 @@ from ..core.base.errors import DagError, HexdagError, SchemaError
 from ..core.base.field_types import brief, builtin, checked_as, encodable
 from ..core.base.limits import long_reason
 from ..core.dag.changeset import Changeset, NodeChange
-from ..core.dag.code_text import is_text
+from ..core.dag.code.source.capture import source_of_node
+from ..core.dag.code.source.text_nodes import is_text
 from ..core.dag.dag import Dag
 from ..core.dag.node import current
-from ..core.dag.source.capture import source_of_node
 from ..core.machine.messages import Called, Propose
 from ..core.runs.attempt import Task, content_of
 from ..core.runs.run import Bookmark

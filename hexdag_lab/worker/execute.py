@@ -16,7 +16,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from ..core.base.errors import HexdagError, SchemaError
-from ..core.dag.code_text import DIGEST, SOURCE, TEXT_PARAMS
+from ..core.dag.code.source.text_nodes import DIGEST, SOURCE, TEXT_PARAMS
 from ..core.dag.dag import Dag
 from ..core.dag.wiring import MANY
 from ..core.machine import messages as ms

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..core.base.errors import SchemaError
-from ..core.dag.code.models import is_model
+from ..core.dag.code.signature.models import is_model
 from ..core.dag.node import NodeSpec
 from .context import context
 from .question_values import LONGEST_VALUE, NOT_GIVEN, Asking, names_of

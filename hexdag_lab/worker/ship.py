@@ -29,9 +29,9 @@ from cloudpickle import cloudpickle as inner
 
 from ..core.base.errors import SchemaError
 from ..core.base.typed import Typed
-from ..core.dag.code.full_digest import hidden_globals, is_dispatcher
-from ..core.dag.code.function_code import code_of
-from ..core.dag.code.params import as_given, objects_in
+from ..core.dag.code.identity.full_digest import hidden_globals, is_dispatcher
+from ..core.dag.code.identity.function_code import code_of
+from ..core.dag.code.signature.params import as_given, objects_in
 from ..core.dag.node import Node, NodeSpec
 from . import module_files, sent_modules
 from .results.pickling import Classes, Pickler, Unpickler, class_id, dumps, register_all

@@ -22,8 +22,8 @@ from typing import Any, NamedTuple
 
 from ..core.base.errors import SchemaError
 from ..core.base.safe_text import python_lines
-from ..core.dag.code_text import TEXT_PARAMS
-from ..core.dag.source.definitions import Definition
+from ..core.dag.code.source.definitions import Definition
+from ..core.dag.code.source.text_nodes import TEXT_PARAMS
 from .results.pickling import Classes, mark_as_copy
 from .ship import Loaded, load
 from .unnamed_code import compile_without_files

@@ -26,7 +26,7 @@ from random import Random
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.serial import dumps
 from hexdag_lab.core.dag.changeset import Changeset
-from hexdag_lab.core.dag.code.function_code import Code, Param
+from hexdag_lab.core.dag.code.identity.function_code import Code, Param
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine import messages as ms

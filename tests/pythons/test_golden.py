@@ -1,7 +1,7 @@
 """Digests that are the same on every Python, in every process, for good.
 
 They stand in journals and caches. If one changes here, every cached result of every user is computed again: a new
-`SCHEME` in `core.dag.code` says so on purpose. Nothing here may need a package whose release counts.
+`SCHEME` in `core.dag.code.identity` says so on purpose. Nothing here may need a package whose release counts.
 """
 
 import dataclasses
@@ -18,7 +18,7 @@ import pytest
 from hexdag_lab.core.base.canon import hash_of
 from hexdag_lab.core.base.persistent.merkle import MerkleMap
 from hexdag_lab.core.dag.changeset import Changeset
-from hexdag_lab.core.dag.code.function_code import code_of
+from hexdag_lab.core.dag.code.identity.function_code import code_of
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec, node
 from tests.core.processes import output_of

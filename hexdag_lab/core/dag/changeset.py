@@ -23,11 +23,11 @@ from ..base.canon import digest, hash_of
 from ..base.codec import decode, encode, record, register
 from ..base.errors import CycleError, DagError, SchemaError, TypeMismatch, UnboundParameter
 from ..base.frozen import FrozenDict
-from .code_text import source_diff
+from .code.source.definitions import NodeSource, SourceTable, sources_in
+from .code.source.text_nodes import source_diff
 from .conflict import Conflict
 from .dag import Dag
 from .node import NodeSpec, current, name_of
-from .source.definitions import NodeSource, SourceTable, sources_in
 from .structure.entry import Edge, Entry
 from .text.spec_data import spec_from_data, spec_to_data
 from .wiring import Wire

@@ -12,13 +12,13 @@ from ..base.canon import order_of
 from ..base.errors import UnboundParameter, UnknownNode
 from ..base.frozen import FrozenDict
 from .changeset import Changeset
-from .code.function_code import Code
-from .code.reached_names import MOST_NAMES
-from .code_text import is_text, own_params
+from .code.identity.function_code import Code
+from .code.identity.reached_names import MOST_NAMES
+from .code.source.same_source import same_source
+from .code.source.text_nodes import is_text, own_params
 from .dag import Dag
 from .keys import under_first_scheme
 from .node import NOT_READ, Node, NodeSpec, all_current, current, spec_of, variant
-from .source.same_source import same_source
 from .structure.entry import existing_nodes
 
 

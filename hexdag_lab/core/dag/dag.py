@@ -19,7 +19,7 @@ from ..base.gc_pause import in_bulk
 from ..base.persistent.merkle import MerkleMap
 from ..base.persistent.overlay import Overlay
 from ..base.screens import bundle
-from .code_text import is_text, own_params
+from .code.source.text_nodes import is_text, own_params
 from .conflict import Conflict
 from .node import Node, NodeSpec, name_of, part_of, spec_of, variant, with_parts
 from .structure.edit import GraphEdit

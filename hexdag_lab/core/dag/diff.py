@@ -8,8 +8,8 @@ from typing import Any
 
 from ..base.screens import bundle
 from .changeset import Changeset
+from .code.display.text_diff import Differ
 from .dag import Dag
-from .source.text_diff import Differ
 from .structure.entry import Edge
 
 

@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 
 from ..base.canon import digest, hash_of
 from .changeset import Changeset
-from .code.function_code import Code
+from .code.identity.function_code import Code
 from .dag import Dag
 from .node import CALLBACKS, NodeSpec
 from .wiring import MANY, Wire

@@ -21,12 +21,13 @@ from ..base.encoding import composed
 from ..base.errors import InvalidName, SchemaError, UnboundParameter
 from ..base.frozen import FrozenDict
 from ..base.limits import check_params
-from .code.callback import Callback
-from .code.function_code import Code, Param, code_of
-from .code.models import Model
-from .code.params import params_of
-from .code.reading import Reading
-from .code.source_text import source_of
+from .code.identity.definition_source import source_of
+from .code.identity.function_code import Code, Param, code_of
+from .code.identity.reading import Reading
+from .code.signature.callback import Callback
+from .code.signature.models import Model
+from .code.signature.params import params_of
+from .code.source.definitions import NodeSource
 from .followers import followers, result_of
 from .options import (
     RULES,
@@ -41,7 +42,6 @@ from .options import (
     shared_identity,
 )
 from .parts import part
-from .source.definitions import NodeSource
 from .sweep import grid
 
 CALLBACKS = ("when", "on_error")  #: fields that are functions beside the node's own

@@ -14,9 +14,9 @@ from typing import Any, NamedTuple
 
 from ..base.codec import namedtuple
 from ..base.errors import TypeMismatch, UnboundParameter
-from .code.annotations import UNKNOWN, demands, misfits, returned, shown, values_of
-from .code.function_code import Param
-from .code.models import misfit, misfit_in_dict, misfit_of_type
+from .code.identity.function_code import Param
+from .code.signature.annotations import UNKNOWN, demands, misfits, returned, shown, values_of
+from .code.signature.models import misfit, misfit_in_dict, misfit_of_type
 from .node import NodeSpec
 
 MANY = "*"  #: `param` of a wire whose value goes into the collector (rule 3), under the upstream's name

@@ -17,12 +17,12 @@ from types import ModuleType
 from typing import Any
 
 from ...core.base.errors import StoreUnavailable
-from ...core.dag.code.content_digest import module_of
-from ...core.dag.code.reached_names import as_written
+from ...core.dag.code.identity.content_digest import module_of
+from ...core.dag.code.identity.reached_names import as_written
+from ...core.dag.code.source.capture import definitions_of
+from ...core.dag.code.source.definitions import Definition, GlobalName, NodeSource, SourceTable, sources_in
+from ...core.dag.code.source.literals import Literals, literal
 from ...core.dag.node import Node, NodeSpec
-from ...core.dag.source.capture import definitions_of
-from ...core.dag.source.definitions import Definition, GlobalName, NodeSource, SourceTable, sources_in
-from ...core.dag.source.literals import Literals, literal
 from ...ports import Store
 from ...runtime.journal import store_schema
 from ...runtime.leader.store_retry import Asked

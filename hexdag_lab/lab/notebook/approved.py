@@ -10,12 +10,12 @@ import linecache
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 
-from ...core.dag.code.function_code import code_of
+from ...core.dag.code.identity.function_code import code_of
+from ...core.dag.code.proposed_text.parsing import bindings, names_in
+from ...core.dag.code.source.capture import definitions_of
+from ...core.dag.code.source.text_nodes import is_text, own_params, undecorated
 from ...core.dag.code_change import changed_names, same_code, same_node
-from ...core.dag.code_text import is_text, own_params, undecorated
 from ...core.dag.node import NodeSpec
-from ...core.dag.source.capture import definitions_of
-from ...core.dag.source.proposed import bindings, names_in
 from ...core.dag.text.spec_data import PLAIN_FIELDS
 from ...core.machine.state import RunState, Version
 from ...runtime.artifacts.shipping import Shipping

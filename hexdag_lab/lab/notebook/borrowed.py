@@ -11,9 +11,9 @@ from functools import cache, partial
 from types import FunctionType
 from typing import Any, NamedTuple
 
-from ...core.dag.code.function_code import Code, code_of
+from ...core.dag.code.identity.function_code import Code, code_of
+from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.code_change import changed_names
-from ...core.dag.code_text import is_text
 from ...core.dag.node import CALLBACKS, MODELS, NodeSpec
 from ...core.machine.state import RunState
 from ...runtime.artifacts.shipping import Shipping

@@ -12,11 +12,11 @@ from typing import NamedTuple
 
 from ...core.base.errors import DagError
 from ...core.dag.changeset import Changeset
+from ...core.dag.code.source.same_source import same_function
+from ...core.dag.code.source.text_nodes import is_text, own_params
 from ...core.dag.code_change import same_node
-from ...core.dag.code_text import is_text, own_params
 from ...core.dag.dag import Dag, unbound_params
 from ...core.dag.node import NodeSpec, all_current, part_of
-from ...core.dag.source.same_source import same_function
 from ...core.dag.structure.entry import Entry
 from ...core.dag.wiring import wire
 from ...core.machine.state import RunState

@@ -18,10 +18,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from ...core.base import screens
 from ...core.base.errors import HexdagError, Refused
 from ...core.dag.changeset import Changeset
-from ...core.dag.code_text import is_text
+from ...core.dag.code.display.text_diff import FunctionText
+from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.followers import FollowingRun, followers
 from ...core.dag.node import NodeSpec, part_of
-from ...core.dag.source.text_diff import FunctionText
 from ...core.machine.proposals.other_results import rerun_stale
 from ...core.machine.state import RunState
 from ...core.runs.inputs import readers

@@ -11,9 +11,9 @@ from ...core.base.canon import digest
 from ...core.base.encoding import composed
 from ...core.base.errors import SchemaError
 from ...core.base.frozen import FrozenDict
-from ...core.dag.code.full_digest import FullDigest
-from ...core.dag.code.reading import Reading
-from ...core.dag.code.source_text import codes_in
+from ...core.dag.code.identity.definition_source import codes_in
+from ...core.dag.code.identity.full_digest import FullDigest
+from ...core.dag.code.identity.reading import Reading
 from ...core.runs.value import Kept
 
 LARGE = 2**20  #: bytes; a larger input is only compared after a cell that names it, so that syncs stay fast

@@ -22,11 +22,18 @@ from weakref import WeakKeyDictionary
 
 import psutil
 
-from ...core.dag.code.content_digest import module_of, plain_function
-from ...core.dag.code.reached_names import as_written
-from ...core.dag.code.source_text import codes_in, compiled, functions_in, shape_of, source_of, tree_bytes
+from ...core.dag.code.identity.content_digest import module_of, plain_function
+from ...core.dag.code.identity.definition_source import (
+    codes_in,
+    compiled,
+    functions_in,
+    shape_of,
+    source_of,
+    tree_bytes,
+)
+from ...core.dag.code.identity.reached_names import as_written
+from ...core.dag.code.source.pieces import lines_of
 from ...core.dag.node import Node, NodeSpec
-from ...core.dag.source.pieces import lines_of
 from ...worker.module_files import imports_in
 from ...worker.ship import own_modules
 

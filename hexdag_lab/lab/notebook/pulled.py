@@ -5,11 +5,11 @@ Such a cell differs from what the notebook last gave the run, but it is no edit,
 
 from __future__ import annotations
 
+from ...core.dag.code.source.same_source import same_function
+from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.code_change import same_node
-from ...core.dag.code_text import own_params
 from ...core.dag.node import NodeSpec
 from ...core.dag.options import SHARED
-from ...core.dag.source.same_source import same_function
 from .approved import History
 
 

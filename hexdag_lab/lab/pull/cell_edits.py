@@ -7,7 +7,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from ...core.base.errors import Refused
-from ...core.dag.source.text_diff import FunctionText
+from ...core.dag.code.display.text_diff import FunctionText
 from ...core.machine.state import RunState
 from .cells import SourceCell
 from .history import histories

@@ -9,9 +9,9 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import NamedTuple, TypeVar
 
-from ...core.dag.code.source_text import first_line, is_node
-from ...core.dag.source.pieces import Function, bound_by, has_no_effect, last_line, lines_of, parsed
-from ...core.dag.source.statements import Statement, run_at_once, statement_at
+from ...core.dag.code.identity.definition_source import first_line, is_node
+from ...core.dag.code.proposed_text.statements import Statement, run_at_once, statement_at
+from ...core.dag.code.source.pieces import Function, bound_by, has_no_effect, last_line, lines_of, parsed
 
 _MAGIC = re.compile(r"\s*([\w., ]+=\s*)?[%!?]|.*\?\s*$|\s*(cat|cd|conda|ls|mkdir|pip|pwd|run|time|uv)\s")
 _MAGIC_TARGETS = re.compile(r"\s*(?:%time\s+)?([\w, ]+)=(?!=)")

@@ -5,8 +5,8 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterator
 
-from ...core.dag.code.source_text import tree_bytes
-from ...core.dag.source.pieces import Function, Piece, parsed
+from ...core.dag.code.identity.definition_source import tree_bytes
+from ...core.dag.code.source.pieces import Function, Piece, parsed
 from .cells import Position
 from .definitions import check_order, decorated, decorators_of, overwritten, remarks_in, renamed
 from .helpers import Helpers

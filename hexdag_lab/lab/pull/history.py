@@ -8,14 +8,11 @@ from pathlib import PurePath
 from typing import Any, NamedTuple
 
 from ...core.dag.changeset import Changeset
+from ...core.dag.code.display.text_diff import FunctionText
 from ...core.dag.code.secrets import masked
-from ...core.dag.code_text import REPLACED, full_source, is_text, own_params, undecorated
-from ...core.dag.dag import Dag
-from ...core.dag.diff import diff_of
-from ...core.dag.node import CALLBACKS, DEFAULTS, MODELS, NodeSpec, part_of
-from ...core.dag.source.definitions import Definition, NodeSource
-from ...core.dag.source.literals import Literals
-from ...core.dag.source.pieces import (
+from ...core.dag.code.source.definitions import Definition, NodeSource
+from ...core.dag.code.source.literals import Literals
+from ...core.dag.code.source.pieces import (
     NodeCode,
     Piece,
     bound_by,
@@ -25,7 +22,10 @@ from ...core.dag.source.pieces import (
     parsed,
     value_identity,
 )
-from ...core.dag.source.text_diff import FunctionText
+from ...core.dag.code.source.text_nodes import REPLACED, full_source, is_text, own_params, undecorated
+from ...core.dag.dag import Dag
+from ...core.dag.diff import diff_of
+from ...core.dag.node import CALLBACKS, DEFAULTS, MODELS, NodeSpec, part_of
 from ...core.dag.text.spec_data import PLAIN_FIELDS
 from ...core.machine.state import RunState, Version
 

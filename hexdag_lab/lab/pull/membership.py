@@ -6,10 +6,10 @@ import ast
 import keyword
 import re
 
-from ...core.dag.code_text import is_text
-from ...core.dag.source.literals import quoted
-from ...core.dag.source.pieces import Function, Piece, bound_by
-from ...core.dag.source.statements import BUILTINS
+from ...core.dag.code.proposed_text.statements import BUILTINS
+from ...core.dag.code.source.literals import quoted
+from ...core.dag.code.source.pieces import Function, Piece, bound_by
+from ...core.dag.code.source.text_nodes import is_text
 from . import syntax
 from .cells import Position
 from .definitions import decorated, renamed

@@ -11,10 +11,10 @@ from functools import cached_property
 from itertools import pairwise
 from pathlib import PurePath
 
+from ...core.dag.code.identity.definition_source import first_line, is_node
+from ...core.dag.code.proposed_text.statements import Statement
 from ...core.dag.code.secrets import masked_code
-from ...core.dag.code.source_text import first_line, is_node
-from ...core.dag.source.pieces import Constants, Function, assigned, bound_by, identity_of, last_line, parsed
-from ...core.dag.source.statements import Statement
+from ...core.dag.code.source.pieces import Constants, Function, assigned, bound_by, identity_of, last_line, parsed
 from . import syntax
 from .cells import Position, SourceCell
 from .problems import MergeConflict

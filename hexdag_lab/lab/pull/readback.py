@@ -10,11 +10,9 @@ import builtins
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 
-from ...core.dag.code_text import SOURCE, is_text
-from ...core.dag.source.effects import Effects
-from ...core.dag.source.pieces import Function, Piece, bound_by, global_names, is_plain_value
-from ...core.dag.source.pullable import shared_effect
-from ...core.dag.source.statements import (
+from ...core.dag.code.proposed_text.effects import Effects
+from ...core.dag.code.proposed_text.pullable import shared_effect
+from ...core.dag.code.proposed_text.statements import (
     BUILTINS,
     Statement,
     names_pulled,
@@ -23,6 +21,8 @@ from ...core.dag.source.statements import (
     statement_of,
     statements_in,
 )
+from ...core.dag.code.source.pieces import Function, Piece, bound_by, global_names, is_plain_value
+from ...core.dag.code.source.text_nodes import SOURCE, is_text
 from .cells import Position
 from .functions import functions_in_file, latest_function
 from .helpers import Helpers

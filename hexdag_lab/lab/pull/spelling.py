@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ast
 
-from ...core.dag.source.pieces import Piece
+from ...core.dag.code.source.pieces import Piece
 from .cells import SourceCell
 from .history import SettingValue, expression_value, import_piece
 from .workspace import Workspace

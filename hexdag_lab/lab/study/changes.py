@@ -13,13 +13,13 @@ from typing import Any
 from ...core.base.errors import HexdagError, Refused, SchemaError
 from ...core.base.limits import check_params, limited_nesting
 from ...core.dag.changeset import Changeset, NodeChange
-from ...core.dag.code_text import own_params
+from ...core.dag.code.proposed_text.parsing import checked_tree
+from ...core.dag.code.proposed_text.pullable import check_one_namespace
+from ...core.dag.code.source.definitions import Definition, GlobalName, sources_in
+from ...core.dag.code.source.pieces import Function
+from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.dag import Dag
 from ...core.dag.node import part_of
-from ...core.dag.source.definitions import Definition, GlobalName, sources_in
-from ...core.dag.source.pieces import Function
-from ...core.dag.source.proposed import checked_tree
-from ...core.dag.source.pullable import check_one_namespace
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.withheld import Withheld

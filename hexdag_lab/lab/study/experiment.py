@@ -9,9 +9,9 @@ from typing import Any, Self
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe, safe_line
 from ...core.dag.changeset import Changeset
-from ...core.dag.code_text import own_params
+from ...core.dag.code.display.text_diff import TextDiff
+from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.dag import Dag
-from ...core.dag.source.text_diff import TextDiff
 from ...core.machine.execution.attempts import NOTHING
 from ...core.machine.explain.diffs import experiment_diff
 from ...core.machine.state import RunState

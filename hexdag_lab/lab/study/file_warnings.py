@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
-from ...core.dag.code_text import full_source
+from ...core.dag.code.source.text_nodes import full_source
 from ...core.machine.state import RunState
 from ...core.runs.files import NO_FILES, PATTERNS, Files, Site, Stamp
 from ...core.runs.sandbox import Sandbox, with_reading

@@ -14,9 +14,9 @@ from ...core.base import screens
 from ...core.base.encoding import composed, text_of
 from ...core.base.errors import AlreadyDecided, DagError, HexdagError, Refused, RunFailed
 from ...core.base.safe_text import safe_line
+from ...core.dag.code.proposed_text.names import new_packages
 from ...core.dag.node import NodeRef, names_of
 from ...core.dag.node import name_of as node_name
-from ...core.dag.source.names import new_packages
 from ...core.machine import messages as ms
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of

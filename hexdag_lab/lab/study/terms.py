@@ -14,11 +14,11 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError, Refused
 from ...core.base.frozen import FrozenDict
-from ...core.dag.code_text import full_source
+from ...core.dag.code.source.capture import SECRET
+from ...core.dag.code.source.definitions import Definition, NodeSource, SourceTable
+from ...core.dag.code.source.text_nodes import full_source
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec, part_of
-from ...core.dag.source.capture import SECRET
-from ...core.dag.source.definitions import Definition, NodeSource, SourceTable
 from ...core.machine.execution.attempts import capable
 from ...core.machine.state import RunState
 from ...core.machine.studies.holdout import overruled, weak_spots

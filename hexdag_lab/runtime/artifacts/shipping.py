@@ -14,13 +14,13 @@ from ...core.base.errors import HexdagError, NotFinished, Refused, SchemaError, 
 from ...core.base.frozen import FrozenDict
 from ...core.base.limits import check_params
 from ...core.dag.changeset import Changeset, Handling, NodeChange
-from ...core.dag.code.params import objects_in
+from ...core.dag.code.signature.params import objects_in
+from ...core.dag.code.source.capture import source_of_node
+from ...core.dag.code.source.definitions import NodeSource
+from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.code_change import renewed, same_node
-from ...core.dag.code_text import is_text
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec, all_current, current
-from ...core.dag.source.capture import source_of_node
-from ...core.dag.source.definitions import NodeSource
 from ...core.machine.execution.pruning import PRUNED
 from ...core.runs.attempt import Task
 from ...core.runs.value import Kept

@@ -18,8 +18,8 @@ from typing import Any
 
 from ... import core
 from ...core.base.errors import SchemaError
+from ...core.dag.code.source.definitions import NodeSource
 from ...core.dag.node import NodeSpec
-from ...core.dag.source.definitions import NodeSource
 from ...core.dag.text.spec_data import spec_from_data, spec_to_data
 from ...core.machine.state import RunState
 

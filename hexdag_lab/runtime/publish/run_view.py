@@ -16,11 +16,11 @@ from ...core.base.field_types import brief
 from ...core.base.natural_order import natural
 from ...core.base.safe_text import safe_line
 from ...core.dag.changeset import Changeset
-from ...core.dag.code_text import own_params
+from ...core.dag.code.display.text_diff import FunctionText
+from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff, diff
-from ...core.dag.source.text_diff import FunctionText
 from ...core.machine.explain.conversation import Remark, Rival, rivals, thread
 from ...core.machine.explain.diffs import proposal_diff, revision_diff, versions_diff
 from ...core.machine.explain.outdated import outdated, why_outdated

@@ -9,10 +9,10 @@ from typing import Any
 
 from ...core.base.errors import HexdagError
 from ...core.base.typed import OBJECT, Typed
-from ...core.dag.code.defaults import defaults_in
-from ...core.dag.code.params import as_given
+from ...core.dag.code.identity.defaults import defaults_in
 from ...core.dag.code.secrets import masked
-from ...core.dag.code_text import is_text
+from ...core.dag.code.signature.params import as_given
+from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.dag import Entry
 from ...core.runs.inputs import taken
 from ...core.runs.value import Kept

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from ...core.base.field_types import full_repr
 from ...core.dag.changeset import Changeset
-from ...core.dag.code_text import own_params
+from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.machine.explain.conversation import Remark, previous, requests_in, rivals, thread

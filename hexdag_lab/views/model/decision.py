@@ -9,7 +9,7 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import Any
 
-from ...core.dag.code_text import own_params
+from ...core.dag.code.source.text_nodes import own_params
 from ...core.machine.explain.conversation import rivals
 from ...core.machine.proposals.apply_proposal import deciders
 from ...core.machine.state import RunState

@@ -6,9 +6,9 @@ import time
 from collections.abc import Sequence
 
 from ...core.dag.changeset import Changeset, NodeChange
+from ...core.dag.code.display.text_diff import Differ
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec
-from ...core.dag.source.text_diff import Differ
 from ...core.replica.conflicts import Intent, Resolution
 from ...core.replica.copies import Copy
 from ...core.replica.view import Held, named

@@ -15,7 +15,7 @@ from ...core.base.frozen import FrozenDict
 from ...core.base.gc_pause import in_bulk
 from ...core.base.persistent.overlay import Overlay
 from ...core.dag.changeset import Changeset
-from ...core.dag.code_text import own_params
+from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec

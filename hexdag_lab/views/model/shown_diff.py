@@ -6,7 +6,7 @@ from collections.abc import Callable, Hashable
 from hashlib import sha256
 from typing import Any, NamedTuple
 
-from ...core.dag.source.text_diff import TextDiff
+from ...core.dag.code.display.text_diff import TextDiff
 from ...core.machine.explain.diffs import proposal_diff, revision_diff, versions_diff
 from ...core.machine.explain.review import ObjectiveNote, new_code, objective_note
 from ...core.machine.proposals.signatures import origin

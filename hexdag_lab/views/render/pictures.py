@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from html import escape
 from typing import Any
 
-from ...core.dag.code_text import SOURCE, is_text, own_params
+from ...core.dag.code.source.text_nodes import SOURCE, is_text, own_params
 from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff
 from ...core.dag.keys import outdated

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from ...core.base.errors import DagError
 from ...core.base.frozen import FrozenDict
 from ...core.dag.changeset import Changeset
-from ...core.dag.code_text import own_params
+from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.dag import Dag
 
 

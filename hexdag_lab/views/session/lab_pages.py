@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from ...core.base.errors import HexdagError, Refused, UnknownNode
-from ...core.dag.source.text_diff import TextDiff
+from ...core.dag.code.display.text_diff import TextDiff
 from ...core.machine.state import RunState
 from ...core.runs.worker import WorkerState
 from ...core.votes.agent import Role

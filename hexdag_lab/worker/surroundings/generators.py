@@ -18,8 +18,8 @@ from functools import cached_property, partial
 from types import BuiltinMethodType, FunctionType, MethodType, ModuleType
 from typing import Any
 
-from ...core.dag.code.content_digest import cells_of, plain_function
-from ...core.dag.code.source_text import codes_in
+from ...core.dag.code.identity.content_digest import cells_of, plain_function
+from ...core.dag.code.identity.definition_source import codes_in
 from ...core.runs.surroundings import RunNotice
 from ..ship import is_own
 from .seeds import is_seeded

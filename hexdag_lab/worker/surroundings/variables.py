@@ -12,9 +12,9 @@ from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from ...core.dag.code.content_digest import ContentDigest, cells_of, module_of
-from ...core.dag.code.reading import Reading, is_plain
-from ...core.dag.code.source_text import codes_in, functions_in
+from ...core.dag.code.identity.content_digest import ContentDigest, cells_of, module_of
+from ...core.dag.code.identity.definition_source import codes_in, functions_in
+from ...core.dag.code.identity.reading import Reading, is_plain
 from ...core.runs.surroundings import RunNotice
 from ..ship import Loaded, load
 

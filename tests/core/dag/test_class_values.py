@@ -2,9 +2,9 @@
 
 import pytest
 
-from hexdag_lab.core.dag.code.class_values import beyond
-from hexdag_lab.core.dag.code.function_code import code_of
-from hexdag_lab.core.dag.code.source_text import source_of
+from hexdag_lab.core.dag.code.identity.class_values import beyond
+from hexdag_lab.core.dag.code.identity.definition_source import source_of
+from hexdag_lab.core.dag.code.identity.function_code import code_of
 from tests.core.dag.test_code import Notebook
 
 CLASS = """

@@ -19,9 +19,9 @@ from packaging import version
 
 import hexdag_lab
 from hexdag_lab.core.base.errors import SchemaError
-from hexdag_lab.core.dag.code import content_digest
-from hexdag_lab.core.dag.code import source_text as source_module
-from hexdag_lab.core.dag.code.function_code import Code, code_of
+from hexdag_lab.core.dag.code.identity import content_digest
+from hexdag_lab.core.dag.code.identity import definition_source as source_module
+from hexdag_lab.core.dag.code.identity.function_code import Code, code_of
 from hexdag_lab.core.dag.node import NodeSpec, node
 
 _numbers = count()

@@ -13,11 +13,12 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.base import canon
 from hexdag_lab.core.base.serial import dumps, loads
-from hexdag_lab.core.dag.code import content_digest, function_code, packages, reading
-from hexdag_lab.core.dag.code.content_digest import ContentDigest
-from hexdag_lab.core.dag.code.function_code import code_of
-from hexdag_lab.core.dag.code.reached_names import MOST_NAMES
-from hexdag_lab.core.dag.code.reading import Reading
+from hexdag_lab.core.dag.code import packages
+from hexdag_lab.core.dag.code.identity import content_digest, function_code, reading
+from hexdag_lab.core.dag.code.identity.content_digest import ContentDigest
+from hexdag_lab.core.dag.code.identity.function_code import code_of
+from hexdag_lab.core.dag.code.identity.reached_names import MOST_NAMES
+from hexdag_lab.core.dag.code.identity.reading import Reading
 from hexdag_lab.core.dag.code_change import changed_names, reloaded, same_graph, same_node
 from hexdag_lab.core.dag.keys import spec_key, under_first_scheme
 from hexdag_lab.core.dag.node import NodeSpec, all_current, current

@@ -7,7 +7,7 @@ from pydantic import BaseModel, Field
 
 from hexdag_lab.core.base.errors import SchemaError, TypeMismatch
 from hexdag_lab.core.dag.changeset import Changeset
-from hexdag_lab.core.dag.code.models import Model
+from hexdag_lab.core.dag.code.signature.models import Model
 from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec

@@ -3,9 +3,9 @@
 import pytest
 
 from hexdag_lab.core.base.errors import SchemaError
-from hexdag_lab.core.dag.source.definitions import Definition
-from hexdag_lab.core.dag.source.pullable import check_pullable
-from hexdag_lab.core.dag.source.statements import statement_of
+from hexdag_lab.core.dag.code.proposed_text.pullable import check_pullable
+from hexdag_lab.core.dag.code.proposed_text.statements import statement_of
+from hexdag_lab.core.dag.code.source.definitions import Definition
 
 HERS = {
     "np": Definition("pipe", "np", "import", "import numpy as np"),

@@ -13,7 +13,7 @@ from pydantic import BaseModel, BeforeValidator, Field, RootModel, field_validat
 
 from hexdag_lab.core.base.errors import TypeMismatch
 from hexdag_lab.core.dag.changeset import Changeset
-from hexdag_lab.core.dag.code.annotations import clash, hints, shown
+from hexdag_lab.core.dag.code.signature.annotations import clash, hints, shown
 from hexdag_lab.core.dag.conflict import Conflict
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec

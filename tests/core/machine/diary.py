@@ -16,7 +16,7 @@ from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.dag.changeset import Changeset
-from hexdag_lab.core.dag.code.function_code import Code, Param
+from hexdag_lab.core.dag.code.identity.function_code import Code, Param
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine import decide

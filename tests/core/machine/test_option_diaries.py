@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from hexdag_lab.core.base.canon import digest
-from hexdag_lab.core.dag.code.callback import Callback
-from hexdag_lab.core.dag.code.function_code import Code, Param
+from hexdag_lab.core.dag.code.identity.function_code import Code, Param
+from hexdag_lab.core.dag.code.signature.callback import Callback
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms

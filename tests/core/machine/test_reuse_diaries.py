@@ -295,7 +295,7 @@ def test_an_order_only_upstream_that_acts_on_the_world_is_another_each_run() -> 
 
 def lambda_free(name: str) -> Any:
     """A node that takes nothing: all its upstreams only come before."""
-    from hexdag_lab.core.dag.code.function_code import Code
+    from hexdag_lab.core.dag.code.identity.function_code import Code
     from hexdag_lab.core.dag.node import NodeSpec
 
     return NodeSpec(name, code=Code(name, "test", name.encode().ljust(32, b"-")))

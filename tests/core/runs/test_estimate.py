@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from hexdag_lab.core.base.rng import WIDTH, chance
-from hexdag_lab.core.dag.code.function_code import Code, Param
+from hexdag_lab.core.dag.code.identity.function_code import Code, Param
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.runs.estimate import (

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from hexdag_lab.core.dag.changeset import Changeset
-from hexdag_lab.core.dag.code.function_code import Code, Param
+from hexdag_lab.core.dag.code.identity.function_code import Code, Param
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.runs.plan import Plan, plan

@@ -9,7 +9,7 @@ import pytest
 
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.dag.changeset import Changeset
-from hexdag_lab.core.dag.code.function_code import Code, Param
+from hexdag_lab.core.dag.code.identity.function_code import Code, Param
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.votes.ballot import Ballot, Choice, choice_of

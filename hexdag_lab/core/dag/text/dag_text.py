@@ -18,10 +18,10 @@ from typing import Any, Protocol
 from ...base.encoding import composed, text_of
 from ...base.errors import DagError, SchemaError
 from ...base.limits import MOST_DEPTH, check_file
-from ..code.callback import Callback
-from ..code.function_code import Code
+from ..code.identity.function_code import Code
+from ..code.signature.callback import Callback
+from ..code.source.definitions import SourceTable, sources_in
 from ..node import CALLBACKS, NOT_READ, NodeSpec, spec_of
-from ..source.definitions import SourceTable, sources_in
 from ..wiring import Wire
 from .spec_data import Fit, code_to_data, spec_from_data, spec_to_data
 from .untyped import Written, fitted, tagged

@@ -14,11 +14,11 @@ from typing import Any
 
 from ...base.codec import decode_data, encode_data, register
 from ...base.errors import DagError, SchemaError
-from ..code.callback import Callback
-from ..code.function_code import Code, Param
-from ..code.models import Model, model_from_data, model_to_data
+from ..code.identity.function_code import Code, Param
+from ..code.signature.callback import Callback
+from ..code.signature.models import Model, model_from_data, model_to_data
+from ..code.source.definitions import NodeSource, SourceTable, sources_in
 from ..node import CALLBACKS, DEFAULTS, NodeSpec
-from ..source.definitions import NodeSource, SourceTable, sources_in
 
 PLAIN_FIELDS = (
     "retries", "backoff", "timeout", "version", "agent", "cache", "effects", "durable", "exclusive", "blob",

@@ -20,9 +20,9 @@ from typing import Any, Literal, get_args, get_origin, get_type_hints
 
 from ...base.errors import SchemaError
 from ...base.typed import OBJECT, Typed
-from ..code.annotations import UNKNOWN, bare, hints, is_open, members, shown
-from ..code.content_digest import cells_of
-from ..code.params import as_given, is_value
+from ..code.identity.content_digest import cells_of
+from ..code.signature.annotations import UNKNOWN, bare, hints, is_open, members, shown
+from ..code.signature.params import as_given, is_value
 
 _NOTHING = frozenset({"", "~", "null", "Null", "NULL"})
 _BOOLS = {"true": True, "True": True, "TRUE": True, "false": False, "False": False, "FALSE": False}

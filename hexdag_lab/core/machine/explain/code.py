@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ...dag.source.module import module_text
-from ...dag.source.text_diff import FunctionText
+from ...dag.code.display.export import module_text
+from ...dag.code.display.text_diff import FunctionText
 from ..state import RunState
 from .diffs import is_json, set_by_hand, value_text
 

@@ -10,11 +10,11 @@ from typing import Any
 
 from ...base.frozen import FrozenDict
 from ...dag.changeset import Changeset
+from ...dag.code.display.hidden import NOTHING_HIDDEN, Hidden
+from ...dag.code.display.text_diff import Differ, FunctionText, TextDiff
 from ...dag.code.secrets import masked
+from ...dag.code.source.literals import literal, quoted
 from ...dag.dag import Dag
-from ...dag.source.hidden import NOTHING_HIDDEN, Hidden
-from ...dag.source.literals import literal, quoted
-from ...dag.source.text_diff import Differ, FunctionText, TextDiff
 from ...runs.experiment import BASELINE, CONTROL
 from ...runs.run import Outcome
 from ...runs.value import Kept

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from ...base.last_answer import last_answer
 from ...dag.catalog import LOW, operation_of
 from ...dag.changeset import Changeset
-from ...dag.code_text import SOURCE, is_text
+from ...dag.code.source.text_nodes import SOURCE, is_text
 from ...dag.conflict import Conflict
 from ...dag.dag import Dag
 from ...dag.node import NodeSpec

@@ -6,7 +6,7 @@ from dataclasses import replace
 from fractions import Fraction
 
 from ...dag.catalog import HIGH, operation_of
-from ...dag.code_text import is_text
+from ...dag.code.source.text_nodes import is_text
 from ...votes.agent import Role
 from ...votes.policy import Electorate, Verdict
 from ...votes.proposal import Proposal

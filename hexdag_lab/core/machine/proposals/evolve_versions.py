@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ...base.frozen import FrozenDict
+from ...dag.code.source.same_source import changed_pieces
+from ...dag.code.source.text_nodes import changed_definitions, is_text
 from ...dag.code_change import changed_names
-from ...dag.code_text import changed_definitions, is_text
 from ...dag.dag import Dag
 from ...dag.node import NodeSpec
-from ...dag.source.same_source import changed_pieces
 from ...runs.inputs import inputs_after, readers
 from ...runs.rank import rank_changes
 from ...runs.reuse import UNUSED, Reuse, made_again

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Mapping
 
 from ...base.errors import NotAllowed, Refused
 from ...dag.changeset import Changeset
-from ...dag.code_text import is_text
+from ...dag.code.source.text_nodes import is_text
 from ...dag.dag import Dag, unbound_params
 from ...runs.inputs import taken
 from ...runs.value import Kept

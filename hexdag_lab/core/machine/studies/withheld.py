@@ -7,13 +7,13 @@ import json
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from types import MappingProxyType
 
-from ...dag.code_text import own_params
+from ...dag.code.display.hidden import Hidden, withheld
+from ...dag.code.proposed_text.reach import NameGraph
+from ...dag.code.source.definitions import Definition, GlobalName
+from ...dag.code.source.literals import literal
+from ...dag.code.source.text_nodes import own_params
 from ...dag.dag import Dag
 from ...dag.node import part_of
-from ...dag.source.definitions import Definition, GlobalName
-from ...dag.source.hidden import Hidden, withheld
-from ...dag.source.literals import literal
-from ...dag.source.reach import NameGraph
 from ...runs.inputs import taken
 from ...runs.value import Kept
 

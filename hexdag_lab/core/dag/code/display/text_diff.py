@@ -1,0 +1,251 @@
+"""The unified diff of nodes: their code with all that it reaches, their parameters, options and edges."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Callable, Container, Iterable
+from difflib import unified_diff
+from functools import cache, lru_cache, partial
+from itertools import chain
+from typing import Any, NamedTuple
+
+from ....base.natural_order import natural
+from ....base.safe_text import python_lines, visible
+from ...changeset import Changeset
+from ...code_change import changed_names
+from ...dag import Dag
+from ...node import NodeSpec
+from ...structure.entry import Entry
+from ...wiring import MANY, Wire
+from ..secrets import masked, masked_code
+from ..source.capture import SECRET, source_of_node
+from ..source.definitions import Definition, GlobalName, NodeSource, file_text
+from ..source.literals import Literals
+from ..source.text_nodes import REPLACED, full_source, is_text, own_data, undecorated
+from .hidden import HIDDEN, NOTHING_HIDDEN, Hidden
+from .node_call import node_call
+
+FunctionText = Callable[[NodeSpec], str]
+"""Returns the text of the function of a node that was stored without a source; empty if there is none."""
+
+NO_SOURCE = "# The code of this node was stored without its text."
+ONLY_FUNCTION = "# An earlier release stored only this function, without its helpers, constants and imports."
+
+
+class TextDiff(NamedTuple):
+    """A unified diff. Its lines are separated by newlines only, and invisible characters are written out.
+
+    Attributes:
+        text: The diff; empty if there is no difference.
+        unseen: A sentence for each piece of new code, and each value, that the text cannot show.
+    """
+
+    text: str = ""
+    unseen: tuple[str, ...] = ()
+
+
+class Differ:
+    """Compares nodes, and collects the diff. A definition that several nodes share is shown once.
+
+    Args:
+        labels: The names of the old and the new side, such as "v1" and "v2".
+        is_owners: Whether the owner has given a parameter its value, which is then masked if it is a secret.
+        earlier: Finds the functions of nodes that earlier releases have stored.
+        by_owner: Whether the change is the owner's. Somebody else could hide code in a text that is masked.
+        hidden: What the reader may not see. The diff only says that such a node differs.
+    """
+
+    def __init__(
+        self,
+        labels: tuple[str, str],
+        is_owners: Callable[[str, Any], bool],
+        earlier: FunctionText | None = None,
+        *,
+        by_owner: bool = True,
+        hidden: Hidden = NOTHING_HIDDEN,
+    ) -> None:
+        self._by_owner, self._hidden = by_owner, hidden
+        self._labels, self._is_owners, self._earlier = labels, is_owners, earlier
+        self._shown: set[tuple[str | None, str | None]] = set()
+        self._sections: list[str] = []
+        self._still_used: Callable[[], Container[str]] = frozenset
+        self.unseen: list[str] = []
+
+    def result(self) -> TextDiff:
+        return TextDiff("".join(self._sections), tuple(dict.fromkeys(self.unseen)))
+
+    def section(self, name: str, old: str, new: str, *, whole: bool = True) -> None:
+        """Add the diff of two texts. If they are `whole`, an empty one means that the thing does not exist."""
+        if old != new:
+            sides = zip(self._labels, (old, new), strict=True)
+            self._sections.append(
+                _unified(old, new, *(f"{side}/{name}" if text or not whole else "/dev/null" for side, text in sides))
+            )
+
+    def graph(self, dag: Dag, change: Changeset) -> None:
+        """Add the diffs of all nodes that a change adds, removes, changes or rewires."""
+        others = (entry.spec for name, entry in dag.entries.items() if name not in change.nodes)
+        self._still_used = cache(
+            partial(_texts_of, chain(others, filter(None, (one.new for one in change.nodes.values()))))
+        )
+        edges: dict[str, dict[str, Wire | None]] = {}
+        for (up, down), edge in change.edges.items():
+            edges.setdefault(down, {})[up] = edge.new
+        for name in sorted({*change.nodes, *edges}, key=natural):
+            old = dag.entries.get(name)
+            spec = change.nodes[name].new if name in change.nodes else None if old is None else old.spec
+            wires = {**{wire.up: wire for wire in (old.wires if old else ())}, **edges.get(name, {})}
+            new = None if spec is None else Entry(spec, tuple(sorted(filter(None, wires.values()))))
+            if any(self._hidden.covers(entry.spec) for entry in (old, new) if entry is not None):
+                self.section(name, "", f"# This change is {HIDDEN}.", whole=False)
+            else:
+                self._node(name, old, new)
+
+    def _source(self, spec: NodeSpec) -> NodeSource:
+        source = source_or_note(spec, self._earlier)
+        return source._replace(definitions=tuple(self._hidden.definitions(source.definitions)))
+
+    def _node(self, name: str, old: Entry | None, new: Entry | None) -> None:
+        """Add the diff of a node, and of the other modules that it reaches."""
+        one, two = (None if entry is None else self._source(entry.spec) for entry in (old, new))
+        if old and new and old.spec.code.digest == new.spec.code.digest and not is_text(new.spec):
+            one, two = (one, two) if old.spec.source and new.spec.source else (two, two)
+        elif (
+            old
+            and new
+            and one
+            and _note(one, NO_SOURCE) in one.definitions
+            and is_text(new.spec)
+            and new.spec.params.get(REPLACED)
+        ):
+            one = source_or_note(old.spec, lambda _: new.spec.params[REPLACED])
+        before, after = _by_place(one), _by_place(two)
+        changed = changed_names(old.spec.code, new.spec.code) if old and new else ()
+        after = {place: _marked(part, before.get(place), changed) for place, part in after.items()}
+        dropped = [place for place in before if place not in after and one and place[1] != one.call]
+        before = {
+            place: part for place, part in before.items() if place not in dropped or part.text not in self._still_used()
+        }
+        self._drop_shown(before, after)
+        self._note_unseen(name, [part for place, part in after.items() if part != before.get(place)])
+        calls = self._call(old, one, None), self._call(new, two, old)
+        if old and new and (note := _unexplained(old.spec, new.spec, _by_place(one) == _by_place(two), changed)):
+            calls = calls[0], f"{note}\n{calls[1]}"
+        for module in sorted({module for module, _ in (*before, *after)} | {""}):
+            texts = [
+                file_text(part for (where, _), part in side.items() if where == module) for side in (before, after)
+            ]
+            if module:
+                self.section(f"{module.replace('.', '/')}.py", *texts, whole=False)
+            else:
+                self.section(name, *("\n\n\n".join(filter(None, parts)) for parts in zip(texts, calls, strict=True)))
+
+    def _drop_shown(self, before: dict[GlobalName, Definition], after: dict[GlobalName, Definition]) -> None:
+        for place in {*before, *after}:
+            old, new = (side[place].text if place in side else None for side in (before, after))
+            if old != new and (old, new) in self._shown:
+                before.pop(place, None)
+                after.pop(place, None)
+            self._shown.add((old, new))
+
+    def _note_unseen(self, node: str, new: Iterable[Definition]) -> None:
+        for part in new:
+            if part.lacks == SECRET and not self._by_owner:
+                self.unseen.append(f"{node} uses a secret that is not shown, in {part.name or part.module}")
+            if part.kind == "unknown" and part.text != ONLY_FUNCTION:
+                what = f"{node} runs code without source: {part.name or part.module}"
+                self.unseen.append(
+                    f"the code of {node} was stored without its text" if part.text == NO_SOURCE else what
+                )
+
+    def _call(self, entry: Entry | None, source: NodeSource | None, old: Entry | None) -> str:
+        if entry is None or source is None:
+            return ""
+        params, notes = {}, []
+        for name, value in own_data(entry.spec).items():
+            safe = masked(name, value)
+            params[name] = value if safe is value or not self._is_owners(name, value) else safe
+            if params[name] is not value and old is not None and old.spec.data.get(name, value) != value:
+                notes.append(f"# The secret in {name} has changed.")
+        notes += [f"# {up} fills {param}." for up, param in entry.wires if param not in (up, None, MANY)]
+        call = node_call(
+            entry.spec, source.call, params=params, options=dict(source.options), wires=entry.wires, writer=Literals()
+        )
+        return "\n".join([*notes, call])
+
+
+def source_or_note(spec: NodeSpec, earlier: FunctionText | None) -> NodeSource:
+    """Return the source of a node. If it was stored without one, return what there is, with a note."""
+    source = full_source(spec)
+    if source is not None and spec.source is None and spec.params.get(REPLACED):
+        return source._replace(definitions=(_note(source, ONLY_FUNCTION), *source.definitions))
+    if source is not None:
+        return source
+    if spec.fn is not None:  # a graph that no lab has stored
+        return source_of_node(spec)
+    name = spec.code.name.rpartition(".")[2]
+    source = NodeSource(spec.code.module, name if name.isidentifier() else "...")
+    text = undecorated(earlier(spec)) if earlier is not None else ""
+    if name == "<lambda>" and (expression := _only_lambda(text)):
+        return source._replace(call=expression, definitions=(_note(source, ONLY_FUNCTION),))
+    if text and name.isidentifier():
+        return source._replace(definitions=(_note(source, ONLY_FUNCTION), _function(source, text)))
+    return source._replace(call="...", definitions=(_note(source, NO_SOURCE),))
+
+
+def _only_lambda(line: str) -> str:
+    """Earlier releases stored the whole line that has a lambda."""
+    try:
+        found = [node for node in ast.walk(ast.parse(line.strip())) if isinstance(node, ast.Lambda)]
+    except (SyntaxError, ValueError):
+        return ""
+    return masked_code(ast.unparse(found[0])) if len(found) == 1 else ""
+
+
+def _note(source: NodeSource, text: str) -> Definition:
+    return Definition(source.module, "", "unknown", text, lacks=text.removeprefix("# "))
+
+
+def _function(source: NodeSource, text: str) -> Definition:
+    return Definition(source.module, source.call, "function", masked_code(text).rstrip())
+
+
+def _texts_of(specs: Iterable[NodeSpec]) -> set[str]:
+    sources = {id(spec.source): spec.source for spec in specs if spec.source}.values()
+    return {part.text for source in sources for part in source.definitions}
+
+
+def _by_place(source: NodeSource | None) -> dict[GlobalName, Definition]:
+    """A node's definitions. Its own module has no name here, so that a function can move between modules."""
+    if source is None:
+        return {}
+    return {("" if part.module == source.module else part.module, part.name): part for part in source.definitions}
+
+
+def _marked(new: Definition, old: Definition | None, changed: Iterable[str]) -> Definition:
+    """Say that a secret or data has changed, since their texts do not."""
+    same = old is not None and new.lacks and new.text == old.text
+    named = any(name.rpartition(".")[2] == new.name for name in changed)
+    return new._replace(text=f"{new.text}  # changed") if same and named else new
+
+
+def _unexplained(old: NodeSpec, new: NodeSpec, same_text: bool, changed: Iterable[str]) -> str:
+    """A comment on code that differs in a way that no text shows, such as the release of a package."""
+    if not same_text or old.code.digest == new.code.digest or old.version != new.version:
+        return ""
+    marked = {part.name for part in (new.source.definitions if new.source else ()) if part.lacks}
+    names = [name for name in changed if name.rpartition(".")[2] not in marked]
+    if changed and not names:
+        return ""
+    return f"# Changed, with the same text: {', '.join(names) or 'a secret, or something that it uses'}."
+
+
+@lru_cache(maxsize=256)  # screens ask for the diffs of open proposals again and again
+def _unified(old: str, new: str, old_name: str, new_name: str) -> str:
+    return "".join(
+        f"{visible(line)}\n" for line in unified_diff(_lines(old), _lines(new), old_name, new_name, lineterm="")
+    )
+
+
+def _lines(text: str) -> list[str]:
+    return python_lines(text) if text else []

@@ -1,0 +1,345 @@
+"""Hashes the content of a function: the same digest on every Python and in every process.
+
+This is the first scheme. Stored results are compared under it, so it must not change; `full_digest` extends it.
+
+The digest covers the function with everything it refers to: its syntax tree (see `source_text`), its defaults, its
+closure values and globals, and in turn the functions, classes and instances among those. Python's own modules and
+installed packages count by name and release, except for the package of the function itself. Each object is described
+once, in the order of discovery, so recursion needs no special case. Bytecode and pickles would not do as an identity,
+because they change between releases of Python.
+"""
+
+from __future__ import annotations
+
+import inspect
+import sys
+from collections import ChainMap
+from collections.abc import Iterable, Iterator, Mapping
+from enum import Enum
+from functools import lru_cache
+from importlib.util import resolve_name
+from pickle import PickleBuffer
+from types import CodeType, FunctionType, MethodType, ModuleType
+from typing import Any
+
+from ....base.canon import canonical, digest
+from ....base.moved_modules import released_name
+from ..packages import is_installed
+from .class_values import beyond
+from .definition_source import DefinitionSource, codes_in, functions_in, parts_of, source_of
+from .reading import Plain, Reading, is_plain
+
+SCHEME = b"hexdag/code/1"  #: part of every code hash; a new scheme only costs re-runs
+LIMIT = 20_000  #: objects that one digest describes; beyond that `known` is False
+OWN_RELEASE = "0.1.0"  #: stands for every release of hexdag_lab, so that an upgrade repeats no work
+_NONE = b"=" + canonical(None)
+
+if sys.version_info >= (3, 14):  # annotations are evaluated on access and may contain names that do not exist
+    from annotationlib import Format
+
+    def _annotations(cls: type) -> dict[str, Any]:
+        return inspect.get_annotations(cls, format=Format.FORWARDREF)
+else:
+    _annotations = inspect.get_annotations
+
+
+def plain_function(value: Any) -> Any:
+    """The function under a `@node`."""
+    inner = getattr(value, "__hexdag_fn__", None)
+    return value if inner is None else inner
+
+
+class ContentDigest:
+    """Walks over everything that a function refers to. `known` turns False if some content cannot be seen."""
+
+    def __init__(self, root: Any, reading: Reading) -> None:
+        self.root, self.reading = root, reading
+        self.home = _home(root)
+        self.known = True
+        self.places: dict[int, int] = {}
+        self.met: list[Any] = []  # also keeps the objects alive, so that no id is used twice
+
+    def digest(self) -> bytes:
+        self.refer(self.root)
+        return digest(SCHEME, *self.described())
+
+    def described(self) -> Iterator[bytes]:
+        """The digests of the objects that were referred to, and of those that these refer to."""
+        for place, value in enumerate(self.met):  # grows during the loop
+            if place >= LIMIT:
+                self.known = False
+                break
+            if isinstance(value, PickleBuffer):
+                yield self.reading.digest_of_buffer(value)
+            else:
+                yield self.reading.digest(self.describe(value))
+
+    def refer(self, value: Any) -> bytes:
+        """Plain data by value, anything else by its index in the walk."""
+        if value is None:  # the defaults of most functions
+            return _NONE
+        value = plain_function(value)
+        if plain := self.reading.plain(value):
+            return self.by_value(plain)
+        place = self.places.setdefault(id(value), len(self.met))
+        if place == len(self.met):
+            self.met.append(value)
+        return b"#%d" % place
+
+    def by_value(self, plain: Plain) -> bytes:
+        return plain.unordered
+
+    def refer_all(self, named: Mapping[str, Any]) -> Iterator[bytes]:
+        for name in sorted(named):
+            yield name.encode()
+            yield self.refer(named[name])
+
+    def refer_reached(self, reached: Mapping[str, Any], module: str) -> Iterable[bytes]:
+        """References to what a definition in a module uses by name."""
+        return self.refer_all(reached)
+
+    def release(self, module: str) -> bytes:
+        """The name of a module with the release of its package."""
+        return _release(module)
+
+    def named(self, name: str, module: str) -> bytes:
+        return name.encode() + b"@" + self.release(released_name(module))
+
+    def describe(self, value: Any) -> list[bytes]:
+        """The content of an object, with references to its parts."""
+        match value:
+            case FunctionType():
+                return self.function(value)
+            case type():
+                return self.class_(value)
+            case ModuleType():
+                return [b"module", self.release(value.__name__)]
+            case MethodType():
+                return [b"method", self.refer(value.__func__), self.refer(value.__self__)]
+            case Enum():
+                return [b"member", self.refer(type(value)), self.refer(value.value)]
+            case property() | staticmethod() | classmethod():
+                return [type(value).__name__.encode(), *map(self.refer, parts_of(value))]
+            case CodeType():
+                return self.bytecode(value)
+        if type(value) in (list, tuple):
+            return [type(value).__name__.encode(), *map(self.refer, value)]
+        if type(value) is dict:
+            items = list(value.items())  # at once, because other threads may change it
+            pairs = sorted(items) if all(type(key) is str for key, _ in items) else items
+            return [b"dict", *(self.refer(part) for pair in pairs for part in pair)]
+        if type(value) in (set, frozenset):
+            return [b"set", *map(self.refer, sorted(value, key=_label))]
+        return self.instance(value)
+
+    def function(self, fn: FunctionType) -> list[bytes]:
+        name, cells = fn.__code__.co_qualname, cells_of(fn)
+        if not self.is_own(fn) and "<" not in name:  # lambdas and nested functions have no unique name
+            return [b"named", self.named(name, module_of(fn)), *self.refer_all(cells)]
+        given = (fn.__defaults__, fn.__kwdefaults__ and dict(sorted(fn.__kwdefaults__.items())))
+        defaults = list(map(self.refer, given))
+        source = source_of(fn)
+        if source is not None:
+            reached = self.reached(source, ChainMap(cells, fn.__globals__) if cells else fn.__globals__, given)
+            return [b"function", source.tree, *defaults, *self.refer_reached(reached, module_of(fn))]
+        self.known = False
+        names = {name for code in codes_in(fn.__code__) for name in code.co_names}
+        reached = {name: fn.__globals__[name] for name in names if name in fn.__globals__}
+        return [b"bytecode", self.refer(fn.__code__), *defaults, *self.refer_reached(reached | cells, module_of(fn))]
+
+    def class_(self, cls: type) -> list[bytes]:
+        if not self.is_own(cls):
+            return [b"named", self.named(cls.__qualname__, cls.__module__)]
+        source = source_of(cls)
+        if source is None:
+            return self.members(cls)
+        more = dict(self.beyond(cls, source))
+        parts: list[bytes] = [b"class", source.tree]
+        parts += self.refer_reached(self.reached(source, scope_of_class(cls)), cls.__module__)
+        return [*parts, b"beyond", *self.refer_all(more)] if more else parts
+
+    def beyond(self, cls: type, source: DefinitionSource) -> Iterator[tuple[str, Any]]:
+        """The attributes of a class that do not follow from its source, as far as they show their content."""
+        for name, member in beyond(cls, source.written, scope_of_class(cls)):
+            own = isinstance(member, FunctionType | type) and self.is_own(member)
+            said = name.partition(".")[0] in source.written
+            if own or is_plain(member) or (said and self.reading.reduced(member) is not None):
+                yield name, member
+
+    def members(self, cls: type) -> list[bytes]:
+        """A class without source, such as one in a notebook without methods: its bases and attributes."""
+        types = {f"type of {name}": kind for name, kind in _annotations(cls).items()}
+        bases = [self.refer(base) for base in (type(cls), *cls.__bases__)]
+        return [b"members", cls.__qualname__.encode(), *bases, *self.refer_all(types | self.held_by(cls))]
+
+    def held_by(self, cls: type) -> dict[str, Any]:
+        """The attributes of a class, and the defaults of its fields."""
+        held = {
+            name: member
+            for name, member in vars(cls).items()
+            if name not in _NO_CONTENT
+            and (not name.startswith("__pydantic_") or name in _PYDANTIC)
+            and not _is_generated(cls, name, member)
+        }
+        for item in vars(cls).get("__dataclass_fields__", {}).values():
+            held[f"field {item.name}"] = (item.default, item.default_factory)
+        return held
+
+    def instance(self, value: Any) -> list[bytes]:
+        """Any other object, by its `__reduce_ex__`. An object that pickles as a global name is hashed by that name."""
+        kind, made = type(value), self.reading.reduced(value)
+        if made is None:
+            self.known = False
+            return [b"opaque", self.named(kind.__qualname__, kind.__module__)]
+        if isinstance(made, str):
+            inner = getattr(value, "__wrapped__", None)
+            return [b"global", self.named(made, module_of(value)), self.refer(inner)]
+        return [b"instance", *map(self.refer, made)]
+
+    def bytecode(self, code: CodeType) -> list[bytes]:
+        head = (sys.version_info[:2], code.co_code, code.co_names, code.co_varnames, code.co_flags)
+        return [b"code", canonical(head), *map(self.refer, code.co_consts)]
+
+    def reached(self, source: DefinitionSource, scope: Mapping[str, Any], defaults: Any = None) -> dict[str, Any]:
+        """What a definition refers to: names, attributes of the user's own modules, and imports inside functions."""
+        found = {name: scope[name] for name in source.names if name in scope}
+        imported = dict(self.imported(source, str(scope.get("__package__") or ""))) if source.imports else {}
+        found |= {name: value for name, value in imported.items() if not isinstance(value, ModuleType)}
+        roots = found | imported
+        for path in source.paths:
+            value, end = roots.get(path[0]), 1
+            while end < len(path) and self.is_own_module(value) and hasattr(value, path[end]):
+                value, end = getattr(value, path[end]), end + 1
+            if isinstance(value, FunctionType) and path[end : end + 1] and path[end] in vars(value):
+                value, end = vars(value)[path[end]], end + 1
+            if end > 1:
+                found[".".join(path[:end])] = value
+        return found
+
+    def imported(self, source: DefinitionSource, package: str) -> Iterator[tuple[str, Any]]:
+        """What a definition imports from the user's own modules when it runs, if those are loaded already."""
+        for name, module, level, member in source.imports:
+            if level and not package:
+                continue
+            target = sys.modules.get(resolve_name("." * level + module, package) if level else module)
+            if self.is_own_module(target):
+                yield name, getattr(target, member, None) if member else target
+
+    def is_own_module(self, value: Any) -> bool:
+        return isinstance(value, ModuleType) and is_own(value.__name__, self.home)
+
+    def is_own(self, value: Any) -> bool:
+        """Whether a value is hashed by its content, and not by name and release."""
+        module = module_of(value)
+        return is_own(module, self.home) or (value is self.root and package_of(module) == THIS)
+
+
+def module_of(value: Any) -> str:
+    """The module that defines a value. Not `__module__` of a function, which `functools.wraps` changes."""
+    if isinstance(value, FunctionType):
+        return str(value.__globals__.get("__name__", ""))
+    if isinstance(value, ModuleType):
+        return value.__name__
+    return getattr(value, "__module__", None) or type(value).__module__
+
+
+def package_of(module: str) -> str:
+    """The top-level package of a module."""
+    return module.partition(".")[0]
+
+
+THIS = package_of(__name__)
+
+
+def _home(root: Any) -> str:
+    """The package of a node's function if it is hashed by content: it is not installed, or it uses hexdag_lab."""
+    module = module_of(root)
+    return package_of(module) if is_own(module, "") or _uses_this(getattr(root, "__globals__", {})) else ""
+
+
+# The id of an installed module's names -> the names, their number, and whether hexdag_lab is used there. Without this
+# cache, each function of a large module would search all names again. A module that is still loading gets more names,
+# and is searched again. After that, an installed module counts as fixed, as in `_release`.
+_SEARCHED: dict[int, tuple[Any, int, bool]] = {}
+_MAX_SEARCHED = 100
+
+
+def _uses_this(names: dict[str, Any]) -> bool:
+    known = _SEARCHED.get(id(names))
+    if known is not None and known[0] is names and known[1] == len(names):
+        return known[2]
+    users = (v for v in list(names.values()) if isinstance(v, ModuleType | FunctionType | type))
+    found = any(package_of(module_of(v)) == THIS for v in users)
+    if len(_SEARCHED) >= _MAX_SEARCHED:
+        _SEARCHED.clear()
+    _SEARCHED[id(names)] = (names, len(names), found)  # the reference keeps the id from being used twice
+    return found
+
+
+def is_own(module: str, home: str) -> bool:
+    """Whether a module is the user's own: the notebook, the package `home`, or a file that is not installed."""
+    package = package_of(module)
+    if package in {"__main__", "__mp_main__", home}:
+        return True
+    if package in sys.stdlib_module_names or package == THIS:
+        return False
+    return not is_installed(getattr(sys.modules.get(module), "__file__", None) or "")
+
+
+def _named(name: str, module: str) -> bytes:
+    return name.encode() + b"@" + _release(released_name(module))
+
+
+@lru_cache(maxsize=1000)
+def _release(module: str) -> bytes:
+    package = package_of(module)
+    version = OWN_RELEASE if package == THIS else getattr(sys.modules.get(package), "__version__", None)
+    if not isinstance(version, str):
+        from importlib import metadata  # slow to load, and most packages have `__version__`
+
+        try:
+            version = "" if package in sys.stdlib_module_names else metadata.version(package)
+        except (metadata.PackageNotFoundError, ValueError):
+            version = ""
+    return f"{module}=={version}".encode()
+
+
+def _label(value: Any) -> bytes:
+    """A sort key for the items of a set."""
+    if is_plain(value):
+        return canonical(value)
+    return _named(getattr(value, "__qualname__", type(value).__qualname__), module_of(value))
+
+
+def cells_of(fn: FunctionType) -> dict[str, Any]:
+    """The closure variables of a function that have a value."""
+    found = {}
+    for name, cell in zip(fn.__code__.co_freevars, fn.__closure__ or (), strict=True):
+        try:
+            found[name] = cell.cell_contents
+        except ValueError:  # not yet assigned
+            continue
+    return found
+
+
+def scope_of_class(cls: type) -> dict[str, Any]:
+    """The names that the code of a class can use: those of its module, and the closure variables of its methods."""
+    methods = list(functions_in(cls))
+    scope = dict(methods[0].__globals__ if methods else vars(sys.modules.get(cls.__module__, ModuleType("none"))))
+    for fn in methods:
+        scope |= cells_of(fn)
+    return scope
+
+
+def _is_generated(cls: type, name: str, member: Any) -> bool:
+    """Whether `dataclass` generated a method. Its fields are hashed anyway."""
+    special = "__dataclass_params__" in vars(cls) and name.startswith("__") and isinstance(member, FunctionType)
+    return special and not member.__code__.co_qualname.startswith(f"{cls.__qualname__}.")
+
+
+_NO_CONTENT = frozenset({
+    "__module__", "__qualname__", "__doc__", "__dict__", "__weakref__", "__firstlineno__", "__static_attributes__",
+    "__annotations__", "__annotate__", "__annotate_func__", "__annotations_cache__", "__abstractmethods__", "_abc_impl",
+    "__match_args__", "__dataclass_fields__", "__class_vars__", "__private_attributes__", "__signature__",
+})  # fmt: skip
+_PYDANTIC = frozenset({"__pydantic_fields__", "__pydantic_decorators__"})

@@ -1,0 +1,400 @@
+"""The source of a live function or class: its syntax tree as bytes, and the names that it uses.
+
+The bytes do not depend on comments, layout or the Python version: positions, docstrings, empty fields and the
+decorators of a function are left out. The whole file is parsed and the definition is found by its line. So strings in
+nested definitions keep their text, and notebook cells work like files.
+
+If the source is not certain, there is none: `exec`, deleted files, two lambdas that look alike.
+"""
+
+from __future__ import annotations
+
+import ast
+import dis
+import linecache
+import sys
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from types import CodeType, FunctionType, MappingProxyType
+from typing import Any, NamedTuple
+
+from ....base.canon import canonical
+from ....base.safe_text import python_lines
+from ..lookups import Lookups, lookups_in
+from .class_values import WrittenAttribute, written_in
+
+
+class DefinitionSource(NamedTuple):
+    """The source of one definition.
+
+    tree     its syntax tree as bytes
+    names    the globals and closure variables that it loads, sorted
+    paths    the attributes that it uses of them: ("helpers", "clean")
+    imports  the imports inside it: (local name, module, level, name in the module or "")
+    written  for a class: how its body defines each attribute
+    decorators  for a function: the syntax trees of its decorators as bytes, without `@node`
+    lookups  what it reaches in other ways than by loading a name
+    node     its syntax tree;  lines  those of its file, without line ends
+    """
+
+    tree: bytes
+    names: tuple[str, ...]
+    paths: tuple[tuple[str, ...], ...]
+    imports: tuple[tuple[str, str, int, str], ...]
+    written: Mapping[str, WrittenAttribute] = MappingProxyType({})
+    decorators: bytes = b""
+    lookups: Lookups = Lookups()
+    node: ast.AST | None = None
+    lines: Sequence[str] = ()
+
+
+class _File(NamedTuple):
+    """A parsed file or cell: definitions by name and first line, lambdas by line, classes by qualified name.
+
+    `compiled` caches the code of the lambdas of a line, for lines where several start. `numbered` has the lines as the
+    trees count them.
+    """
+
+    lines: list[str]
+    module: ast.Module
+    functions: dict[tuple[str, int], ast.AST]
+    lambdas: dict[int, list[ast.Lambda]]
+    classes: dict[str, list[ast.ClassDef]]
+    compiled: dict[int, list[CodeType | None]]
+    numbered: list[str]
+
+
+# Reading source is slow, and code objects never change, so sources are cached by code object. A parsed file is valid as
+# long as `linecache` holds the same list of lines.
+_KEPT: dict[int, tuple[Any, Hashable, DefinitionSource | None]] = {}
+_FILES: dict[str, _File] = {}
+_MAX_KEPT, _MAX_FILES = 10_000, 16
+
+
+def source_of(value: FunctionType | type) -> DefinitionSource | None:
+    """The source of a function or class; None if it is not certain."""
+    if isinstance(value, FunctionType):
+        return _kept(value.__code__, None, lambda: _function_source(value))
+    methods = tuple(functions_in(value))
+    return _kept(value, tuple(id(fn.__code__) for fn in methods), lambda: _class_source(value, methods))
+
+
+def functions_in(cls: type) -> Iterator[FunctionType]:
+    """The functions that are defined in a class, with properties, class methods and static methods."""
+    for member in vars(cls).values():
+        for inner in parts_of(member):
+            if isinstance(inner, FunctionType) and inner.__code__.co_qualname.startswith(f"{cls.__qualname__}."):
+                yield inner
+
+
+def parts_of(member: Any) -> tuple[Any, ...]:
+    """The functions of a property, class method or static method; else the member itself."""
+    if isinstance(member, property):
+        return member.fget, member.fset, member.fdel
+    return (member.__func__,) if isinstance(member, staticmethod | classmethod) else (member,)
+
+
+def _kept(owner: Any, state: Hashable, read: Callable[[], DefinitionSource | None]) -> DefinitionSource | None:
+    kept = _KEPT.get(id(owner))
+    if kept is not None and kept[0] is owner and kept[1] == state:
+        return kept[2]
+    found = read()
+    if len(_KEPT) >= _MAX_KEPT:
+        _KEPT.clear()
+    _KEPT[id(owner)] = (owner, state, found)  # the reference keeps the owner alive, so its id is not reused
+    return found
+
+
+# -- finding the tree
+
+
+def _function_source(fn: FunctionType) -> DefinitionSource | None:
+    file = _file(fn.__code__.co_filename, fn.__globals__)
+    return None if file is None else _read_function(file, fn.__code__)
+
+
+def function_in(text: str, code: CodeType) -> DefinitionSource | None:
+    """The source of a function whose file has no name, if this text compiles to it; else None."""
+    try:
+        module = ast.parse(text)
+    except (SyntaxError, ValueError, RecursionError, MemoryError):
+        return None
+    whole = compiled(module)
+    on_its_line = [one for one in codes_in(whole) if one.co_firstlineno == code.co_firstlineno] if whole else []
+    if shape_of(code) not in map(shape_of, on_its_line):
+        return None
+    return _read_function(_indexed(text.splitlines(keepends=True), module), code)
+
+
+def _read_function(file: _File, code: CodeType) -> DefinitionSource | None:
+    tree: ast.AST | None
+    if code.co_name == "<lambda>":
+        tree = _lambda(file, code)
+    else:
+        tree = file.functions.get((code.co_name, code.co_firstlineno))
+    if tree is None or not _takes_the_same(tree, code):
+        return None
+    decorators = [tree_bytes(part) for part in getattr(tree, "decorator_list", ()) if not is_node(part)]
+    return _read(tree, _loaded(code))._replace(decorators=b"".join(decorators), node=tree, lines=file.numbered)
+
+
+def is_node(decorator: ast.expr) -> bool:
+    """Whether a decorator is `@node`, by whatever name the package has."""
+    called = decorator.func if isinstance(decorator, ast.Call) else decorator
+    return getattr(called, "attr", getattr(called, "id", "")) == "node"
+
+
+def _class_source(cls: type, methods: tuple[FunctionType, ...]) -> DefinitionSource | None:
+    module = sys.modules.get(cls.__module__)
+    name = methods[0].__code__.co_filename if methods else getattr(module, "__file__", None)
+    scope = methods[0].__globals__ if methods else vars(module) if module else {}
+    file = _file(name, scope) if name else None
+    if file is None:
+        return None
+    lines = [fn.__code__.co_firstlineno for fn in methods]
+    first = vars(cls).get("__firstlineno__")  # Python 3.13
+    found = [
+        tree
+        for tree in file.classes.get(cls.__qualname__, [])
+        if (first is None or first_line(tree) == first)
+        and all(first_line(tree) <= line <= (tree.end_lineno or 0) for line in lines)
+    ]
+    if len(found) != 1:
+        return None
+    (tree,) = found
+    return _read_class(tree, file.numbered)
+
+
+def class_in(text: str, name: str) -> DefinitionSource | None:
+    """The source of the last class of a name at the top level of a text; None if there is none."""
+    try:
+        found = [part for part in ast.parse(text).body if isinstance(part, ast.ClassDef) and part.name == name]
+    except (SyntaxError, ValueError, RecursionError, MemoryError):
+        return None
+    return _read_class(found[-1], python_lines(text)) if found else None
+
+
+def _read_class(tree: ast.ClassDef, lines: Sequence[str]) -> DefinitionSource:
+    return _read(tree, _class_names(tree))._replace(written=written_in(tree.body, tree.name), node=tree, lines=lines)
+
+
+def _file(name: str, scope: dict[str, Any]) -> _File | None:
+    linecache.checkcache(name)
+    lines = linecache.getlines(name, scope)
+    kept = _FILES.get(name)
+    if kept is not None and kept.lines is lines:
+        return kept
+    try:
+        module = ast.parse("".join(lines))
+    except (SyntaxError, ValueError, RecursionError, MemoryError):
+        return None
+    if not module.body:
+        return None
+    if len(_FILES) >= _MAX_FILES:
+        _FILES.clear()
+    made = _FILES[name] = _indexed(lines, module)
+    return made
+
+
+def _indexed(lines: list[str], module: ast.Module) -> _File:
+    file = _File(lines, module, {}, {}, {}, {}, python_lines("".join(lines)))
+    stack: list[tuple[ast.AST, str]] = [(module, "")]
+    while stack:
+        node, prefix = stack.pop()
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
+            file.functions[node.name, first_line(node)] = node
+            prefix += f"{node.name}.<locals>."
+        elif isinstance(node, ast.ClassDef):
+            file.classes.setdefault(prefix + node.name, []).append(node)
+            prefix += f"{node.name}."
+        elif isinstance(node, ast.Lambda):
+            file.lambdas.setdefault(node.lineno, []).append(node)
+            prefix += "<lambda>.<locals>."
+        stack += [(child, prefix) for child in ast.iter_child_nodes(node)]
+    return file
+
+
+def first_line(node: ast.stmt) -> int:
+    decorators: list[ast.expr] = getattr(node, "decorator_list", [])
+    return min([node.lineno, *(decorator.lineno for decorator in decorators)])
+
+
+def _takes_the_same(tree: Any, code: CodeType) -> bool:
+    """Whether a definition has the parameters of a code object. If not, the file was edited after the import."""
+    args = tree.args
+    names = [arg.arg for arg in (*args.posonlyargs, *args.args, *args.kwonlyargs)]
+    taken = list(code.co_varnames[: code.co_argcount + code.co_kwonlyargcount])
+    return len(names) == len(taken) and all(real.endswith(name) for name, real in zip(names, taken, strict=True))
+
+
+def _lambda(file: _File, code: CodeType) -> ast.AST | None:
+    """The lambda that a code object was made from. Several that start on one line are compiled and compared."""
+    here = file.lambdas.get(code.co_firstlineno, [])
+    if len(here) > 1:
+        codes = file.compiled.get(code.co_firstlineno)
+        if codes is None:
+            codes = file.compiled[code.co_firstlineno] = list(_compiled_lambdas(file, code.co_firstlineno))
+        here = [tree for tree, made in zip(here, codes, strict=True) if made and shape_of(made) == shape_of(code)]
+    trees = {tree_bytes(tree): tree for tree in here}
+    return next(iter(trees.values())) if len(trees) == 1 else None
+
+
+def _compiled_lambdas(file: _File, line: int) -> Iterator[CodeType | None]:
+    """The code of each lambda that starts on a line.
+
+    To tell them apart, each one in turn is given a line number beyond the end of the file before compiling."""
+    copy = _indexed(file.lines, ast.parse("".join(file.lines)))  # a copy, because the cached trees are shared
+    around: list[ast.stmt] = [n for n in copy.module.body if first_line(n) <= line <= (n.end_lineno or 0)]
+    below = len(file.lines) + 1
+    for tree in copy.lambdas[line]:
+        ast.increment_lineno(tree, below)
+        whole = compiled(ast.Module(around, []))
+        yield next((c for c in codes_in(whole) if c.co_firstlineno == line + below), None) if whole else None
+        ast.increment_lineno(tree, -below)
+
+
+def compiled(module: ast.Module) -> CodeType | None:
+    """The code of a module; None if it cannot be compiled."""
+    try:
+        code: CodeType = compile(module, "<source>", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, dont_inherit=True)
+    except (SyntaxError, ValueError, RecursionError):
+        return None
+    return code
+
+
+def shape_of(code: CodeType) -> list[Any]:
+    """The content of a code object without its position."""
+    return [
+        (c.co_code, c.co_names, c.co_varnames, c.co_freevars, c.co_cellvars, c.co_flags & 0xFFF, c.co_kwonlyargcount,
+         [repr(const) for const in c.co_consts if not isinstance(const, CodeType)])
+        for c in codes_in(code)
+    ]  # fmt: skip
+
+
+# -- reading it
+
+
+def _read(tree: ast.AST, loaded: set[str]) -> DefinitionSource:
+    names, paths, imports = set(), set(), set()
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Name):
+            names.add(node.id)
+        elif isinstance(node, ast.Attribute):
+            paths.add(_path(node))
+        elif isinstance(node, ast.Import):
+            imports |= {(a.asname or _root(a.name), a.name if a.asname else _root(a.name), 0, "") for a in node.names}
+        elif isinstance(node, ast.ImportFrom):
+            imports |= {(a.asname or a.name, node.module or "", node.level, a.name) for a in node.names}
+    names &= loaded
+    roots = names | {name for name, *_ in imports}
+    used = sorted(path for path in paths if path and path[0] in roots)
+    return DefinitionSource(
+        tree_bytes(tree), tuple(sorted(names)), tuple(used), tuple(sorted(imports)), lookups=lookups_in(tree)
+    )
+
+
+def _root(dotted: str) -> str:
+    return dotted.partition(".")[0]
+
+
+def _path(node: ast.expr) -> tuple[str, ...]:
+    """("a", "b", "c") for `a.b.c`; empty if the first part is not a name."""
+    found: list[str] = []
+    while isinstance(node, ast.Attribute):
+        found.append(node.attr)
+        node = node.value
+    return (node.id, *reversed(found)) if isinstance(node, ast.Name) else ()
+
+
+_LOADS = frozenset({"LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS"})
+
+
+def _loaded(code: CodeType) -> set[str]:
+    """The globals and closure variables that a code object loads, including nested functions and classes."""
+    found = set(code.co_freevars)
+    for inner in codes_in(code):
+        found |= {step.argval for step in dis.get_instructions(inner) if step.opname in _LOADS}
+    return found
+
+
+def codes_in(code: CodeType) -> Iterator[CodeType]:
+    """A code object and all code objects in it."""
+    stack = [code]
+    while stack:
+        code = stack.pop()
+        yield code
+        stack += [const for const in reversed(code.co_consts) if isinstance(const, CodeType)]
+
+
+def _class_names(tree: ast.ClassDef) -> set[str]:
+    """The names that a class loads: its body and methods, its bases, decorators and the types of its fields."""
+    whole = compiled(ast.Module([tree], []))
+    inside = [c for c in whole.co_consts if isinstance(c, CodeType) and c.co_name == tree.name] if whole else []
+    found = {name for code in inside for name in _loaded(code)}
+    types = [node.annotation for node in tree.body if isinstance(node, ast.AnnAssign)]
+    outside: Iterable[ast.AST] = (*tree.bases, *tree.keywords, *tree.decorator_list, *types)
+    return found | {node.id for part in outside for node in ast.walk(part) if isinstance(node, ast.Name)}
+
+
+# -- writing it
+
+_SKIPPED_FIELDS = frozenset({"ctx", "type_comment", "kind"})
+
+
+class _Mark(bytes):
+    """Punctuation in the output of `tree_bytes`, as opposed to constants of the tree."""
+
+
+def tree_bytes(tree: ast.AST) -> bytes:
+    """A syntax tree as bytes, without recursion. The decorators of the outermost function are left out."""
+    bare = None if isinstance(tree, ast.ClassDef) else tree
+    out: list[bytes] = []
+    stack: list[Any] = [tree]
+    while stack:
+        item = stack.pop()
+        if type(item) is _Mark:
+            out.append(item)
+        elif isinstance(item, ast.AST):
+            stack.append(_Mark(b")"))
+            for name in sorted(item._fields, reverse=True):
+                if name not in _SKIPPED_FIELDS and not (name == "decorator_list" and item is bare):
+                    field = _field(item, name)
+                    if field is not None and field != []:
+                        stack += [field, _Mark(name.encode() + b"=")]
+            stack.append(_Mark(type(item).__name__.encode() + b"("))
+        elif isinstance(item, list):
+            stack += [_Mark(b"]"), *reversed(item), _Mark(b"[")]
+        else:
+            out.append(b"..." if item is Ellipsis else canonical(item))
+    return b"".join(out)
+
+
+def _field(node: ast.AST, name: str) -> Any:
+    """A field of a tree, without docstrings and empty format specs, and with f-strings normalised."""
+    value: Any = getattr(node, name, None)
+    if name == "body" and isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
+        return value[1:] or [ast.Pass()] if _is_docstring(value[0]) else value
+    if name == "values" and isinstance(node, ast.JoinedStr):
+        return _joined(value)
+    if name == "format_spec" and isinstance(value, ast.JoinedStr) and not _joined(value.values):
+        return None
+    return value
+
+
+def _is_docstring(node: ast.stmt) -> bool:
+    return isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant) and isinstance(node.value.value, str)
+
+
+def _joined(values: list[ast.expr]) -> list[ast.expr]:
+    """The parts of an f-string as in Python 3.12: no empty text, and adjacent texts merged."""
+    found: list[ast.expr] = []
+    text = ""
+    for part in (*values, None):
+        if isinstance(part, ast.Constant):
+            text += str(part.value)
+            continue
+        if text:
+            found.append(ast.Constant(text))
+        if part is not None:
+            found.append(part)
+        text = ""
+    return found

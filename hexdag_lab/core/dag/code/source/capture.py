@@ -1,0 +1,346 @@
+"""Makes a `NodeSource` of live functions. It follows the same names as the digest of their code does."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
+from functools import partial
+from itertools import count
+from types import FunctionType, MethodType, ModuleType
+from typing import Any
+
+from ....base.typed import Typed
+from ...node import CALLBACKS, MODELS, NodeSpec
+from ..identity.content_digest import module_of, plain_function
+from ..identity.definition_source import DefinitionSource
+from ..identity.full_digest import IMPORT, FullDigest
+from ..identity.imported_modules import ImportWalk, Module
+from ..identity.reached_names import as_written
+from ..identity.reading import Reading, is_plain
+from ..packages import file_of
+from ..secrets import masked
+from ..signature.params import objects_in
+from .definitions import Definition, DefinitionKind, GlobalName, NodeSource, import_of, needed
+from .literals import Literals
+from .written import definition_of, header_values, module_file, scope_of, text_of, without_decorators
+
+MOST_ITEMS = 2000  #: of a constant that is written out; a larger one is data, and shown by type and size
+SECRET = "a secret"
+
+_RESTORED = """\
+def restored(cls, /, **attributes):
+    made = cls.__new__(cls)
+    vars(made).update(attributes)
+    return made"""
+
+
+def source_of_node(spec: NodeSpec) -> NodeSource:
+    """Return the source of a node that has its functions."""
+    try:
+        return _source_of(spec)
+    except Exception as error:  # it looks into any object, and a node runs without its text, too
+        text = f"function = ...  # its source cannot be read: {type(error).__name__}"
+        unknown = Definition(spec.code.module, "function", "unknown", text, lacks="its source")
+        return NodeSource(unknown.module, unknown.name, (unknown,))
+
+
+def _source_of(spec: NodeSpec) -> NodeSource:
+    fn = plain_function(spec.fn)
+    written = as_written(fn)
+    capture = Capture(written, spec.data)
+    module = module_of(written) if capture.is_users(written) else "__main__"
+    call, uses = capture.expression(module, fn)
+    live = {name: getattr(getattr(spec, name), "fn", None) for name in CALLBACKS}
+    live |= {name: getattr(getattr(spec, name), "cls", None) for name in MODELS}
+    live |= {"preview": spec.preview or None, "sample": spec.sample}
+    options = {name: capture.expression(module, value) for name, value in live.items() if callable(value)}
+    classes = [capture.expression(module, value.cls) for value in objects_in(spec.data) if value.cls is not None]
+    more = tuple(dict.fromkeys(place for _, places in (*options.values(), *classes) for place in places))
+    texts = tuple((name, text) for name, (text, _) in options.items())
+    return NodeSource(module, call, tuple(capture.definitions((*more, *uses))), texts, more)
+
+
+def definitions_of(module: str, names: Mapping[str, Any], *, most: int = MOST_ITEMS) -> list[Definition]:
+    """Return the definitions of some names of a module, and of all that they reach."""
+    capture = Capture(sys.modules.get(module), None, most)
+    return capture.definitions([capture.bind(module, name, value) for name, value in names.items()])
+
+
+class Capture:
+    """Collects the definitions that values need.
+
+    Args:
+        root: The node's function. Its package counts as the user's own code.
+        given: The node's parameters, whose strings may name globals.
+        most: The most items of a constant that is written out.
+    """
+
+    def __init__(self, root: Any, given: Any, most: int = MOST_ITEMS) -> None:
+        self._walk, self._most = FullDigest(root, Reading(), given), most
+        self._values: dict[GlobalName, Any] = {}
+        self._found: dict[GlobalName, Definition] = {}
+        self._homes: dict[tuple[int, str], GlobalName] = {}  # where a function or class is defined, for a module
+        self._copies: dict[str, str] = {}  # the modules that were made for closures, with those that they stand for
+        self._todo: list[Callable[[], Definition]] = []  # instead of recursion, since chains of helpers can be long
+
+    def definitions(self, places: Iterable[GlobalName]) -> list[Definition]:
+        """Return the definitions at some places and all that they need, each after what it needs."""
+        while self._todo:
+            made = self._todo.pop()()
+            self._found[made.place] = made
+        return needed(places, self._found)
+
+    def is_users(self, value: Any) -> bool:
+        return self._walk.is_users(module_of(value))
+
+    def bind(self, module: str, name: str, value: Any) -> GlobalName:
+        """Give a name of a module a value, unless it has one."""
+        place, value = (module, name), plain_function(value)
+        if place not in self._values:
+            self._values[place] = value
+            self._todo.append(partial(self._definition, module, name, value))
+        return place
+
+    def expression(self, module: str, value: Any, name: str = "") -> tuple[str, list[GlobalName]]:
+        """Return an expression for a value in a module, and the definitions that it needs."""
+        text, uses, lacks = self._expression(module, value, name)
+        if not lacks:
+            return text, uses
+        place = self.bind(module, self._free(module, "function", value), value)
+        return place[1], [place]
+
+    def _expression(self, module: str, value: Any, name: str) -> tuple[str, list[GlobalName], list[str]]:
+        uses: list[GlobalName] = []
+        writer = Literals(lambda part: self._reference(module, part, uses, writer), self._most)
+        small = not isinstance(value, dict | list | tuple | set | frozenset) or len(value) <= self._most
+        safe = masked(name, value) if small else value
+        text = writer.write(safe)
+        return text, uses, writer.hidden or [SECRET] * (safe is not value)
+
+    def _reference(self, module: str, value: Any, uses: list[GlobalName], writer: Literals) -> str | None:
+        """Return an expression for a module, for code, or for an object of one of the user's classes."""
+        value = plain_function(value)
+        if isinstance(value, Typed):
+            return None
+        if isinstance(value, MethodType):
+            return f"{writer.write(value.__self__, 1)}.{value.__name__}"
+        if _is_lambda(value) and (source := self._source(value)):
+            scope, needs = self._scope_for(module, value, source)
+            text, has_secret = text_of(source)
+            if scope == module and not has_secret:
+                uses += self._bind_all(module, value, source, needs)
+                return text
+        if isinstance(value, ModuleType) or _is_code(value) or _import_of(value, ""):
+            name = _name(value)
+            if getattr(sys.modules["builtins"], name, None) is value and (module, name) not in self._values:
+                return name
+            if module_of(value) == "numpy" and name == "bool":  # it would hide Python's
+                name = "bool_"
+            uses.append(self.bind(module, self._free(module, name, value), value))
+            return uses[-1][1]
+        if self.is_users(type(value)) and _is_its_attributes(value):
+            self._found[module, "restored"] = Definition(module, "restored", "function", _RESTORED)
+            uses.append((module, "restored"))
+            attributes = [(key, masked(key, item)) for key, item in vars(value).items()]
+            writer.hidden += [SECRET for key, item in attributes if item is not vars(value)[key]]
+            return writer.call("restored", [type(value)], attributes, depth=0)
+        if self.is_users(type(value)):  # its class is code, even if its content is not shown
+            uses.append(self.bind(module, self._free(module, type(value).__name__, type(value)), type(value)))
+        return None
+
+    def _free(self, module: str, name: str, value: Any) -> str:
+        """Return a name for a value that means nothing else in a module."""
+        own = vars(sys.modules[module]) if module in sys.modules else {}
+        names = (name if number == 1 else f"{name}_{number}" for number in count(1))
+        return next(one for one in names if _same(self._values.get((module, one), own.get(one, value)), value))
+
+    # -- definitions
+
+    def _definition(self, module: str, name: str, value: Any) -> Definition:
+        if isinstance(value, ModuleType):
+            own = import_of(module, name, (value.__name__, ""))
+            return own if self._walk.is_own_module(value) else own._replace(origin=None)
+        own_code = _is_code(value) and self.is_users(as_written(value))
+        if not own_code and not is_plain(value) and (found := _import_of(value, name)):
+            return import_of(module, name, found)._replace(uses=(), origin=None)
+        if not _is_code(value):
+            return self._constant(module, name, value)
+        if (source := self._source(value)) is None:
+            what = f"{_name(value)} has no source"
+            return Definition(module, name, "unknown", f"{name} = ...  # {what}", lacks="its source")
+        written = as_written(value) if _is_decorated(value) else value
+        own_name, home = _name(written), module_of(written) if self.is_users(written) else module
+        if self._copies.get(module) == home:  # importing it from there would be circular
+            home = module
+        if (id(value), home) not in self._homes:
+            scope, needs = self._scope_for(home, written, source)
+            if _is_lambda(written):
+                own_name = name if scope == module else self._free(scope, name, value)
+            elif not _same(self._values.get((scope, own_name), value), value):
+                scope = self._new_scope(home)
+            self._homes[id(value), home] = self._homes[id(value), scope] = scope, own_name
+            self._values[scope, own_name] = value
+            self._found[scope, own_name] = self._code(
+                scope, own_name, written, source, needs, bare=written is value and _is_unwrapped(value)
+            )
+        scope, own_name = place = self._homes[id(value), home]
+        if place == (module, name):
+            return self._found[place]
+        if scope == module:
+            return Definition(module, name, "constant", f"{name} = {own_name}", (place,))
+        return import_of(module, name, place)
+
+    def _constant(self, module: str, name: str, value: Any) -> Definition:
+        text, uses, lacks = self._expression(module, value, name)
+        data = [what for what in dict.fromkeys(lacks) if what != SECRET]
+        kind: DefinitionKind = "data" if data else "constant"
+        if data and callable(value):  # code that cannot be shown
+            kind = "unknown"
+        comment = f"  # {'; '.join(data)}" if data else ""
+        return Definition(module, name, kind, f"{name} = {text}{comment}", tuple(uses), "; ".join(data or lacks[:1]))
+
+    def _code(
+        self, scope: str, name: str, value: Any, source: DefinitionSource, needs: dict[str, Any], *, bare: bool
+    ) -> Definition:
+        text, has_secret = text_of(source)
+        text = without_decorators(text) if bare else text
+        uses = tuple(self._bind_all(scope, value, source, needs))
+        text = f"{name} = {text}" if _is_lambda(value) else text
+        kind: DefinitionKind = "class" if isinstance(value, type) else "function"
+        return Definition(scope, name, kind, text, uses, SECRET if has_secret else "")
+
+    def _source(self, value: Any) -> DefinitionSource | None:
+        written = as_written(value) if _is_decorated(value) else value
+        return definition_of(written) if isinstance(written, FunctionType | type) else None
+
+    def _scope_for(self, module: str, value: Any, source: DefinitionSource) -> tuple[str, dict[str, Any]]:
+        """Return the module in which a definition's names mean what they mean to it, and their values."""
+        given = (value.__defaults__, value.__kwdefaults__) if isinstance(value, FunctionType) else None
+        needs = header_values(value, source) if isinstance(value, FunctionType) else {}
+        needs |= self._walk.reached(source, scope_of(value), given)
+        clashes = (not _same(self._values.get((module, name), item), item) for name, item in needs.items())
+        return self._new_scope(module) if any(clashes) else module, needs
+
+    def _new_scope(self, module: str) -> str:
+        original = self._copies.get(module, module)
+        name = f"{original.strip('_')}_{len(self._copies) + 2}"
+        self._copies[name] = original
+        return name
+
+    def _bind_all(
+        self, scope: str, value: Any, source: DefinitionSource, needs: dict[str, Any]
+    ) -> Iterator[GlobalName]:
+        """Bind the names that a definition uses, and what it uses of the user's own modules."""
+        names = scope_of(value)
+        inside = {name for name, *_ in source.imports}
+        for name, item in sorted(needs.items()):
+            root, _, rest = name.partition(".")
+            if not rest and not name.startswith(IMPORT) and name not in inside and not name.startswith("__"):
+                yield self.bind(scope, name, item)
+            elif rest and root not in inside:
+                yield from self._member(scope, names.get(root), name)
+        for path in source.paths:  # `import sklearn.metrics` loads more than `import sklearn`
+            dotted = (".".join(path[:end]) for end in range(len(path), 1, -1))
+            inner = next((name for name in dotted if getattr(sys.modules.get(name), "__name__", "") == name), None)
+            if inner is not None and names.get(path[0]) is sys.modules.get(path[0]):
+                yield self.bind(scope, inner, sys.modules[inner])
+        if source.lookups.imports:
+            yield from self._imported(source, str(names.get("__package__") or ""))
+
+    def _member(self, scope: str, value: Any, dotted: str) -> Iterator[GlobalName]:
+        for name in dotted.split(".")[1:]:
+            if not self._walk.is_own_module(value) or name not in vars(value):
+                return
+            yield self.bind(value.__name__, name, vars(value)[name])
+            value = vars(value)[name]
+
+    def _imported(self, source: DefinitionSource, package: str) -> Iterator[GlobalName]:
+        """A worker runs the files that a function imports in its body, so these count as a whole."""
+        files: dict[str, Module] = {}
+
+        def find(name: str) -> Module | None:
+            found = self._walk.find_module(name)
+            if found is not None and found.text is not None:
+                files[name] = found
+            return found
+
+        ImportWalk(find).follow(source.lookups.imports, package)
+        for name, found in sorted(files.items()):
+            if (name, "") not in self._found:
+                self._found[name, ""] = Definition(name, "", "unknown", f"# {name} has no source", lacks="its source")
+                with suppress(ValueError, SyntaxError):  # a compiled extension
+                    text, has_secret = module_file(file_of(found.spec) or b"")
+                    self._found[name, ""] = Definition(name, "", "module", text, lacks=SECRET if has_secret else "")
+            yield name, ""
+
+
+def _is_decorated(value: Any) -> bool:
+    """Whether a value is what the decorators of a function have made of it."""
+    if isinstance(value, partial | type | ModuleType) or not callable(value):
+        return False
+    written = as_written(value)
+    source = definition_of(written) if written is not value and isinstance(written, FunctionType) else None
+    if source is None or not source.decorators:
+        return False
+    bound = _bound_to(written)
+    if bound is not None and bound is not value:  # as after `faster = cached(fit)`
+        return False
+    own_wrapper = isinstance(value, FunctionType) and value.__globals__ is written.__globals__
+    return not own_wrapper or value.__code__.co_qualname.partition(".")[0].encode() in source.decorators
+
+
+def _bound_to(written: FunctionType) -> Any:
+    """What the `def` of a function has bound its name to; None if that is not known."""
+    bound = plain_function(written.__globals__.get(written.__code__.co_qualname))
+    return bound if callable(bound) and as_written(bound) is written else None
+
+
+def _is_unwrapped(value: Any) -> bool:
+    """Whether a value is a function that its decorators have replaced, as their wrapper holds it."""
+    return isinstance(value, FunctionType) and _bound_to(value) not in (None, value)
+
+
+def _is_lambda(value: Any) -> bool:
+    return isinstance(value, FunctionType) and value.__code__.co_name == "<lambda>" and not _is_decorated(value)
+
+
+def _is_code(value: Any) -> bool:
+    return isinstance(value, FunctionType | type) or _is_decorated(value)
+
+
+def _name(value: Any) -> str:
+    if isinstance(value, ModuleType):
+        return value.__name__.rpartition(".")[2]
+    written = as_written(value) if _is_decorated(value) else value
+    name = written.__code__.co_name if isinstance(written, FunctionType) else str(getattr(written, "__name__", ""))
+    return name if name.isidentifier() else "function"
+
+
+def _same(one: Any, two: Any) -> bool:
+    one, two = plain_function(one), plain_function(two)
+    if isinstance(one, type) and isinstance(two, type) and one is not two:  # as after its cell has run again
+        trees = [source and source.tree for source in (definition_of(one), definition_of(two))]
+        return bool(trees[0]) and trees[0] == trees[1]
+    return one is two or (type(one) is type(two) and type(one) in (int, float, str, bytes) and one == two)
+
+
+def _import_of(value: Any, name: str) -> GlobalName | None:
+    """The shortest module of an installed package that has a value, with the value's name there."""
+    with suppress(Exception):  # it looks into any object
+        names = [one for one in (name, getattr(value, "__name__", None)) if isinstance(one, str) and one]
+        for module in (getattr(value, "__module__", None), type(value).__module__):
+            parts = str(module).split(".")
+            for path in (".".join(parts[:end]) for end in range(1, len(parts) + 1)):
+                members = vars(sys.modules[path]) if path in sys.modules and path != "__main__" else {}
+                if found := next((one for one in names if one in members and members[one] is value), None):
+                    return None if FullDigest(None, Reading()).is_users(path) else (path, found)
+    return None
+
+
+def _is_its_attributes(value: Any) -> bool:
+    """Whether an object of a plain class is no more than its attributes."""
+    cls: Any = type(value)
+    special = ("__dataclass_fields__", "__pydantic_fields__", "__slots__", "__setstate__", "_member_map_")
+    plain = cls.__reduce_ex__ is object.__reduce_ex__ and cls.__new__ is object.__new__
+    return plain and hasattr(value, "__dict__") and not any(hasattr(cls, name) for name in special)

@@ -1,0 +1,264 @@
+"""A node's code as single statements, which can be compared with those of a file whatever their layout."""
+
+from __future__ import annotations
+
+import ast
+import operator
+import re
+import symtable
+import warnings
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import lru_cache
+from typing import Any, Literal, NamedTuple
+
+from ..identity.definition_source import first_line, is_node, tree_bytes
+from .definitions import Definition, NodeSource
+from .literals import literal
+
+Function = ast.FunctionDef | ast.AsyncFunctionDef
+Constants = Callable[[str], ast.expr | None]
+"""Returns the expression that a global name is assigned, if that is certain."""
+
+_LINE = re.compile(r"[^\r\n]*(?:\r\n?|\n)|[^\r\n]+")
+_OPERATORS: Mapping[type, Callable[[Any, Any], Any]] = {
+    ast.Add: operator.add,
+    ast.Sub: operator.sub,
+    ast.Mult: operator.mul,
+    ast.Div: operator.truediv,
+    ast.FloorDiv: operator.floordiv,
+    ast.Pow: operator.pow,
+}
+
+
+class Piece(NamedTuple):
+    """A statement of a node's code.
+
+    Attributes:
+        module: Its module; "" for that of the node's function.
+        name: The name that it binds; "" if it binds none. It is dotted for `import a.b`.
+        identity: Equal for statements that mean the same: see `identity_of`.
+        proposed: Whether it is part of a proposed text.
+        by_value: Whether it was written from a value, so that its file may spell it differently.
+        lacks: What its text leaves out.
+        origin: For an import from one of the user's own modules, that module.
+    """
+
+    module: str
+    name: str
+    kind: Literal["import", "constant", "function", "class", "statement", "module"]
+    text: str
+    identity: bytes
+    proposed: bool = False
+    by_value: bool = False
+    lacks: str = ""
+    origin: str = ""
+
+
+class NodeCode(NamedTuple):
+    """A node's function, and all other pieces of its code, each after what it needs.
+
+    A function that no `def` makes is a "constant" without a name, whose text is its expression."""
+
+    function: Piece
+    pieces: tuple[Piece, ...]
+
+
+@lru_cache(maxsize=1000)
+def code_in(source: NodeSource) -> NodeCode:
+    """Split a source into pieces, without those that nothing uses."""
+    found: dict[tuple[str, str | int], Piece] = {}
+    for definition in source.definitions:
+        for piece in _pieces(definition, "" if definition.module == source.module else definition.module):
+            key = (piece.module, piece.name or len(found))
+            found.pop(key, None)
+            found[key] = piece
+    own = found.get(("", source.call))
+    if own is not None and own.kind == "function":
+        function = found.pop(("", source.call))
+    else:
+        function = Piece("", "", "constant", source.call, tree_bytes(parsed(source.call)))
+    used = set(global_names(function.text)).union(*(global_names(text) for _, text in source.options))
+    used |= {name for _, name in source.uses}
+    needed = []
+    for piece in (*reversed(found.values()), *reversed(found.values())):  # twice, for helpers that call each other
+        if piece.module or piece.proposed or piece.name.partition(".")[0] in used:
+            used |= global_names(piece.text)
+            needed.append(piece)
+    return NodeCode(function, tuple(filter(set(needed).__contains__, found.values())))
+
+
+def _pieces(definition: Definition, module: str) -> Iterator[Piece]:
+    if definition.kind == "module" or not definition.name:
+        yield Piece(definition.module, "", "module", definition.text, definition.text.encode(), lacks=definition.lacks)
+        return
+    proposed, lines = definition.kind == "proposed", lines_of(definition.text)
+    body, seen = parsed(definition.text).body, set[str]()
+    values = {name: value for one in body for name in bound_by(one) if (value := assigned(one)) is not None}
+    for statement in body:
+        if has_no_effect(statement):
+            continue
+        names = bound_by(statement)
+        if isinstance(statement, ast.Import | ast.ImportFrom):
+            origin = definition.origin[0] if definition.origin else ""
+            for name, alias in zip(names, statement.names, strict=True):
+                alone = type(statement)(**{**dict(ast.iter_fields(statement)), "names": [alias]})
+                mark = identity_of(statement, name)
+                yield Piece(module, name, "import", ast.unparse(alone), mark, proposed, not proposed, origin=origin)
+            continue
+        text = _text_of(statement, lines, definition.text)
+        if isinstance(statement, Function | ast.ClassDef):
+            kind: Any = "class" if isinstance(statement, ast.ClassDef) else "function"
+        else:
+            kind = "constant" if names and seen.isdisjoint(names) else "statement"
+        name = "" if kind == "statement" else names[0]
+        seen.update(names)
+        by_value = not proposed and definition.kind not in ("function", "class")
+        mark = tree_bytes(statement) if kind == "statement" else identity_of(statement, name, values.get)
+        mark += text.encode() if by_value and definition.kind != "constant" else b""  # the comment describes data
+        yield Piece(module, name, kind, text, mark, proposed, by_value, definition.lacks)
+
+
+def has_no_effect(statement: ast.stmt) -> bool:
+    """Return whether a statement of a proposed text does nothing. Such a text is never the main module."""
+    if isinstance(statement, ast.If):
+        return not statement.orelse and ast.unparse(statement.test) == "__name__ == '__main__'"
+    return isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Constant)
+
+
+def _text_of(statement: ast.stmt, lines: Sequence[str], whole: str) -> str:
+    """Return a statement with its comments."""
+    start, end = first_line(statement) - 1, last_line(statement, lines)
+    rest = lines[(statement.end_lineno or 0) - 1].encode()[statement.end_col_offset :]
+    if statement.col_offset or rest.lstrip().startswith(b";"):
+        return ast.get_source_segment(whole, statement) or ast.unparse(statement)
+    while start and lines[start - 1].startswith("#") and not lines[start - 1].rstrip().endswith(('"""', "'''")):
+        start -= 1
+    return "".join(lines[start:end]).rstrip()
+
+
+def identity_of(statement: ast.stmt, name: str, constants: Constants = lambda name: None) -> bytes:
+    """Return what a statement binds a name to: an import, a plain value, or a syntax tree.
+
+    A function's own name and its `@node` are left out."""
+    if isinstance(statement, ast.Import | ast.ImportFrom):
+        alias = statement.names[bound_by(statement).index(name)]
+        parent = f"{'.' * statement.level}{statement.module or ''}." if isinstance(statement, ast.ImportFrom) else ""
+        return f"import {parent}{alias.name}".encode()
+    if isinstance(statement, Function):
+        decorators = [tree_bytes(part) for part in statement.decorator_list if not is_node(part)]
+        nameless = type(statement)(**{**dict(ast.iter_fields(statement)), "name": ""})
+        own = tree_bytes(ast.Name(statement.name, ast.Load()))
+        return b"".join([*decorators, tree_bytes(nameless).replace(own, b"itself")])
+    value = assigned(statement)
+    return tree_bytes(statement) if value is None else value_identity(value, constants)
+
+
+def value_identity(expression: ast.expr, constants: Constants = lambda name: None) -> bytes:
+    """Return the value of an expression if it is plain, else its syntax tree."""
+    try:
+        return b"=" + literal(value_of(expression, constants)).encode("utf-8", "surrogatepass")
+    except ValueError:
+        return tree_bytes(expression)
+
+
+def is_plain_value(identity: bytes) -> bool:
+    """Whether an identity is that of a value, and not of an expression that would have to be run."""
+    return identity.startswith(b"=")
+
+
+def value_of(expression: ast.expr, constants: Constants) -> Any:
+    """Return the value of literals, constants and arithmetic on numbers. Raises `ValueError` for anything else."""
+
+    def value(node: ast.expr | None) -> Any:
+        match node:
+            case ast.Name(id=name):
+                return value(constants(name))
+            case ast.List(elts=items) | ast.Tuple(elts=items) | ast.Set(elts=items):
+                return {ast.List: list, ast.Tuple: tuple, ast.Set: set}[type(node)](map(value, items))
+            case ast.Dict(keys=keys, values=values):
+                return dict(zip(map(value, keys), map(value, values), strict=True))
+            case ast.Call(func=ast.Name(id="dict"), args=[], keywords=given) if all(one.arg for one in given):
+                return {one.arg: value(one.value) for one in given}
+            case ast.Call(func=ast.Name(id="range"), args=args, keywords=[]):
+                return range(*map(value, args))
+            case ast.BinOp(left=left, op=op, right=right) if type(op) in _OPERATORS:
+                one, two = value(left), value(right)
+                small = not isinstance(op, ast.Pow) or (abs(two) <= 64 and abs(one) < 2**64)
+                if small and isinstance(one, int | float) and isinstance(two, int | float):
+                    return _OPERATORS[type(op)](one, two)
+            case ast.Constant() | ast.UnaryOp():
+                return ast.literal_eval(node)
+        raise ValueError("not a plain value")
+
+    try:
+        return value(expression)
+    except (TypeError, ArithmeticError, RecursionError) as error:
+        raise ValueError("not a plain value") from error
+
+
+def assigned(statement: ast.AST) -> ast.expr | None:
+    """Return the right side of `name = …`; None for any other statement."""
+    match statement:
+        case ast.Assign(targets=[ast.Name()], value=value) | ast.AnnAssign(target=ast.Name(), value=value):
+            return value
+    return None
+
+
+def bound_by(statement: ast.AST) -> list[str]:
+    """Return the names that a definition, an import or an assignment binds."""
+    if isinstance(statement, Function | ast.ClassDef):
+        return [statement.name]
+    if isinstance(statement, ast.Import | ast.ImportFrom):
+        return [alias.asname or alias.name for alias in statement.names]
+    if isinstance(statement, ast.Assign) or (isinstance(statement, ast.AnnAssign) and statement.value):
+        targets = statement.targets if isinstance(statement, ast.Assign) else [statement.target]
+        names = (node for target in targets for node in ast.walk(target) if isinstance(node, ast.Name))
+        return [node.id for node in names if isinstance(node.ctx, ast.Store)]
+    return []
+
+
+@lru_cache(maxsize=4096)
+def global_names(text: str) -> frozenset[str]:
+    """Return the global names that a text reads."""
+    found: set[str] = set()
+    with suppress(SyntaxError), warnings.catch_warnings(action="ignore"):
+        tables = [symtable.symtable(text, "<text>", "exec")]
+        for table in tables:  # grows during the loop
+            found |= {
+                one.get_name()
+                for one in table.get_symbols()
+                if one.is_referenced() and (table is tables[0] or is_global(one))
+            }
+            tables += table.get_children()
+    return frozenset(found)
+
+
+def is_global(symbol: symtable.Symbol) -> bool:
+    """Whether a name in a function is global. Python 3.11 says so of all names in a function that is called "top"."""
+    return symbol.is_declared_global() or (symbol.is_global() and not symbol.is_local())
+
+
+def parsed(text: str) -> ast.Module:
+    """Parse a text without printing warnings about it. Raises `SyntaxError`."""
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            return ast.parse(text)
+    except (ValueError, RecursionError, MemoryError) as error:
+        raise SyntaxError(str(error) or "it is nested too deeply") from error
+
+
+def lines_of(text: str) -> list[str]:
+    """Return the lines as Python counts them, with their ends."""
+    return _LINE.findall(text)
+
+
+def last_line(statement: ast.stmt, lines: Sequence[str]) -> int:
+    """Return the number of a statement's last line, with the comments that close its body."""
+    end = statement.end_lineno or statement.lineno
+    for number, line in enumerate(lines[end:], end + 1):
+        if line.lstrip().startswith("#") and line.index("#") > statement.col_offset and hasattr(statement, "body"):
+            end = number
+        elif line.strip():
+            break
+    return end

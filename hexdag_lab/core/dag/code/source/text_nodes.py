@@ -1,0 +1,85 @@
+"""Nodes whose code is text that somebody has proposed. The text is a parameter, so that a vote is for exactly that."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator
+from difflib import unified_diff
+from hashlib import sha256
+from typing import Any
+
+from ....base.safe_text import python_lines
+from ...node import DIGEST as DIGEST
+from ...node import REPLACED as REPLACED
+from ...node import SOURCE as SOURCE
+from ...node import TEXT_MODULE, NodeSpec
+from ...node import TEXT_PARAMS as TEXT_PARAMS
+from ..identity.definition_source import is_node
+from .definitions import Definition, NodeSource
+
+
+def is_text(spec: NodeSpec) -> bool:
+    """Whether the code of a node is text that was proposed."""
+    return spec.code.module == TEXT_MODULE
+
+
+def own_params(spec: NodeSpec) -> dict[str, Any]:
+    """The parameters of a node's function, without those that have its text."""
+    return {name: value for name, value in spec.params.items() if not (is_text(spec) and name in TEXT_PARAMS)}
+
+
+def own_data(spec: NodeSpec) -> dict[str, Any]:
+    """The same as plain data, which is equal in every process."""
+    return {name: spec.data[name] for name in own_params(spec)}
+
+
+def full_source(spec: NodeSpec) -> NodeSource | None:
+    """The source of a node, with its proposed text as the last definition; None if it was stored without one."""
+    if not is_text(spec):
+        return spec.source
+    entry = spec.code.name if REPLACED in spec.code.names() else "run"  # `python_source` has no other
+    source = (spec.source or NodeSource("__main__", ""))._replace(call=entry)
+    used = tuple(part.place for part in source.definitions)
+    proposed = Definition(source.module, entry, "proposed", str(spec.params.get(SOURCE, "")).rstrip(), used)
+    return source._replace(definitions=(*source.definitions, proposed))
+
+
+def changed_definitions(old: NodeSpec, new: NodeSpec) -> tuple[str, ...]:
+    """The helpers and constants that differ between two nodes with the same text, sorted."""
+    if old.source is None or new.source is None or old.params.get(SOURCE) != new.params.get(SOURCE):
+        return ()
+    before = {part.place: part.text for part in old.source.definitions}
+    return tuple(sorted(part.name for part in new.source.definitions if before.get(part.place, part.text) != part.text))
+
+
+def source_diff(new: NodeSpec, old: NodeSpec | None) -> Iterator[str]:
+    """The diffs of all parameters that have several lines of text, or code, each after the SHA-256 of the new text."""
+    for key, value in new.params.items():
+        code = is_text(new) and key == SOURCE
+        if not isinstance(value, str) or ("\n" not in value and not code) or (is_text(new) and key == REPLACED):
+            continue
+        before = (old.params.get(key) if old is not None else None) or (_replaced_text(new, old) if code else "")
+        if value != before:
+            yield f"{new.name}.{key}, SHA-256 {sha256(value.encode()).hexdigest()}:"
+            was = python_lines(before.rstrip()) if isinstance(before, str) and before else []
+            yield from list(unified_diff(was, python_lines(value.rstrip()), lineterm="", n=3))[2:]
+
+
+def _replaced_text(new: NodeSpec, old: NodeSpec | None) -> str:
+    source = None if old is None else old.source
+    parts = [part.text for part in source.definitions if part.place == (source.module, source.call)] if source else []
+    return parts[0] if parts else str(new.params.get(REPLACED, ""))
+
+
+def undecorated(source: str) -> str:
+    """The text of a function without `@node`, whose options belong to the node; as it is where it cannot be read."""
+    try:
+        found = [part for part in ast.parse(source).body if isinstance(part, ast.FunctionDef | ast.AsyncFunctionDef)]
+    except (SyntaxError, ValueError, RecursionError, MemoryError):
+        return source
+    out = {
+        line for function in found for decorator in function.decorator_list if is_node(decorator)
+        for line in range(decorator.lineno, (decorator.end_lineno or decorator.lineno) + 1)
+    }  # fmt: skip
+    return "".join(line for number, line in enumerate(re.split(r"(?<=\n)", source), 1) if number not in out)
