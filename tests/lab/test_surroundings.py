@@ -18,7 +18,6 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.worker.surroundings.seeds import is_seeded
 from tests.lab.conftest import leading, until
 
 own_workers = [pytest.mark.dask, pytest.mark.slow]
@@ -275,9 +274,9 @@ class TestGenerators:
         assert "np.random.seed()" in first
         assert " random.seed()" in second
 
-    def test_nothing_is_said_if_the_program_has_set_no_seed(self, either):
+    def test_nothing_is_said_of_numpy_if_the_program_has_set_no_seed(self, either):
         def unseeded():
-            return np.random.rand() + random.random()
+            return np.random.rand()
 
         assert warned(either, unseeded) == []
 
@@ -348,13 +347,3 @@ def test_a_notebook_shares_settings_from_any_thread_and_is_warned_at_the_end_of_
             )
         assert run.wait(60)["output"][0] == "pandas"
     assert shell.events.callbacks["post_run_cell"] == []
-
-
-@pytest.mark.parametrize("seed", [0, 42, 2**70, "text", 0.5])
-@pytest.mark.parametrize("draws", [0, 1, 2000])
-def test_a_seed_of_random_is_recognised_after_draws(seed, draws):
-    assert not is_seeded("random")
-    random.seed(seed)
-    for _ in range(draws):
-        random.random()
-    assert is_seeded("random")

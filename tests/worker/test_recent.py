@@ -142,19 +142,6 @@ def test_beyond_the_limit_of_mappings_a_reader_gets_a_plain_copy(monkeypatch):
     assert np.array_equal(held.copy()[1], np.arange(COUNT))
 
 
-def test_the_memory_of_a_huge_copy_is_used_again_only_when_nothing_refers_to_it(monkeypatch):
-    monkeypatch.setattr(memory, "HUGE", MIB)
-    monkeypatch.setattr(memory, "SPARE_SECONDS", 60)
-    monkeypatch.setattr(memory, "_spares", lambda spares=memory._Spares(): spares)  # noqa: B008
-    part = original(full(1)).copy()[:5]
-    second = original(full(2)).copy()
-    assert (part.tolist(), second.min(), second.max()) == ([1] * 5, 2, 2)
-    address = part.ctypes.data
-    del part
-    third = original(full(3)).copy()
-    assert (third.ctypes.data, third.min(), third.max()) == (address, 3, 3)
-
-
 def keeps_its_input(table):
     sys.kept = table
     return table

@@ -76,7 +76,7 @@ class WorkerSurroundings:
 class RunNotice:
     """A warning for the process that holds a run. It is shown once for each `key`, and is not journaled.
 
-    `if_seeded` names a module. If it is given, the notice applies only if that module's generator was seeded."""
+    `if_seeded` names a module. If it is NumPy's, the notice applies only if that generator was seeded."""
 
     key: str
     text: str

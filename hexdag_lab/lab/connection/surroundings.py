@@ -25,8 +25,8 @@ from ...runtime.artifacts.surroundings import Holder, holder_of, notices_for
 from ...runtime.journal import store_schema
 from ...runtime.journal.hmac_key import Seal
 from ...runtime.stores import owner_id
+from ...worker.surroundings.generators import NUMPY, numpy_is_seeded
 from ...worker.surroundings.process import here
-from ...worker.surroundings.seeds import is_seeded
 from ...worker.surroundings.settings import remember_main_thread
 from ..kernel import current_shell
 from .client import LabClient
@@ -146,7 +146,7 @@ class SharedSurroundings:
                 run, notice = self._pending.popleft()
                 if notice.key in self._heard or (run, notice.key) in self._passed:
                     continue
-                if notice.if_seeded and not is_seeded(notice.if_seeded):
+                if notice.if_seeded == NUMPY and not numpy_is_seeded():
                     self._passed.add((run, notice.key))
                 else:
                     self._heard.add(notice.key)

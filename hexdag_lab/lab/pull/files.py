@@ -4,21 +4,28 @@ from __future__ import annotations
 
 import ast
 import errno
-import json
 import os
 import stat
-import subprocess
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
+from typing import NamedTuple
 
 from ...core.base.errors import Refused
-from . import renaming
 from .documents import Document, document_of
 from .project import PACKAGE
 
 _NOT_SOURCE = frozenset({"__pycache__", "build", "dist", "node_modules", "site-packages"})
+
+
+class _Replacement(NamedTuple):
+    """A file, the files beside it with its new and its old content, and whether it must be overwritten in place."""
+
+    file: Path
+    staged: Path
+    backup: Path
+    in_place: bool
 
 
 def read(target: Path) -> list[Document]:
@@ -76,31 +83,33 @@ def write(new: Mapping[str, bytes], old: Mapping[str, bytes]) -> None:
     Raises:
         Refused: If a file cannot be written, or no longer has its old content. Nothing is written then.
     """
-    moves: list[list[str]] = []
-    in_place: list[str] = []
-    try:
-        for name, data in new.items():
-            file = Path(name).resolve()
-            if not (file.stat().st_mode & 0o222 and os.access(file, os.W_OK)):
-                raise _unwritten(f"{name} is read-only", f"make it writable: chmod u+w {name}")
-            staged, backup = (file.with_name(f".{file.name}.hexdag-{kind}") for kind in ("new", "old"))
-            moves.append([str(staged), str(file), str(backup)])
-            _stage(staged, data, file)
-            if not _can_replace(staged, file):
-                in_place.append(str(file))
-            if len(new) > 1 or in_place:
-                _stage(backup, old[name], file)
-        if changed := [name for name in new if Path(name).read_bytes() != old[name]]:
-            raise _unwritten(f"{changed[0]} was saved during the pull", "pull again")
-    except BaseException as error:
-        for staged_name, _, backup_name in moves:
-            for path in (staged_name, backup_name):
-                with suppress(OSError):
-                    Path(path).unlink()
-        if isinstance(error, OSError):
+    replacements = []
+    with ExitStack() as cleanup:
+        try:
+            for name, data in new.items():
+                replacements.append(_prepare(name, data, old[name], cleanup))
+            for name in new:
+                if Path(name).read_bytes() != old[name]:
+                    raise _unwritten(f"{name} was saved during the pull", "pull again")
+        except OSError as error:
             raise _unwritten(f"cannot write {name}: {error.strerror}", "check its folder and the disk") from error
-        raise
-    _rename(moves, in_place)
+        cleanup.pop_all()
+    try:
+        _replace_all(replacements)
+    except OSError as error:
+        raise Refused(f"cannot replace the files: {error}", rule="pull-file", fix="check their folders") from error
+
+
+def _prepare(name: str, new: bytes, old: bytes, cleanup: ExitStack) -> _Replacement:
+    file = Path(name).resolve()
+    if not (file.stat().st_mode & 0o222 and os.access(file, os.W_OK)):
+        raise _unwritten(f"{name} is read-only", f"make it writable: chmod u+w {name}")
+    staged = file.with_name(f".{file.name}.hexdag-new")
+    backup = file.with_name(f".{file.name}.hexdag-old")
+    for path, data in ((staged, new), (backup, old)):
+        cleanup.callback(_discard, path)
+        _stage(path, data, file)
+    return _Replacement(file, staged, backup, in_place=not _can_replace(staged, file))
 
 
 def _stage(path: Path, data: bytes, original: Path) -> None:
@@ -148,15 +157,50 @@ def _can_replace(staged: Path, file: Path) -> bool:
         return False
 
 
-def _rename(moves: list[list[str]], in_place: list[str]) -> None:
-    if len(moves) == 1 and not in_place:
-        renaming.rename_all(moves)
+def _replace_all(replacements: list[_Replacement]) -> None:
+    """Replace the files, and restore them after an error or Ctrl-C. One that cannot be restored keeps its backup."""
+    changed = []
+    try:
+        for replacement in replacements:
+            changed.append(replacement)
+            _put(replacement.staged, replacement)
+        changed.clear()
+    except BaseException:
+        while changed:
+            _restore(changed[0])
+            del changed[0]
+        raise
+    finally:
+        for replacement in replacements:
+            _discard(replacement.staged)
+            if replacement not in changed:
+                _discard(replacement.backup)
+
+
+def _put(source: Path, replacement: _Replacement) -> None:
+    if not replacement.in_place:
+        source.replace(replacement.file)
         return
-    command = [sys.executable, "-I", "-S", renaming.__file__, json.dumps([moves, in_place])]
-    child = subprocess.Popen(command, stderr=subprocess.PIPE, text=True, start_new_session=True)
-    _, said = child.communicate()  # unlike `subprocess.run`, this does not kill the child after Ctrl-C
-    if child.returncode:
-        raise Refused(f"cannot replace the files: {said.strip()}", rule="pull-file", fix="check their folders")
+    data = source.read_bytes()
+    with replacement.file.open("r+b") as target:  # not emptied first, so the old content still has room on a full disk
+        target.write(data)
+        target.truncate()
+        os.fsync(target.fileno())
+
+
+def _restore(replacement: _Replacement) -> None:
+    file, staged, backup, in_place = replacement
+    if not in_place and staged.exists():  # it was not renamed
+        return
+    try:
+        _put(backup, replacement)
+    except OSError as error:
+        raise OSError(f"{file} could not be restored ({error.strerror}); its old text is in {backup}") from error
+
+
+def _discard(path: Path) -> None:
+    with suppress(OSError):
+        path.unlink()
 
 
 def _unwritten(what: str, fix: str) -> Refused:

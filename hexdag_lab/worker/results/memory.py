@@ -11,14 +11,9 @@ import ctypes
 import mmap
 import os
 import sys
-import threading
-import time
 import weakref
-from collections import deque
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from functools import cache, partial
-from queue import SimpleQueue
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -28,9 +23,6 @@ Bytes = NDArray[np.uint8]
 
 MAPPED = 2**20  #: bytes from which a mapping is cheaper than a copy
 MOST_MAPPINGS = 20_000  #: Linux allows a process 65,530 of all kinds
-HUGE = 32 * 2**20  #: bytes from which new memory comes from the system, which first has to clear it
-MOST_THREADS = 4  #: that share the work on one huge copy
-SPARE_SECONDS = 1.0  #: for which the memory of a huge copy that has ended waits for the next one
 
 
 class Block:
@@ -66,18 +58,7 @@ def copied(buffer: Any) -> Bytes:
     """Return a private, writable copy of a buffer, which may be `Sealed`."""
     if isinstance(buffer, Sealed):
         return _mapped(buffer)
-    source = bytes_of(buffer)
-    if source.nbytes < HUGE:
-        return source.copy()  # unlike `bytearray`, numpy releases the GIL during the copy
-    copy, count = _spares().take(source.nbytes), min(MOST_THREADS, os.cpu_count() or 1)
-    own, *others = zip(np.array_split(copy, count), np.array_split(source, count), strict=True)
-    threads = [threading.Thread(target=np.copyto, args=share, name="hexdag-copy") for share in others]
-    for thread in threads:
-        thread.start()
-    np.copyto(*own)
-    for thread in threads:
-        thread.join()
-    return copy
+    return bytes_of(buffer).copy()  # unlike `bytearray`, numpy releases the GIL during the copy
 
 
 def sealed(buffers: Sequence[Any]) -> tuple[Any, ...]:
@@ -125,38 +106,3 @@ def _libc() -> ctypes.CDLL:
     libc.mmap.argtypes, libc.mmap.restype = (pointer, size, number, number, number, ctypes.c_long), pointer
     libc.munmap.argtypes = (pointer, size)
     return libc
-
-
-class _Spares:
-    """Lends memory for huge copies. In a chain, each node gets the memory that the one before has just given back."""
-
-    def __init__(self) -> None:
-        self._free = deque[Bytes]()
-        self._given_back = SimpleQueue[None]()  # the one kind of signal that a finalizer may send
-        threading.Thread(target=self._expire, name="hexdag-spares", daemon=True).start()
-
-    def take(self, size: int) -> Bytes:
-        memory = self._spare(size)
-        return np.asarray(Block(memory.ctypes.data, size, partial(self._give_back, memory)))
-
-    def _spare(self, size: int) -> Bytes:
-        with suppress(IndexError):
-            while (memory := self._free.popleft()).nbytes != size:
-                del memory
-            return memory
-        return np.empty(size, np.uint8)
-
-    def _give_back(self, memory: Bytes) -> None:
-        self._free.append(memory)
-        self._given_back.put(None)
-
-    def _expire(self) -> None:
-        while True:
-            self._given_back.get()
-            time.sleep(SPARE_SECONDS)
-            while not self._given_back.empty():
-                self._given_back.get()
-            self._free.clear()
-
-
-_spares = cache(_Spares)

@@ -6,13 +6,11 @@ generators of `random` and NumPy are not copied, so a seed in a cell has no effe
 
 from __future__ import annotations
 
-import ctypes
 import pickle
 import random
 import sys
 from collections import deque
 from collections.abc import Callable, Iterator
-from copy import deepcopy
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from types import BuiltinMethodType, FunctionType, MethodType, ModuleType
@@ -22,15 +20,14 @@ from ...core.dag.code.identity.content_digest import cells_of, plain_function
 from ...core.dag.code.identity.definition_source import codes_in
 from ...core.runs.surroundings import RunNotice
 from ..ship import is_own
-from .seeds import is_seeded
 
 MOST_OBJECTS = 2000  #: that are searched for generators
 MOST_ITEMS = 50  #: of a container; a larger one is data
-STATE_BYTES = 625 * 4  #: of NumPy's MT19937: its words and its position
 NUMPY = "numpy.random"
 _RESTORES = frozenset({"setstate", "set_state", "set_bit_generator"})
 _SEEDS = _RESTORES | frozenset({"seed", "set_seed", "set_random_seed", "seed_everything"})
 _MAKES_ITS_OWN = frozenset({"default_rng", "Generator", "RandomState", "Random", "SystemRandom"})
+_unseeded: object = None  #: the bit generator that `_unseed_numpy` has set last
 
 
 @dataclass(frozen=True)
@@ -138,9 +135,13 @@ class DrawWatch:
                 random.seed()
             self._watch("random", random.getstate)
         if self._alone:
-            _numpy.unseed()
-        if not reach.restores if self._alone else reach.uses(NUMPY) and not reach.seeds:
-            self._watch(NUMPY, _numpy.state)
+            _unseed_numpy()
+        if reach.uses(NUMPY) and not reach.seeds:
+            self._watch(NUMPY, _numpy_state)
+        elif self._alone and not reach.restores and NUMPY in sys.modules:
+            # A library may draw. Reading the state takes as long as a short node, so only the first attempt is watched.
+            self._watch(NUMPY, _numpy_state)
+            self._reach.reported.add(NUMPY)
 
     def _watch(self, name: str, state: Callable[[], object]) -> None:
         if self._reach is not None and name not in self._reach.reported:
@@ -151,12 +152,10 @@ class DrawWatch:
         for name, state, before in self._before:
             if state() == before or self._reach is None:
                 continue
-            module = name if name in ("random", NUMPY) else ""
-            if module and self._alone and is_seeded(module):
-                continue
-            if before == b"" and not _numpy.was_used():  # the attempt has imported it
+            if name == NUMPY and self._alone and numpy_is_seeded():
                 continue
             self._reach.reported.add(name)
+            module = name if name in ("random", NUMPY) else ""
             yield RunNotice(f"{function} {name}", _text(node, name, module), if_seeded=module)
 
 
@@ -175,36 +174,25 @@ def _text(node: str, name: str, module: str) -> str:
     )
 
 
-class _NumpyGenerator:
-    """NumPy's global generator, if `numpy.random` is imported."""
-
-    def __init__(self) -> None:
-        self._viewed: Any = None  # a bit generator, which has to live as long as the view of its memory
-        self._memory: Any = b""
-
-    def _current(self) -> Any:
-        get = getattr(sys.modules.get(NUMPY), "get_bit_generator", None)
-        return get and get()
-
-    def unseed(self) -> None:
-        """Undo the seed of an earlier attempt, and the state that forked workers have in common."""
-        generator = self._current()
-        if generator is not None and (generator is not self._viewed or generator.seed_seq is None):
-            sys.modules[NUMPY].set_bit_generator(sys.modules[NUMPY].MT19937())
-            self.state()
-
-    def state(self) -> bytes:
-        """Return its state, or nothing. It is read from memory, because `get_state` takes longer than a short node."""
-        if (generator := self._current()) is not self._viewed:
-            self._viewed, self._memory = generator, b""
-            if generator is not None and type(generator) is sys.modules[NUMPY].MT19937:
-                self._memory = (ctypes.c_char * STATE_BYTES).from_address(generator.ctypes.state_address)
-        return bytes(self._memory)
-
-    def was_used(self) -> bool:
-        """Return whether anything was drawn from it since it was created."""
-        generator = self._current()
-        return bool((deepcopy(generator).random_raw(2) != type(generator)(generator.seed_seq).random_raw(2)).any())
+def numpy_is_seeded() -> bool:
+    """Return whether `np.random.seed()` was called in this process. The module `random` does not record that."""
+    numpy = sys.modules.get(NUMPY)
+    return numpy is not None and numpy.get_bit_generator().seed_seq is None
 
 
-_numpy = _NumpyGenerator()
+def _numpy_state() -> bytes:
+    get_state = getattr(sys.modules.get(NUMPY), "get_state", None)
+    if get_state is None:
+        return b""
+    return pickle.dumps(get_state(legacy=False))
+
+
+def _unseed_numpy() -> None:
+    """Undo the seed of an earlier attempt, and the state that forked workers have in common."""
+    global _unseeded
+    numpy: Any = sys.modules.get(NUMPY)
+    if not hasattr(numpy, "get_bit_generator"):
+        return
+    if numpy.get_bit_generator() is not _unseeded or numpy_is_seeded():
+        _unseeded = numpy.MT19937()
+        numpy.set_bit_generator(_unseeded)

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.lab.pull import renaming
+from hexdag_lab.lab.pull import files
 from hexdag_lab.lab.pull.documents import document_of
 from tests.lab.pull.conftest import FIT, NEW, OLD, PIPELINE, notebook_of, sources_in
 
@@ -124,36 +124,42 @@ def test_one_read_only_module_stops_all(behind):
     assert "steps.py is read-only" in behind.refusal()
 
 
-def test_a_failed_renaming_restores_the_files_before_it(tmp_path):
-    for name in ("a", "a.new", "a.old", "b", "b.old"):
-        (tmp_path / name).write_text(name.removesuffix(".old"))
-    with pytest.raises(FileNotFoundError):
-        renaming.rename_all([[f"{tmp_path / name}{end}" for end in (".new", "", ".old")] for name in "ab"])
-    assert {path.name: path.read_text() for path in tmp_path.iterdir()} == {"a": "a", "b": "b"}
+@pytest.mark.parametrize(("error", "raised"), [(PermissionError, hx.Refused), (KeyboardInterrupt, KeyboardInterrupt)])
+def test_a_failed_or_interrupted_renaming_restores_the_files_before_it(tmp_path, monkeypatch, error, raised):
+    def replace(source, target):
+        if target.name == "b":
+            raise error
+        os.rename(source, target)  # noqa: PTH104
+
+    names = [str(tmp_path / name) for name in "ab"]
+    for name in names:
+        Path(name).write_text("old")
+    monkeypatch.setattr(Path, "replace", replace)
+    with pytest.raises(raised):
+        files.write(dict.fromkeys(names, b"new"), dict.fromkeys(names, b"old"))
+    assert {path.name: path.read_text() for path in tmp_path.iterdir()} == {"a": "old", "b": "old"}
 
 
 KILLED = """
-import os, signal, subprocess, sys
+import os, signal, sys
 from hexdag_lab.lab.pull import files
-owner = {"fsync": os, "communicate": subprocess.Popen}[sys.argv[1]]
-setattr(owner, sys.argv[1], lambda _: os.killpg(0, signal.SIGKILL))
+setattr(os, sys.argv[1], lambda *_: os.killpg(0, signal.SIGKILL))
 files.write({"a": b"new", "b": b"new"}, {"a": b"old", "b": b"old"})
 """
 
 
 @pytest.mark.slow
 @pytest.mark.process
-@pytest.mark.parametrize(("moment", "content"), [("fsync", "old"), ("communicate", "new")])
-def test_a_kill_while_writing_leaves_all_files_old_or_all_new(tmp_path, moment, content):
+@pytest.mark.parametrize("moment", ["fsync", "replace"])
+def test_a_kill_before_the_first_renaming_leaves_all_files_old(tmp_path, moment):
     for name in "ab":
         (tmp_path / name).write_text("old")
-    # The pipe stays open until the process that renames has ended, too.
     env = {**os.environ, "PYTHONPATH": str(Path(__file__).parents[3])}
     done = subprocess.run(
         [sys.executable, "-c", KILLED, moment], cwd=tmp_path, env=env, stdout=subprocess.PIPE, start_new_session=True
     )
     assert done.returncode == -signal.SIGKILL
-    assert [(tmp_path / name).read_text() for name in "ab"] == [content, content]
+    assert [(tmp_path / name).read_text() for name in "ab"] == ["old", "old"]
 
 
 @pytest.mark.parametrize(

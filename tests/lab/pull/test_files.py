@@ -7,7 +7,7 @@ import struct
 
 import pytest
 
-from hexdag_lab.lab.pull import files, renaming
+from hexdag_lab.lab.pull import files
 from hexdag_lab.lab.pull.pairs import paired_with
 from tests.lab.pull.conftest import FIT, NEW, OLD, PIPELINE, notebook_of, sources_in
 
@@ -77,7 +77,7 @@ def test_a_failed_overwriting_restores_the_file_or_keeps_its_copy(tmp_path, monk
         (tmp_path / name).write_text(text)
     monkeypatch.setattr(os, "fsync", fsync)
     with pytest.raises(OSError, match="No space left"):
-        renaming.rename_all([[f"{tmp_path}/a{end}" for end in (".new", "", ".old")]], [f"{tmp_path}/a"])
+        files._replace_all([files._Replacement(*(tmp_path / name for name in ("a", "a.new", "a.old")), in_place=True)])
     assert {path.name: path.read_text() for path in tmp_path.iterdir()} == left
 
 
