@@ -63,7 +63,7 @@ if TYPE_CHECKING:
     from .llm import LLMAgent
     from .runtime.agents.webhook import Webhook
     from .worker import Note, RunContext, context, question
-    from .worker.score import Score, score
+    from .worker.scores.score import Score, score
 
 __version__ = "0.2.0"
 
@@ -111,7 +111,7 @@ _NAMES = {
     ".lab.tools.imports": "from_delayed from_functions from_hexdag",
     ".runtime.agents.webhook": "Webhook",
     ".worker": "Note RunContext context question",
-    ".worker.score": "Score score",
+    ".worker.scores.score": "Score score",
 }
 _HOME = {name: module for module, names in _NAMES.items() for name in names.split()}
 
@@ -137,7 +137,7 @@ def _render(value: object, screen: str) -> Any:
 import_module(".core.base.moved_modules", __name__)
 import_module(".core.base.screens", __name__).register(_render)  # screens are loaded when something is shown
 import_module(".core.base.typed", __name__).find_kinds_with(
-    lambda what: import_module(".worker.results.plain_types", __name__).kind_of(what)
+    lambda what: import_module(".standard_types", __name__).kind_of(what)
 )
 
 

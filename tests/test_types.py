@@ -163,15 +163,15 @@ def test_no_lab_run_or_part_of_them_has_lost_its_type():
         # a user's checkpoint, and the state of a pickle
         "worker/context.py: state",
         "worker/execute.py: state",
-        "worker/results/pickling.py: state",
+        "pickling/pickler.py: state",
         "worker/safepoint.py: state",
-        "worker/ship.py: state",
+        "pickling/ship.py: state",
     }
 
 
 def test_no_event_or_message_of_a_run_has_lost_its_type():
     found = {name for name in declared_as_any("event", "message") if name.startswith(("core/", "runtime/", "testing/"))}
     assert found == {
-        "core/dag/text/yaml_text.py: event",  # of the YAML parser
+        "core/dag/formats/yaml_text.py: event",  # of the YAML parser
         "runtime/pools/regions/federation.py: message",  # whatever a pool sends is passed on
     }

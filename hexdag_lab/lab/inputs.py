@@ -9,8 +9,8 @@ from ..core.base.encoding import composed
 from ..core.base.errors import NotAllowed, Refused, SchemaError, UnboundParameter
 from ..core.base.limits import large_graph
 from ..core.dag.dag import Dag
+from ..core.dag.formats.untyped import argument, fitted
 from ..core.dag.node import NodeSpec
-from ..core.dag.text.untyped import argument, fitted
 from ..core.dag.wiring import MANY
 from ..core.runs.value import Kept
 from ..runtime.publish.run_view import RunView

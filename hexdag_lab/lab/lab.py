@@ -52,7 +52,7 @@ from .agents.invitation import Invitation, command_of, invite, seat_guests
 from .agents.seats import EXECUTOR, seated, seats_of
 from .connection import registry
 from .connection.client import LabClient
-from .connection.connect import Entrance
+from .connection.connect import LeaderOptions
 from .connection.connection import Connection
 from .connection.discovery import Announcement
 from .connection.launch import Launch
@@ -195,7 +195,7 @@ class Lab:
             person = owner if isinstance(owner, Agent) else HumanAgent(owner or login())
             own = (regions or pool, store, blobs, workers, threads, standby)
             launch = Launch.of(*own, person.id, **how) if controller == "process" else None
-            entrance = Entrance.of(*own, leader is not False and launch is None, launch=launch, **how)
+            entrance = LeaderOptions.of(*own, leader is not False and launch is None, launch=launch, **how)
             entrance.shipping.previews = previews
             self._connection = Connection(
                 entrance,

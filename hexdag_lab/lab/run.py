@@ -49,6 +49,7 @@ from ..core.runs.worker import Worker
 from ..core.votes.agent import Seat
 from ..core.votes.budget import Budget
 from ..core.votes.steer import GRACE, End, Move
+from ..pickling.pickler import made_of
 from ..runtime.publish.feed import Feed
 from ..runtime.publish.node_output import Line
 from ..runtime.publish.receipts import with_study_scores
@@ -56,7 +57,6 @@ from ..runtime.publish.results_shown import Comparison, comparison, nodes_compar
 from ..runtime.publish.run_view import NodeView, RunView, diff_in
 from ..runtime.publish.tracing import TracedSpans
 from ..worker.calls import as_model
-from ..worker.results.pickling import made_of
 from ..worker.results.preview import Preview
 from ..worker.source import SourceText
 from . import runs

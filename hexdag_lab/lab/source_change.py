@@ -34,9 +34,9 @@ from ..core.dag.node import CALLBACKS, MODELS, NodeSpec, part_of
 from ..core.dag.structure.entry import Entry, unknown_node
 from ..core.dag.wiring import Wire, wire
 from ..core.machine.state import RunState
+from ..pickling.pickler import Classes
+from ..pickling.ship import source_in
 from ..runtime.artifacts.shipping import Shipping
-from ..worker.results.pickling import Classes
-from ..worker.ship import source_in
 from ..worker.source import ENTRY, SourceText, TextParam
 from .parameter_values import checked_values, value_classes
 

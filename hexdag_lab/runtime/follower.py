@@ -14,6 +14,7 @@ from concurrent.futures import Future
 from contextlib import AbstractContextManager, AsyncExitStack, suppress
 from typing import Any
 
+from ..blobs import FileBlobs
 from ..core.base.errors import HexdagError, NotFinished, Refused, StoreUnavailable
 from ..core.machine.decide import unasked
 from ..core.machine.events import AnyEvent
@@ -25,14 +26,13 @@ from ..core.runs.region import Region
 from ..core.runs.value import Kept
 from ..core.runs.worker import Worker
 from ..ports import CommitRefused, Store, StoreAway
-from ..worker.results.blobs import FileBlobs
-from .agents.agent_runner import Desk, Door, Functions
+from .agents.agent_runner import AgentRunner, Door, Functions
 from .artifacts.results import Tell, kept_by_now
 from .artifacts.shipping import Shipping
 from .journal import store_schema
 from .journal.agent_keys import Keys
 from .journal.event_list import Past
-from .journal.hmac_key import Seal
+from .journal.hmac_key import HmacKey
 from .journal.run_list import Deletion
 from .journal.store_schema import LeaderRequest
 from .leader.health import health
@@ -53,7 +53,7 @@ class Unanswered(StoreUnavailable):
     """There was no answer to a command in time. The command is in the inbox, and counts when its run continues."""
 
 
-async def sent(store: Store, run: str, message: Message | LeaderRequest, seal: Seal) -> str:
+async def sent(store: Store, run: str, message: Message | LeaderRequest, seal: HmacKey) -> str:
     """The id of a command, once it is in the store's inbox."""
     id_, data = store_schema.pack_command(run, message, seal)
     outcome = await store.commit(append={store_schema.INBOX: [data]})
@@ -72,7 +72,7 @@ class Remote:
         self._store, self._shipping, self._keys, self._loop = store, shipping, keys, loop
         self.desk_id = secrets.token_hex(8)
         self._owner = f"{owner_id}:{self.desk_id}"
-        self.desk = Desk(
+        self.desk = AgentRunner(
             Door(self.put, self.command, self.view, self._lives, lambda run: self.feed(run).events),
             shipping,
             self.desk_id,

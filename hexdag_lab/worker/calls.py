@@ -10,7 +10,7 @@ from typing import Any
 from ..core.base.errors import SchemaError
 from ..core.dag.code.signature.models import is_model
 from ..core.runs.attempt import Task
-from .ship import Loaded, parameters_of
+from ..pickling.ship import Loaded, parameters_of
 
 MAX_FAULTS = 5  #: fields that an error names
 _SHORT = Repr()

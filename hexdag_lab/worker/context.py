@@ -29,11 +29,11 @@ from ..core.runs.attempt import Task, content_of
 from ..core.runs.run import Bookmark
 from ..core.votes.calls import Call
 from ..core.votes.question import Ask
+from ..pickling.ship import pack
 from .earlier_calls import EarlierCalls
 from .failures import MAX_MESSAGE
 from .metrics import LONGEST_NAME, NAMES, Metrics, number_of, numbers_in
 from .question_values import Asking
-from .ship import pack
 
 Say = Callable[[Any], None]
 """Sends a message from a worker to the controller: a message of the core, or one of the records below."""

@@ -24,6 +24,8 @@ from ..core.runs.attempt import Input, Task
 from ..core.runs.files import Files
 from ..core.runs.run import Bookmark
 from ..core.runs.value import Kept
+from ..pickling.pickler import Classes, made_of
+from ..pickling.ship import Loaded, load, parameters_of
 from .agent_node import Given
 from .calls import (
     call_callback,
@@ -38,19 +40,17 @@ from .cell.capture import Cell, NoCell
 from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend, enter
 from .failures import failure_of
 from .files.watch import Watch
-from .importlib_bootstrap import ImportClock, clock
 from .metrics import Metrics
+from .process.import_clock import ImportClock, clock
+from .process.stdout_capture import Output, printing
+from .process.thread_limits import ThreadLimits
+from .process.timeout import Helper, RunningCall, call_with_timeout, plain_thread
 from .results import stored, values
 from .results.original import Handle, Original, original
-from .results.pickling import Classes, made_of
 from .results.recent import Recent
 from .safepoint import Answers, Displaced, SafePoints, driven
-from .ship import Loaded, load, parameters_of
 from .showing import SMALL_PREVIEW, Showing
 from .source import SourceText
-from .stdout_capture import Output, printing
-from .thread_limits import ThreadLimits
-from .timeout import Helper, RunningCall, call_with_timeout, plain_thread
 from .unnamed_code import offer_helpers
 
 

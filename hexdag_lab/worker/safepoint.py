@@ -92,15 +92,6 @@ class SafePoints:
             raise Displaced
 
 
-def has_safe_points(fn: Callable[..., Any]) -> bool:
-    """Whether a function probably has safe points: it is a generator, or uses the name `checkpoint`.
-
-    If only a function that it calls has them, the lab learns that at the first one."""
-    fn = inspect.unwrap(fn)
-    code = getattr(fn, "__code__", None)
-    return _generates(fn) or "checkpoint" in getattr(code, "co_names", ())
-
-
 def _generates(fn: Callable[..., Any]) -> bool:
     return inspect.isgeneratorfunction(fn) or inspect.isasyncgenfunction(fn)
 

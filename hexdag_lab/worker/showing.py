@@ -10,23 +10,25 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
+from contextvars import copy_context
 from functools import partial
 from itertools import accumulate
+from pathlib import Path
 from typing import Any, Literal
 
 from ..core.machine.messages import PreviewMade
 from ..core.runs.result_metrics import directions_of, numbers_by_name
 from ..core.runs.value import Kept
 from .cell.capture import Cell, Keep, NoCell
-from .cell.figures import pyplot_state
 from .context import Say
 from .metrics import Metrics, numbers_to_json
+from .process.open_figures import pyplot_state
+from .process.timeout import RunningCall, Stopped
 from .results import values
-from .results.background import Background
 from .results.original import Handle, Original
 from .results.pending import placeholder
 from .results.preview import NONE, Preview, is_plain, preview_by
-from .timeout import RunningCall
 
 BUDGET = 0.5  #: seconds that a result waits for its preview
 LIMIT, LIMIT_AT_CELL = 3.0, 8.0  #: seconds until a preview is cut off; at a cell, together with the result's display
@@ -34,6 +36,7 @@ SMALL_PREVIEW = 4096  #: bytes; a larger one goes to the blob store
 _log = logging.getLogger(__name__)
 
 PreviewOption = Callable[[Any], Any] | Literal[False] | None
+SHORTEST_WAIT = 0.01  #: seconds
 
 
 def _first_metrics(numbers: Mapping[str, Any]) -> bytes:
@@ -144,3 +147,41 @@ class Showing:
             say(PreviewMade(time.time(), node, replaces, preview, self._cell.kept(self._keep)))
         except Exception as error:  # as on a worker that shuts down
             _log.info("the preview of %s cannot be reported: %r", node, error)
+
+
+class Background:
+    """Starts `call` in a copy of the current context. The call must handle its own errors."""
+
+    def __init__(self, call: Callable[[RunningCall], None]) -> None:
+        self._running, self._began = RunningCall(), time.monotonic()
+        self._thread = threading.Thread(target=copy_context().run, args=(self._run, call), name="hexdag-preview")
+        self._thread.daemon = True
+        self._thread.start()
+
+    def _run(self, call: Callable[[RunningCall], None]) -> None:
+        with suppress(Stopped):
+            call(self._running)
+
+    def ends_within(self, seconds: float) -> bool:
+        """Wait until the call has ended, or has had `seconds` since its start. Returns whether it has ended."""
+        left = seconds - (time.monotonic() - self._began)
+        while True:
+            self._thread.join(max(left, SHORTEST_WAIT))
+            if not self._thread.is_alive():
+                return True
+            left = seconds - (time.monotonic() - self._began - starved(self._thread))
+            if left <= 0:
+                return not self._thread.is_alive()
+
+    def stop(self) -> None:
+        """Interrupt the call at its next line of Python, without waiting for that."""
+        if self._thread.is_alive():
+            self._running.stop(self._thread)
+
+
+def starved(thread: threading.Thread) -> float:
+    """Return the seconds for which a thread has waited for a processor. Only Linux counts them; elsewhere, 0."""
+    try:
+        return int(Path(f"/proc/self/task/{thread.native_id}/schedstat").read_bytes().split()[1]) / 1e9
+    except (OSError, ValueError, IndexError):
+        return 0.0

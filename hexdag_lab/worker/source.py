@@ -24,8 +24,8 @@ from ..core.base.errors import SchemaError
 from ..core.base.safe_text import python_lines
 from ..core.dag.code.source.definitions import Definition
 from ..core.dag.code.source.text_nodes import TEXT_PARAMS
-from .results.pickling import Classes, mark_as_copy
-from .ship import Loaded, load
+from ..pickling.pickler import Classes, mark_as_copy
+from ..pickling.ship import Loaded, load
 from .unnamed_code import compile_without_files
 
 ENTRY = "run"  #: the function that the text defines

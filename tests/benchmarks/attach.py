@@ -33,7 +33,7 @@ from hexdag_lab.core.votes.policies.presets import policy_of
 from hexdag_lab.lab.tools.storage_admin import depot_of
 from hexdag_lab.runtime.journal.compaction import Compaction
 from hexdag_lab.runtime.journal.hash_chain import Link
-from hexdag_lab.runtime.journal.hmac_key import Seal
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.runtime.leader.batch import Batch
 from hexdag_lab.runtime.stores.sqlite import SqliteStore
 from hexdag_lab.worker.results import values
@@ -81,7 +81,7 @@ class Writer:
     """Writes a run as its leader does: a commit a step."""
 
     def __init__(self, home: Path) -> None:
-        self.seal, self.store = Seal.of_file(home / "key"), SqliteStore(home / "lab.db")
+        self.seal, self.store = HmacKey.of_file(home / "key"), SqliteStore(home / "lab.db")
         self.links: dict[str, Link] = {}
         self.state = RunState()
 

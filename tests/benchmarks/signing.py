@@ -21,7 +21,7 @@ from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.policies.weights import Unanimous
 from hexdag_lab.runtime.journal.agent_keys import Keys, admitted
 from hexdag_lab.runtime.journal.hash_chain import Link
-from hexdag_lab.runtime.journal.hmac_key import Seal
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.runtime.leader.batch import Batch
 from hexdag_lab.runtime.stores import store_of
 from tests.core.machine.diary import Diary, spec
@@ -37,7 +37,7 @@ def opened(keys: Keys) -> RunState:
 
 
 async def main(rounds: int = 300) -> float:
-    keys, seal = Keys(), Seal()
+    keys, seal = Keys(), HmacKey()
     state, links = opened(keys), dict[str, Link]()
     times: dict[str, list[float]] = {}
 

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 import hexdag_lab as hx
-from hexdag_lab.worker.results.blobs import FileBlobs
+from hexdag_lab.blobs import FileBlobs
 
 SECONDS, ROUNDS, BALLOTS, PATIENCE = 2.0, 9, 40, 60.0
 

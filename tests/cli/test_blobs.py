@@ -14,8 +14,8 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.runtime.journal import compaction
-from hexdag_lab.worker.results.blobs import FileBlobs
 from tests.cli.conftest import Shell, until
 from tests.runtime.kit import open_gate, pass_gate
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.cli import main
-from hexdag_lab.worker.results.blobs import FileBlobs
 
 
 def large() -> bytes:

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.votes.study import UNCONFINED
@@ -19,7 +20,6 @@ from hexdag_lab.runtime.agents.notices import as_message, notices
 from hexdag_lab.runtime.journal.blob_collection import names_in_journal
 from hexdag_lab.runtime.journal.journal import Journal
 from hexdag_lab.runtime.journal.missing_blobs import missing_blobs
-from hexdag_lab.worker.results.blobs import FileBlobs
 from tests.lab.study.conftest import DAG, improved, slope
 
 IMPROVE = ("improve", "fit", "loss", "--may-change", "features,predict", "--holdout", "final", "--pool", "inline")

@@ -17,6 +17,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.changeset import Handling
 from hexdag_lab.core.machine.events import ResultsPruned
@@ -32,7 +33,6 @@ from hexdag_lab.runtime.journal.run_list import all_deletions
 from hexdag_lab.runtime.leader.housekeeping import Housekeeping
 from hexdag_lab.runtime.stores.memory import MemoryStore
 from hexdag_lab.runtime.stores.sqlite import SqliteStore
-from hexdag_lab.worker.results.blobs import FileBlobs
 from tests.cli.conftest import Shell
 from tests.runtime.kit import open_gate, pass_gate, until
 from tests.runtime.test_compaction import compact

@@ -11,11 +11,11 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.lab.lazy_results import LazyResults, Unread
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.pools.dask.holders import Holders
 from hexdag_lab.worker.results import stored
-from hexdag_lab.worker.results.blobs import FileBlobs
 from tests.worker.attempts import Blobs
 
 ROWS = 70_000

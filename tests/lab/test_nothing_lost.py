@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.runtime.stores.sqlite_file import SqliteFile
-from hexdag_lab.worker.results.blobs import FileBlobs
 from tests.cli.conftest import Shell
 from tests.lab.connection.test_close import Gated
 from tests.lab.test_disk import SIZE, big, first, opened, stored, url_of

@@ -335,7 +335,7 @@ def test_a_notebook_shares_settings_from_any_thread_and_is_warned_at_the_end_of_
 
     rng = np.random.default_rng(7)
     shell = SimpleNamespace(events=EventManager(None, available_events))
-    monkeypatch.setattr("hexdag_lab.lab.connection.surroundings.current_shell", lambda: shell)
+    monkeypatch.setattr("hexdag_lab.lab.connection.shared_surroundings.current_shell", lambda: shell)
     with hx.Lab(workers=1, store="memory://", owner="notebook") as lab, ThreadPoolExecutor(1) as timer:
         with sklearn.config_context(transform_output="pandas"):
             shell.events.trigger("post_run_cell", None)

@@ -28,7 +28,7 @@ from hexdag_lab.ports import Value
 from hexdag_lab.runtime.journal import hash_chain, store_schema
 from hexdag_lab.runtime.journal.audit import Report
 from hexdag_lab.runtime.journal.audit import audited as audit_of
-from hexdag_lab.runtime.journal.hmac_key import Seal
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.runtime.leader import led_runs
 from hexdag_lab.runtime.stores.memory import MemoryStore
 from tests.runtime.kit import open_gate, pass_gate, until
@@ -276,7 +276,7 @@ def test_a_tail_that_was_cut_together_with_its_chain_is_found_by_the_signed_head
     assert f"row {last}: the signed head is for row {last}, but the chain ends at row {keep.seq}" in found(home)
 
 
-def forge(home: Path, seal: Seal | None, upto: int | None = None) -> None:
+def forge(home: Path, seal: HmacKey | None, upto: int | None = None) -> None:
     """Write the chain and the head anew over the rows as they are, signed with a key, or with the old signature."""
     link = hash_chain.linked(
         hash_chain.begin("r"), [data for seq, data in rows(home).items() if upto is None or seq <= upto]
@@ -307,7 +307,7 @@ def test_a_head_that_was_edited_is_found(home: Path) -> None:
 
 def test_a_head_that_somebody_else_has_signed_is_found(home: Path) -> None:
     spoil(home)
-    forge(home, Seal())
+    forge(home, HmacKey())
     (text,) = found(home)
     assert "which is not the lab's key" in text
 
@@ -315,7 +315,7 @@ def test_a_head_that_somebody_else_has_signed_is_found(home: Path) -> None:
 def test_without_the_key_file_a_head_of_another_key_is_only_noted_unless_one_was_saved(home: Path) -> None:
     save_head(audited(home), home / "head.json")
     spoil(home)
-    forge(home, Seal())
+    forge(home, HmacKey())
     (home / "key").unlink()
     report = audited(home)
     assert report.findings == ()
@@ -389,7 +389,7 @@ def test_a_version_without_its_votes_is_found_though_all_was_chained_and_signed_
         return dumps(replace(event, ballot=replace(event.ballot, choice=choice_of("reject"))))
 
     edit(home, seq, turned)
-    forge(home, Seal.of_file(home / "key"))
+    forge(home, HmacKey.of_file(home / "key"))
     texts = found(home)
     assert f"row {seq}: the ballot of dana: the choice that was signed is 'approve', and here it is 'reject'" in texts
     assert f"row {place(home, 'ProposalApproved')}: r/p1 was approved, although its ballots say no" in texts
@@ -397,7 +397,7 @@ def test_a_version_without_its_votes_is_found_though_all_was_chained_and_signed_
 
 def test_another_change_than_was_voted_on_is_found_though_all_was_chained_and_signed_anew(home: Path) -> None:
     edit(home, place(home, "VersionCommitted"), lambda data: data.replace(b'"more"', b'"most"'))
-    forge(home, Seal.of_file(home / "key"))
+    forge(home, HmacKey.of_file(home / "key"))
     seq = place(home, "VersionCommitted")
     assert found(home)[0] == f"row {seq}: v2 differs from the change that was voted on as r/p1"
 
@@ -405,7 +405,7 @@ def test_another_change_than_was_voted_on_is_found_though_all_was_chained_and_si
 def test_a_version_out_of_turn_is_found_though_all_was_chained_and_signed_anew(home: Path) -> None:
     seq = place(home, "VersionCommitted")
     edit(home, seq, lambda data: data.replace(b'"version":2', b'"version":7'))
-    forge(home, Seal.of_file(home / "key"))
+    forge(home, HmacKey.of_file(home / "key"))
     assert f"row {seq}: v7 refers to proposal r/p1, which became v2" in found(home)
     assert f"row {seq}: v7 follows v1" in found(home)
 
@@ -428,7 +428,7 @@ def test_a_store_that_was_put_back_is_found_only_with_a_head_that_was_saved(home
     old = home.parent / "old"
     shutil.copytree(home, old)
     sql(old, ("DELETE FROM log WHERE stream = 'run/r' AND seq > ?", keep.seq))
-    forge(old, Seal.of_file(home / "key"))  # what a copy of the store from that moment would hold
+    forge(old, HmacKey.of_file(home / "key"))  # what a copy of the store from that moment would hold
     assert [text for text in found(old) if "summary" not in text] == []
     assert any("or an old copy of the store restored" in text for text in found(old, home / "head.json"))
     assert found(home, home / "head.json") == []
@@ -563,7 +563,7 @@ def test_a_ballot_that_a_deadline_has_cast_needs_no_signature_but_what_its_voter
     assert (vote.who, vote.said, vote.via, vote.proof) == ("marie", "reject", "default", "default of its voter")
     seq = place(tmp_path, "BallotCast")
     edit(tmp_path, seq, lambda data: data.replace(b'"v":"reject"', b'"v":"approve"'))
-    forge(tmp_path, Seal.of_file(tmp_path / "key"))
+    forge(tmp_path, HmacKey.of_file(tmp_path / "key"))
     assert f"row {seq}: the ballot of marie: the deadline had not passed, or the voter had no such default" in found(
         tmp_path
     )

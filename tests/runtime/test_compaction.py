@@ -15,11 +15,11 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
 from hexdag_lab.core.base.serial import dumps
 from hexdag_lab.lab.tools.audit import audit
-from hexdag_lab.lab.tools.storage_admin import Depot, depot_of
+from hexdag_lab.lab.tools.storage_admin import LabStorage, depot_of
 from hexdag_lab.runtime.journal import compaction, snapshots, store_schema
 from hexdag_lab.runtime.journal.archive import Archive
 from hexdag_lab.runtime.journal.compaction import Compacted, Compaction
-from hexdag_lab.runtime.journal.hmac_key import Seal
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.runtime.journal.journal import Damaged, Journal
 from hexdag_lab.runtime.stores.sqlite import SqliteStore
 from tests.runtime.kit import open_gate, pass_gate, until
@@ -147,7 +147,7 @@ def test_other_rows_in_a_segment_are_found_by_the_chain(home: Path) -> None:
 
     compact(home)
 
-    async def swap(depot: Depot) -> None:
+    async def swap(depot: LabStorage) -> None:
         archive, rev = await depot.journal.archive("r")
         (segment,) = archive.segments
         rows, links = unpacked_segment(segment, depot.blobs.get(segment.blob))
@@ -166,7 +166,7 @@ def test_a_snapshot_that_was_not_made_with_the_labs_key_is_not_read(
     before, _ = asked(home, lambda depot: depot.journal.state("r"))
     compact(home)
     monkeypatch.setattr(snapshots, "unpacked", lambda data: pytest.fail("a pickle of a stranger was read"))
-    state, _ = asked(home, lambda depot: Journal(depot.store, depot.blobs, Seal()).state("r"))
+    state, _ = asked(home, lambda depot: Journal(depot.store, depot.blobs, HmacKey()).state("r"))
     assert state == before
     assert "is not signed with the lab's key" in caplog.text
 
@@ -209,7 +209,7 @@ def test_a_compaction_that_was_killed_between_its_commit_and_the_trim_is_finishe
 
 
 def test_of_two_compactions_at_once_one_moves_the_rows(home: Path) -> None:
-    async def both(depot: Depot) -> list[Compacted]:
+    async def both(depot: LabStorage) -> list[Compacted]:
         assert depot.seal is not None
         makers = [Compaction(depot.store, depot.blobs, depot.seal, 10) for _ in range(2)]
         return list(await asyncio.gather(*(made.compact("r", keep=5) for made in makers)))
@@ -224,7 +224,7 @@ def test_a_journal_with_a_hole_stays_as_it_is(home: Path) -> None:
     with closing(sqlite3.connect(home / "lab.db")) as db, db:
         db.execute("DELETE FROM log WHERE stream = 'run/r' AND seq = 4")
 
-    async def moved(depot: Depot) -> Compacted:
+    async def moved(depot: LabStorage) -> Compacted:
         assert depot.seal is not None
         return await Compaction(depot.store, depot.blobs, depot.seal, 10).compact("r", state, keep=5)
 
@@ -244,7 +244,7 @@ def test_the_leader_compacts_a_run_that_grows_and_who_watches_it_misses_nothing(
         run = start(lab, tmp_path, "r")
         until(lambda: in_store(tmp_path)[0] > 10, "the first rows move")
 
-        async def late(depot: Depot) -> list[int]:
+        async def late(depot: LabStorage) -> list[int]:
             seen = []
             async for row in depot.journal.follow("r", 3):
                 seen.append(row.seq)
@@ -264,7 +264,7 @@ def test_a_result_whose_row_has_moved_is_used_again(home: Path) -> None:
         lab.start(hx.Dag.of(cached), run_id="first").wait(30)
         row = asked(home, lambda depot: depot.journal.state("first"))[0].seq
 
-    async def move(depot: Depot) -> Compacted:
+    async def move(depot: LabStorage) -> Compacted:
         assert depot.seal is not None
         return await Compaction(depot.store, depot.blobs, depot.seal, 2).compact("first", keep=0)
 
@@ -276,7 +276,7 @@ def test_a_result_whose_row_has_moved_is_used_again(home: Path) -> None:
 
 
 def test_an_archive_of_a_newer_version_says_so(home: Path) -> None:
-    async def newer(depot: Depot) -> None:
+    async def newer(depot: LabStorage) -> None:
         text = Archive().pack().replace(b'"format": 1', b'"format": 9')
         await depot.store.commit(puts={store_schema.archive("r"): text})
         await depot.journal.rows("r")

@@ -32,9 +32,9 @@ from hexdag_lab.core.base.errors import PoolUnavailable
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine.messages import Started, Succeeded
 from hexdag_lab.core.runs.attempt import Task
+from hexdag_lab.pickling.ship import pack
 from hexdag_lab.runtime.pools.dask.pool import DaskPool
 from hexdag_lab.runtime.pools.local.cluster import OwnCluster
-from hexdag_lab.worker.ship import pack
 from tests.runtime.kit import alive, executions, open_gate, pass_gate, ran, until
 
 pytestmark = pytest.mark.dask

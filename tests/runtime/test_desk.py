@@ -19,7 +19,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.ports import StoreAway
 from hexdag_lab.runtime.agents import agent_runner
-from hexdag_lab.runtime.agents.agent_runner import Desk, Door, Functions
+from hexdag_lab.runtime.agents.agent_runner import AgentRunner, Door, Functions
 from tests.runtime.kit import open_gate, pass_gate, until
 
 
@@ -288,7 +288,9 @@ def test_agents_are_asked_and_heard_although_the_store_is_away_for_a_moment(monk
 
     async def asked() -> tuple[Any, str]:
         view = SimpleNamespace(state=RunState(seats=seats))
-        desk = Desk(Door(lambda *_: None, command, lambda _: view, alive), SimpleNamespace(changeset=lambda it: it))
+        desk = AgentRunner(
+            Door(lambda *_: None, command, lambda _: view, alive), SimpleNamespace(changeset=lambda it: it)
+        )
         event, change = SimpleNamespace(seq=3, node="fit", proposal=""), hx.Changeset.on(hx.Dag.of())
         return await desk._ours("run", "watcher", lambda _: False), await desk._propose("run", "watcher", event, change)
 

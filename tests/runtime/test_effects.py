@@ -10,10 +10,10 @@ from functools import partial
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.runtime.leader.effect_handlers import RunQueues
 from hexdag_lab.runtime.pools.inline import InlinePool
-from hexdag_lab.worker.results.blobs import FileBlobs
 from tests.runtime.kit import PATIENCE, open_gate, pass_gate, until
 
 LARGE = 100_000  #: bytes that are too many for the journal

@@ -26,7 +26,7 @@ from hexdag_lab.core.votes.policies.weights import Unanimous
 from hexdag_lab.core.votes.signed import Proof
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.agent_keys import Keys, admitted, good, public_half, sign
-from hexdag_lab.runtime.journal.hmac_key import Seal
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from tests.core.machine.diary import Diary, spec
 
 SECRET = bytes(range(32))
@@ -227,7 +227,7 @@ def test_nobody_here_can_sign_for_functions_of_an_agent_whose_key_is_elsewhere()
 
 
 def test_a_signed_ballot_is_let_in_without_the_labs_key_and_nothing_else_is() -> None:
-    stranger, lab = Seal(), Seal()
+    stranger, lab = HmacKey(), HmacKey()
     for message, rule in [
         (SIGNED, None),
         (replace(SIGNED, proof=None), "unsigned-command"),

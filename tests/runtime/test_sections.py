@@ -141,7 +141,7 @@ LEADER = """
     from hexdag_lab.runtime.leader import locks
     from tests.runtime.test_sections import gated
 
-    locks.Sections.__init__.__defaults__ = (2.0,)
+    locks.Locks.__init__.__defaults__ = (2.0,)
     lab = hx.Lab(pool="inline", store=sys.argv[1], owner="dana")
     run = lab.start(hx.Dag.of(gated("first", Path(sys.argv[2]), "never")), run_id="dead")
     while run.nodes["first"].state != "RUNNING":
@@ -177,7 +177,7 @@ def test_a_lease_that_ended_while_its_holder_slept_is_kept_if_nobody_took_it(tmp
     async def play() -> list[Any]:
         store, said = store_of("memory://"), asyncio.Queue[Any]()
         await store.open()
-        made = locks.Sections(store, "host:1:2:0", lambda run, message: said.put_nowait(message), 0.3)
+        made = locks.Locks(store, "host:1:2:0", lambda run, message: said.put_nowait(message), 0.3)
         state = RunState(claims=FrozenDict({"n": Claim("db", 7)}))
         made.follow("r", state)
         first = await said.get()

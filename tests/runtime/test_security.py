@@ -21,7 +21,7 @@ from hexdag_lab.core.base.errors import NotAllowed, Refused, RunFailed, SchemaEr
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.runtime.journal import store_schema
-from hexdag_lab.runtime.journal.hmac_key import Seal
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from tests.runtime.kit import open_gate, pass_gate, until
 
 
@@ -195,7 +195,7 @@ def test_a_command_without_the_labs_key_is_refused_and_its_sender_is_told(url: s
     gate = tmp_path / "gate"
     with hx.Lab(pool="inline", store=url) as lab:
         run = lab.start(hx.Dag.of(hx.NodeSpec("held", held, params={"gate": str(gate)})))
-        id_, row = store_schema.pack_command(run.id, ms.Pause(time.time(), lab.owner.id), Seal())
+        id_, row = store_schema.pack_command(run.id, ms.Pause(time.time(), lab.owner.id), HmacKey())
         sent(lab, row)
         answer = until(lambda: lab._connection.run(lab._connection.store.get(store_schema.reply_key(id_))))
         refused = store_schema.unpack_reply(answer.data)
@@ -232,7 +232,7 @@ def test_rubbish_in_the_inbox_stops_nothing(url: str, tmp_path: Path, row: bytes
 
 
 def test_a_command_whose_text_was_changed_is_refused() -> None:
-    seal = Seal()
+    seal = HmacKey()
     id_, row = store_schema.pack_command("run-1", ms.Pause(1.0, "marie"), seal)
     outer = json.loads(row)
     changed = {**outer, "body": outer["body"].replace("marie", "boss")}
@@ -243,7 +243,7 @@ def test_a_command_whose_text_was_changed_is_refused() -> None:
 
 
 def test_only_commands_are_taken_from_the_inbox() -> None:
-    seal = Seal()
+    seal = HmacKey()
     _, row = store_schema.pack_command("run-1", ms.Lost(1.0, "n", 1, "says who?"), seal)
     assert isinstance(store_schema.unpack_command(row, seal).message, Refused)
 
@@ -256,7 +256,7 @@ def test_only_its_owner_can_ever_read_the_key(tmp_path: Path, monkeypatch: pytes
     monkeypatch.setattr(Path, "chmod", lambda *_: pytest.fail("it could be read for a moment"))
     old = os.umask(0)
     try:
-        Seal.of_file(tmp_path / "new" / "key")
+        HmacKey.of_file(tmp_path / "new" / "key")
     finally:
         os.umask(old)
     assert stat.S_IMODE((tmp_path / "new" / "key").stat().st_mode) == 0o600
@@ -268,7 +268,7 @@ def test_a_key_that_others_could_read_is_closed(tmp_path: Path) -> None:
     key = tmp_path / "key"
     key.write_text("ab" * 32)
     key.chmod(0o644)
-    Seal.of_file(key)
+    HmacKey.of_file(key)
     assert stat.S_IMODE(key.stat().st_mode) == 0o600
 
 
@@ -277,7 +277,7 @@ def test_the_key_is_the_same_whoever_makes_it_first(tmp_path: Path) -> None:
 
     def make() -> None:
         barrier.wait()
-        macs.append(Seal.of_file(tmp_path / "key").mac("test", "text"))
+        macs.append(HmacKey.of_file(tmp_path / "key").mac("test", "text"))
 
     threads = [threading.Thread(target=make) for _ in range(8)]
     for thread in threads:
@@ -292,14 +292,14 @@ def test_the_key_is_the_same_whoever_makes_it_first(tmp_path: Path) -> None:
 def test_a_key_file_that_holds_no_key_is_named(tmp_path: Path, text: str) -> None:
     (tmp_path / "key").write_text(text)
     with pytest.raises(SchemaError, match=f"the lab's key in {tmp_path}/key .*move it elsewhere to get a new one"):
-        Seal.of_file(tmp_path / "key")
+        HmacKey.of_file(tmp_path / "key")
 
 
 def test_a_mac_holds_for_one_thing_in_one_domain_under_one_key() -> None:
-    seal = Seal()
+    seal = HmacKey()
     mac = seal.mac("code", "text")
     assert seal.good(mac, "code", "text")
     assert not seal.good(mac, "value", "text")
     assert not seal.good(mac, "code", "other")
     assert not seal.good("ä", "code", "text")
-    assert not Seal().good(mac, "code", "text")
+    assert not HmacKey().good(mac, "code", "text")

@@ -14,7 +14,7 @@ from hexdag_lab.core.base.errors import NotAllowed, SchemaError, StoreUnavailabl
 from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.runtime.artifacts import shipping
 from hexdag_lab.runtime.artifacts.shipping import Shipping
-from hexdag_lab.runtime.journal.hmac_key import Seal
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.worker.results import values
 from hexdag_lab.worker.results.values import INLINE
 from tests.worker.attempts import Blobs
@@ -50,7 +50,7 @@ def blobs() -> Counted:
 
 @pytest.fixture
 def ours(blobs: Counted) -> Shipping:
-    return Shipping(blobs, Seal())
+    return Shipping(blobs, HmacKey())
 
 
 def one(n: int = 1) -> int:
@@ -158,7 +158,7 @@ def test_an_attempt_with_something_unsigned_may_not_run_and_it_is_named(ours: Sh
 
 
 def test_a_value_signed_by_another_lab_is_not_read(ours: Shipping) -> None:
-    theirs = Shipping(Counted(), Seal()).keep((1, 2))
+    theirs = Shipping(Counted(), HmacKey()).keep((1, 2))
     with pytest.raises(NotAllowed, match="the result of up is a pickle that is not signed with the lab's key"):
         ours.read(theirs, "the result of up")
 

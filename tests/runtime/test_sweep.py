@@ -12,12 +12,12 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
 from hexdag_lab.lab.tools.storage_admin import depot_of, depots_of
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.journal import blob_collection
 from hexdag_lab.runtime.journal.blob_collection import Swept, swept
-from hexdag_lab.worker.results.blobs import FileBlobs
 from tests.runtime.kit import open_gate, pass_gate, until
 from tests.runtime.test_compaction import compact
 
@@ -235,10 +235,10 @@ def test_blobs_that_cannot_be_listed_are_not_swept(tmp_path: Path) -> None:
 
 def test_code_that_was_swept_is_put_again(tmp_path: Path) -> None:
     """Nobody may have named it, and then it was swept."""
-    from hexdag_lab.runtime.journal.hmac_key import Seal
+    from hexdag_lab.runtime.journal.hmac_key import HmacKey
 
     blobs = FileBlobs(tmp_path / "blobs")
-    ours = Shipping(blobs, Seal())
+    ours = Shipping(blobs, HmacKey())
     spec = hx.NodeSpec("large", large, params={"size": 1})
     name = str(ours.spec(spec).blob).partition(".")[0]
     blobs.remove(name)

@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab
+from hexdag_lab.blobs import FileBlobs, blobs_of
 from hexdag_lab.core.base.errors import StoreUnavailable
 from hexdag_lab.ports import Blobs
-from hexdag_lab.worker.results.blobs import FileBlobs, blobs_of
 
 
 @pytest.fixture(params=["file", "memory"])
@@ -139,7 +139,7 @@ def test_an_unknown_scheme_says_what_to_write() -> None:
 
 
 def test_importing_the_module_loads_no_fsspec() -> None:
-    code = "import sys, hexdag_lab.worker.results.blobs; sys.exit('fsspec' in sys.modules)"
+    code = "import sys, hexdag_lab.blobs; sys.exit('fsspec' in sys.modules)"
     package = str(Path(hexdag_lab.__file__).parents[1])
     subprocess.run(
         [sys.executable, "-c", code],

@@ -17,7 +17,7 @@ import json, os
 import s3fs
 from moto.server import ThreadedMotoServer
 import hexdag_lab as hx
-from hexdag_lab.worker.results.blobs import FileBlobs
+from hexdag_lab.blobs import FileBlobs
 
 def error(call):
     s3fs.S3FileSystem.clear_instance_cache()

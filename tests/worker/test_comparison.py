@@ -9,9 +9,9 @@ from scipy import sparse, stats
 
 import hexdag_lab as hx
 from hexdag_lab.core.runs.fingerprint import EXACT, ROUNDED
-from hexdag_lab.worker.comparison import compared
-from hexdag_lab.worker.fingerprint import fingerprint_of
 from hexdag_lab.worker.results import plain
+from hexdag_lab.worker.scores.comparison import compared
+from hexdag_lab.worker.scores.fingerprint import fingerprint_of
 
 
 def test_the_variance_is_that_of_the_rows_and_of_both_sides_fits_with_welchs_degrees_of_freedom():

@@ -12,7 +12,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.run import Failure
-from hexdag_lab.worker.timeout import call_with_timeout, strays
+from hexdag_lab.worker.process.timeout import call_with_timeout, strays
 from tests.runtime.kit import until
 from tests.worker.attempts import attempt
 

@@ -10,12 +10,12 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.errors import NotAllowed, SchemaError
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.runs.inputs import differing
-from hexdag_lab.runtime.journal.hmac_key import Seal
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.worker.results import parts, stored, values
-from hexdag_lab.worker.results.blobs import FileBlobs
 from hexdag_lab.worker.results.original import original
 from tests.worker.attempts import Blobs
 
@@ -183,7 +183,7 @@ def test_reading_hashes_each_byte_once(value, tmp_path, monkeypatch):
 
 
 def test_the_signature_covers_the_parts():
-    seal = Seal(bytes(32))
+    seal = HmacKey(bytes(32))
     kept = seal.value(stored.keep(matrix(3), Blobs().put))
     seal.check_value(loads(dumps(kept)))
     for other in (kept.parts[::-1], kept.parts[:-1], ()):

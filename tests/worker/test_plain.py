@@ -20,7 +20,7 @@ from hypothesis import strategies as st
 from scipy import sparse
 
 from hexdag_lab.core.base.errors import SchemaError
-from hexdag_lab.runtime.journal.hmac_key import Seal
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
 from hexdag_lab.worker.results import values
 from hexdag_lab.worker.results.original import Original
 from hexdag_lab.worker.results.plain import NotPlain, dumps, loads
@@ -193,7 +193,7 @@ def test_other_values_are_refused_with_their_place(value, words):
 def test_a_stored_plain_result_is_read_and_copied_without_a_signature():
     made = Original("plain", dumps({"rows": np.arange(3)}))
     made.copy()["rows"][0] = 9
-    kept, key = made.kept(), Seal(bytes(32))
+    kept, key = made.kept(), HmacKey(bytes(32))
     key.check_value(kept)
     assert (kept.codec, key.value(kept).mac) == ("plain", "")
     assert values.decode(kept, kept.inline)["rows"].tolist() == [0, 1, 2]

@@ -16,7 +16,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.worker.context import Note
-from hexdag_lab.worker.stdout_capture import MAX_LENGTH, MAX_LINES, Output, printing
+from hexdag_lab.worker.process.stdout_capture import MAX_LENGTH, MAX_LINES, Output, printing
 from tests.worker.attempts import attempt
 
 
@@ -147,7 +147,7 @@ def test_streams_that_were_replaced_meanwhile_stay(monkeypatch: pytest.MonkeyPat
 
 PRINTS_WHILE_STREAMS_CHANGE = """
 import sys, threading
-from hexdag_lab.worker.stdout_capture import printing
+from hexdag_lab.worker.process.stdout_capture import printing
 
 inside, go_on, real, said = threading.Event(), threading.Event(), sys.stdout, []
 

@@ -9,8 +9,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.worker.results import memory, recent, stored
-from hexdag_lab.worker.results.blobs import FileBlobs
 from hexdag_lab.worker.results.original import original
 from hexdag_lab.worker.results.recent import Recent
 from tests.worker.attempts import Blobs, attempt

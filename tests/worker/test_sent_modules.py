@@ -14,10 +14,9 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.worker import module_files
-from hexdag_lab.worker.results import pickling
-from hexdag_lab.worker.sent_modules import sent_modules
-from hexdag_lab.worker.ship import Loaded, modules_in, pack, source_in, unpack
+from hexdag_lab.pickling import module_files, pickler
+from hexdag_lab.pickling.sent_modules import sent_modules
+from hexdag_lab.pickling.ship import Loaded, modules_in, pack, source_in, unpack
 
 LOCKED = """
 from __future__ import annotations
@@ -121,13 +120,13 @@ def test_each_run_has_its_own_globals(packed: Pack) -> None:
 
 
 def test_an_object_of_a_sent_class_can_be_read_by_any_node(packed: Pack) -> None:
-    result = pickling.dumps(loaded(packed("def step():\n    from mylib.locked import Model\n    return Model(2)"))())
+    result = pickler.dumps(loaded(packed("def step():\n    from mylib.locked import Model\n    return Model(2)"))())
     with sent_modules("run", b""):
-        assert pickling.loads(result).predict() == 4
+        assert pickler.loads(result).predict() == 4
     reader = packed("def step(model):\n    from mylib import locked, ping\n    return type(model) is locked.Model")
     with sent_modules("run", modules_in(reader)):
-        assert loaded(reader)(pickling.loads(result))
-    assert pickling.loads(result).predict() == 4
+        assert loaded(reader)(pickler.loads(result))
+    assert pickler.loads(result).predict() == 4
 
 
 def test_a_traceback_has_the_line_of_a_sent_module(packed: Pack) -> None:

@@ -19,9 +19,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import SchemaError
-from hexdag_lab.worker import ship
-from hexdag_lab.worker.results import pickling
-from hexdag_lab.worker.ship import Loaded, load, pack, pack_value, unpack
+from hexdag_lab.pickling import pickler, ship
+from hexdag_lab.pickling.ship import Loaded, load, pack, pack_value, unpack
 
 OFFSET = 10
 
@@ -56,7 +55,7 @@ def shipped(fn: Any) -> Callable[..., Any]:
 def elsewhere(data: bytes, expression: str, path: Path | None = None) -> str:
     """What an expression on the shipped `fn` gives in another process, which knows neither this module nor its path."""
     code = (
-        f"import sys, hashlib; from hexdag_lab.worker.ship import unpack; data = sys.stdin.buffer.read();"
+        f"import sys, hashlib; from hexdag_lab.pickling.ship import unpack; data = sys.stdin.buffer.read();"
         f"fn = unpack(data, hashlib.sha256(data).hexdigest())[0]; print({expression})"
     )
     ran = subprocess.run([sys.executable, "-c", code], input=data, capture_output=True, check=False, cwd=path or "/")
@@ -111,7 +110,7 @@ def test_a_lambda_a_closure_and_a_recursive_node_run() -> None:
 def test_a_function_defined_in_a_notebook_runs_elsewhere(tmp_path: Path) -> None:
     script = tmp_path / "cell.py"
     script.write_text(
-        "import sys, hexdag_lab as hx\nfrom hexdag_lab.worker.ship import pack\n"
+        "import sys, hexdag_lab as hx\nfrom hexdag_lab.pickling.ship import pack\n"
         "class Row:\n    n = 4\ndef cell():\n    return Row().n\n"
         "sys.stdout.buffer.write(pack(hx.NodeSpec('n', cell)))"
     )
@@ -300,6 +299,6 @@ def test_a_renamed_class_or_function_of_a_library_is_named_in_code_and_in_result
         data = pack_value((library.Public, library.double), "it")
         assert b"Inner" not in data
         assert unpack(data, sha256(data).hexdigest()) == (library.Public, library.double)
-        assert type(pickling.loads(pickling.dumps(library.Public()))) is library.Public
+        assert type(pickler.loads(pickler.dumps(library.Public()))) is library.Public
     finally:
         del sys.modules["renaming"]

@@ -11,7 +11,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.worker import showing
-from hexdag_lab.worker.results import background, pending
+from hexdag_lab.worker.results import pending
 from tests.worker.attempts import attempt
 
 GO = threading.Event()
@@ -121,14 +121,14 @@ def test_time_without_a_processor_does_not_count(monkeypatch):
         GO.set()  # the budget is over by the wall clock
         return 30.0
 
-    monkeypatch.setattr(background, "starved", starved)
+    monkeypatch.setattr(showing, "starved", starved)
     (report,) = attempt(lambda: Slow()).of(ms.Succeeded)
     assert b"slow of 1" in report.preview.inline
 
 
 def test_a_preview_that_draws_with_pyplot_ends_before_the_next_node_may_draw(monkeypatch):
     plt = pytest.importorskip("matplotlib.pyplot")
-    monkeypatch.setattr(background.Background, "ends_within", ends_after_drawing)
+    monkeypatch.setattr(showing.Background, "ends_within", ends_after_drawing)
 
     def draws(_):
         figure = plt.figure(figsize=(1, 1))
@@ -140,7 +140,7 @@ def test_a_preview_that_draws_with_pyplot_ends_before_the_next_node_may_draw(mon
     assert b"drawn" in report.preview.inline
 
 
-def ends_after_drawing(call, seconds, ends_within=background.Background.ends_within):
+def ends_after_drawing(call, seconds, ends_within=showing.Background.ends_within):
     """The budget is over once a figure is open."""
     from matplotlib import pyplot
 

@@ -10,8 +10,8 @@ import cloudpickle
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.pickling.module_files import is_library_file
 from hexdag_lab.worker.failures import last_own_line
-from hexdag_lab.worker.module_files import is_library_file
 
 OWN = ["/home/dana/my-packages/job.py", "/srv/site-packages-audit/job.py", "<ipython-input-3>"]
 LIBRARIES = [json.__file__, cloudpickle.__file__, hx.__file__, "/usr/lib/python3/dist-packages/a.py", "<frozen os>"]

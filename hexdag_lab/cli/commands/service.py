@@ -11,7 +11,7 @@ import sys
 from functools import partial
 
 from ...core.base.errors import HexdagError
-from ...lab.connection.connect import Entrance
+from ...lab.connection.connect import LeaderOptions
 from ...lab.connection.discovery import Announcement
 from ...lab.connection.paths import login
 from ...lab.connection.service import Service, end, leader_of
@@ -130,7 +130,7 @@ async def _run(options: argparse.Namespace, how: str) -> None:
         "grouping": options.grouping,
         "capabilities": tuple(options.can),
     }
-    entrance = Entrance.of(options.pool, options.store, options.blobs, *pool, may_lead=True, **service)
+    entrance = LeaderOptions.of(options.pool, options.store, options.blobs, *pool, may_lead=True, **service)
     say = partial(print, f"hexdag-lab {how}: {where(options.store)}:", flush=True)
     owner = options.owner or login()
     announced = Announcement(options.store, owner)

@@ -64,6 +64,12 @@ MOVED = {
     "views.session.actions": "views.session.user_session",
     "views.svg": "views.render.svg",
     "worker.given": "worker.agent_node",
+    "worker.module_files": "pickling.module_files",
+    "worker.results.blobs": "blobs",
+    "worker.results.pickling": "pickling.pickler",
+    "worker.score": "worker.scores.score",
+    "worker.sent_modules": "pickling.sent_modules",
+    "worker.ship": "pickling.ship",
 }
 _RELEASED = {_HOME + new: _HOME + old for old, new in MOVED.items()}
 

@@ -27,9 +27,9 @@ from .code.source.definitions import NodeSource, SourceTable, sources_in
 from .code.source.text_nodes import source_diff
 from .conflict import Conflict
 from .dag import Dag
+from .formats.spec_data import spec_from_data, spec_to_data
 from .node import NodeSpec, current, name_of
 from .structure.entry import Edge, Entry
-from .text.spec_data import spec_from_data, spec_to_data
 from .wiring import Wire
 
 Running = Literal["refuse", "finish_old", "restart"]

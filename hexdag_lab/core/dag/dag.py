@@ -21,12 +21,12 @@ from ..base.persistent.overlay import Overlay
 from ..base.screens import bundle
 from .code.source.text_nodes import is_text, own_params
 from .conflict import Conflict
+from .formats import dag_text
 from .node import Node, NodeSpec, name_of, part_of, spec_of, variant, with_parts
 from .structure.edit import GraphEdit
 from .structure.entry import Edge, Entry, NodePlace, Specs, downs_of, unbound_params, unknown_node
 from .structure.levels import levels_and_downs, reached
 from .structure.waves import NodeWaves, WaveMoves, moved, waves_of
-from .text import dag_text
 from .wiring import Wire, check_models, check_wires, rewire, shared, wire
 
 if TYPE_CHECKING:

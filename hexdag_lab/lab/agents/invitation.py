@@ -28,7 +28,7 @@ from ...core.machine import messages as ms
 from ...core.votes.agent import Caps, Role, RoleName
 from ...ports import CommitRefused, Store
 from ...runtime.journal import store_schema
-from ...runtime.journal.hmac_key import Seal, make_secret, secret_of
+from ...runtime.journal.hmac_key import HmacKey, make_secret, secret_of
 from ..connection.connection import Connection
 from ..connection.paths import home_of
 from ..run_index import checked_id, run_rows
@@ -254,7 +254,7 @@ def _digest(path: Path, agent: str) -> str:
 # -- in the store
 
 
-async def _invited(store: Store, seal: Seal) -> dict[str, Invited]:
+async def _invited(store: Store, seal: HmacKey) -> dict[str, Invited]:
     value = await store.get(store_schema.INVITED)
     if value is None:
         return {}
@@ -265,7 +265,7 @@ async def _invited(store: Store, seal: Seal) -> dict[str, Invited]:
     return dict(loads(outer["body"]))
 
 
-async def _changed(store: Store, seal: Seal, change: Callable[[dict[str, Invited]], dict[str, Invited]]) -> None:
+async def _changed(store: Store, seal: HmacKey, change: Callable[[dict[str, Invited]], dict[str, Invited]]) -> None:
     for _ in range(10):
         value = await store.get(store_schema.INVITED)
         body = dumps(FrozenDict(change(await _invited(store, seal)))).decode()

@@ -7,9 +7,9 @@ from hashlib import sha256
 
 from ...core.base.errors import NotAllowed, SchemaError
 from ...core.dag.catalog import Catalog, Operation
+from ...pickling.ship import pack_value, unpack
 from ...ports import Store
 from ...runtime.journal import store_schema
-from ...worker.ship import pack_value, unpack
 from ..connection.connection import Connection
 
 

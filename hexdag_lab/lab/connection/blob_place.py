@@ -15,15 +15,15 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
+from ...blobs import FileBlobs, blobs_of
 from ...core.base.errors import HexdagError, NotAllowed, Refused, StoreUnavailable
 from ...ports import Blobs, Store, StoreAway
 from ...runtime.journal import store_schema
 from ...runtime.journal.blob_collection import names_in
-from ...runtime.journal.hmac_key import Seal
+from ...runtime.journal.hmac_key import HmacKey
 from ...runtime.journal.journal import Journal
 from ...runtime.leader.leader_lease import led
 from ...runtime.process_ids import owner_id
-from ...worker.results.blobs import FileBlobs, blobs_of
 from .blob_users import BlobUser, file_id, forget, register, sqlite_path, user_of
 from .gitignore import ignore_keys
 
@@ -49,7 +49,9 @@ class BlobPlace:
         explicit: Whether the user has named the blobs.
     """
 
-    def __init__(self, store: Store, url: str, home: Path, seal: Seal | None, blobs: Blobs, *, explicit: bool) -> None:
+    def __init__(
+        self, store: Store, url: str, home: Path, seal: HmacKey | None, blobs: Blobs, *, explicit: bool
+    ) -> None:
         self._store, self._url, self._home, self._seal = store, url, home, seal
         self.blobs, self._explicit = blobs, explicit
         self._default = FileBlobs(home / "blobs")

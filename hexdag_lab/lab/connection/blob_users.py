@@ -14,10 +14,10 @@ import socket
 from pathlib import Path
 from typing import NamedTuple
 
+from ...blobs import FileBlobs
 from ...core.base.errors import StoreUnavailable
 from ...ports import Blobs, CommitRefused, ListedBlobs, Store
 from ...runtime.journal import store_schema
-from ...worker.results.blobs import FileBlobs
 
 
 class BlobUser(NamedTuple):

@@ -10,7 +10,7 @@ from ...core.machine.messages import Message
 from ...core.runs.region import Region
 from ...core.runs.value import Kept
 from ...core.runs.worker import Worker
-from ...runtime.agents.agent_runner import Desk, Functions
+from ...runtime.agents.agent_runner import AgentRunner, Functions
 from ...runtime.artifacts.results import Tell
 from ...runtime.journal.store_schema import LeaderRequest
 from ...runtime.publish.feed import Feed
@@ -21,7 +21,7 @@ class LabClient(Protocol):
 
     leads: bool
     broken: Exception | None
-    desk: Desk
+    desk: AgentRunner
     desk_id: str
 
     def command(self, run: str, message: Message | LeaderRequest) -> Future[Any]:

@@ -27,7 +27,7 @@ from ...runtime.artifacts.shipping import Shipping
 from ...runtime.follower import Remote
 from ...runtime.journal import store_schema
 from ...runtime.journal.agent_keys import Keys
-from ...runtime.journal.hmac_key import Seal
+from ...runtime.journal.hmac_key import HmacKey
 from ...runtime.leader.controller import Controller
 from ...runtime.leader.leader_lease import led
 from ...runtime.pools import pool_of
@@ -35,7 +35,7 @@ from ...runtime.stores import network_disk, owner_id, store_of
 from ...runtime.temporary_folders import remove_abandoned
 from .blob_place import BlobPlace, initial_blobs
 from .blob_users import sqlite_path
-from .depot import Depot, discard
+from .depot import LabStorage, discard
 from .gitignore import OWN_FOLDER, ignore_keys
 from .launch import Launch
 from .paths import home_of, key_of
@@ -43,7 +43,7 @@ from .paths import home_of, key_of
 POLL_INTERVAL = 1.0  #: seconds between looks whether the process that was started still leads
 
 
-class Entrance(NamedTuple):
+class LeaderOptions(NamedTuple):
     """All that it takes to lead: pool, workers, threads and standby as `Lab` was given them, and whether it may.
 
     region     where this process is, if the pool has regions
@@ -80,7 +80,7 @@ class Entrance(NamedTuple):
     def of(
         cls, pool: Any, store: str | Store, blobs: Any, workers: int | None, threads: int, standby: int, may_lead: bool,
         **more: Any,
-    ) -> Entrance:  # fmt: skip
+    ) -> LeaderOptions:  # fmt: skip
         """As `Lab` is given them. Raises `ValueError` for a store or blobs that there are not."""
         opened = store_of(store)
         if isinstance(store, str) and (file := sqlite_path(store)) and (problem := network_disk.network_problem(file)):
@@ -89,7 +89,7 @@ class Entrance(NamedTuple):
         if temporary is None:
             ignore_keys(home)
         kept = initial_blobs(blobs, home)
-        shipping = Shipping(kept, Seal() if temporary else Seal.of_file(home / "key"))
+        shipping = Shipping(kept, HmacKey() if temporary else HmacKey.of_file(home / "key"))
         keys = Keys(None if temporary else home / "keys")
         url = "" if temporary else key_of(store)
         made = cls(opened, kept, shipping, keys, pool, workers, threads, standby, may_lead, url, home, temporary)
@@ -148,7 +148,7 @@ class Entrance(NamedTuple):
         )  # fmt: skip
         if hasattr(made, "blobs"):
             made.blobs = self.blobs
-        free = partial(discard, Depot(self.store, self.blobs, self.shipping.key, self.place))
+        free = partial(discard, LabStorage(self.store, self.blobs, self.shipping.key, self.place))
         controller = Controller(
             self.store, made, self.shipping, self.owner, self.keys, self.ttl, site=self.site, discard=free
         )

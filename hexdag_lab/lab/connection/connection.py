@@ -36,14 +36,14 @@ from ..lazy_results import UnreadResults
 from ..run_index import summary_of
 from ..waiting import answer
 from .client import LabClient
-from .connect import Entrance, refuse_unled
+from .connect import LeaderOptions, refuse_unled
 from .discovery import Announcement
 from .held_runs import HeldRuns
 from .owner_names import OwnerNames
 from .paths import remove
 from .proposal_ids import ProposalIds
+from .shared_surroundings import SharedSurroundings
 from .succession import Succession
-from .surroundings import SharedSurroundings
 
 T = TypeVar("T")
 
@@ -63,7 +63,7 @@ class Waits(NamedTuple):
 
 
 class Connection:
-    """An open lab: its store, its leader, and its members. Raises the errors of `Entrance.enter`.
+    """An open lab: its store, its leader, and its members. Raises the errors of `LeaderOptions.enter`.
 
     Attributes:
         client: The controller, or the client of the process that leads.
@@ -82,7 +82,7 @@ class Connection:
 
     def __init__(
         self,
-        entrance: Entrance,
+        entrance: LeaderOptions,
         *,
         leader: bool | None,
         announced: Announcement,

@@ -1,4 +1,4 @@
-"""`Depot`: a lab's store, blobs and key. Before a blob is deleted, all labs that share it are opened and read."""
+"""`LabStorage`: a lab's store, blobs and key. Before a blob is deleted, all labs that share it are opened and read."""
 
 from __future__ import annotations
 
@@ -9,22 +9,22 @@ from collections.abc import AsyncIterator, Collection, Iterable
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import NamedTuple
 
+from ...blobs import FileBlobs
 from ...core.base.errors import Refused, SchemaError, StoreUnavailable
 from ...ports import Blobs, ListedBlobs, Store
 from ...runtime.journal import store_schema
 from ...runtime.journal.blob_collection import GRACE, swept
-from ...runtime.journal.hmac_key import Seal
+from ...runtime.journal.hmac_key import HmacKey
 from ...runtime.journal.journal import Journal
 from ...runtime.process_ids import process_gone
 from ...runtime.stores import open_store
-from ...worker.results.blobs import FileBlobs
 from . import blob_users
 from .blob_place import BlobPlace
 from .blob_users import BlobUser, file_id, sqlite_path, user_of, users_of
 from .paths import key_of
 
 
-class Depot(NamedTuple):
+class LabStorage(NamedTuple):
     """A lab's store, blobs and key.
 
     Attributes:
@@ -35,7 +35,7 @@ class Depot(NamedTuple):
 
     store: Store
     blobs: Blobs
-    seal: Seal | None
+    seal: HmacKey | None
     place: BlobPlace
     unknown_place: str = ""
 
@@ -54,8 +54,8 @@ class Depot(NamedTuple):
 
 @asynccontextmanager
 async def sharing_with(
-    first: Depot, also: Iterable[str] = (), *, gone: Iterable[str] = (), dry: bool = False
-) -> AsyncIterator[list[Depot]]:
+    first: LabStorage, also: Iterable[str] = (), *, gone: Iterable[str] = (), dry: bool = False
+) -> AsyncIterator[list[LabStorage]]:
     """Open the labs that share the blobs of an open one, itself first. `depots_of` describes the arguments."""
     given, forgotten = {key_of(url): url for url in also}, {_name_of(url) for url in gone}
     async with AsyncExitStack() as stack:
@@ -82,14 +82,14 @@ async def sharing_with(
         yield list(others.values())
 
 
-async def discard(first: Depot, names: Collection[str]) -> None:
+async def discard(first: LabStorage, names: Collection[str]) -> None:
     """Remove those of some released blobs that no lab uses. Raises `StoreUnavailable` if a lab cannot be read."""
     async with sharing_with(first) as depots:
         stores = [(depot.store, depot.journal) for depot in depots]
         await swept(first.swept, stores, GRACE, dry=False, only=names)
 
 
-async def _users(depot: Depot) -> list[BlobUser]:
+async def _users(depot: LabStorage) -> list[BlobUser]:
     """The labs that use the blobs of a depot. The depot's own entry is brought up to date first."""
     blobs = depot.swept
     await depot.place.find()
@@ -138,7 +138,7 @@ def _unreadable(user: BlobUser, error: Exception | None) -> StoreUnavailable:
 
 
 @asynccontextmanager
-async def _sharing(url: str, first: Depot) -> AsyncIterator[Depot]:
+async def _sharing(url: str, first: LabStorage) -> AsyncIterator[LabStorage]:
     """Open another lab that uses the same blobs. A missing SQLite file is not created."""
     if (path := sqlite_path(url)) is not None and not await asyncio.to_thread(os.path.isfile, path):
         raise StoreUnavailable("there is no such file on this host")

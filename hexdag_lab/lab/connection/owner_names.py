@@ -23,11 +23,11 @@ from ...core.dag.code.source.capture import definitions_of
 from ...core.dag.code.source.definitions import Definition, GlobalName, NodeSource, SourceTable, sources_in
 from ...core.dag.code.source.literals import Literals, literal
 from ...core.dag.node import Node, NodeSpec
+from ...pickling.ship import is_own
 from ...ports import Store
 from ...runtime.journal import store_schema
 from ...runtime.leader.store_retry import Asked
-from ...worker.ship import is_own
-from .surroundings import InStore
+from .shared_surroundings import InStore
 
 MOST_NAMES = 2000  #: of a module
 MOST_ITEMS = 500  #: of a constant; a larger one is data

@@ -24,7 +24,7 @@ from ...runtime.leader.leader_lease import SERVICE_SECONDS, holding
 from ...runtime.stores import open_store
 from ..run_index import GOING_ON, run_rows
 from ..waiting import told_left
-from .connect import Entrance
+from .connect import LeaderOptions
 from .discovery import Announcement
 from .launch import LEADS
 
@@ -40,7 +40,7 @@ class Service:
 
     def __init__(
         self,
-        entrance: Entrance,
+        entrance: LeaderOptions,
         owner: str,
         say: Callable[[str], None],
         announced: Announcement,

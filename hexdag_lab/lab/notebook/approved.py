@@ -15,11 +15,11 @@ from ...core.dag.code.proposed_text.parsing import bindings, names_in
 from ...core.dag.code.source.capture import definitions_of
 from ...core.dag.code.source.text_nodes import is_text, own_params, undecorated
 from ...core.dag.code_change import changed_names, same_code, same_node
+from ...core.dag.formats.spec_data import PLAIN_FIELDS
 from ...core.dag.node import NodeSpec
-from ...core.dag.text.spec_data import PLAIN_FIELDS
 from ...core.machine.state import RunState, Version
+from ...pickling.ship import function_text
 from ...runtime.artifacts.shipping import Shipping
-from ...worker.ship import function_text
 from ..source_change import rescoped, source_of
 
 _OPTIONS = (*(name for name in PLAIN_FIELDS if name not in ("blob", "version")), "requires", "cost")

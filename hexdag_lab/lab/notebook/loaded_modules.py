@@ -34,8 +34,8 @@ from ...core.dag.code.identity.definition_source import (
 from ...core.dag.code.identity.reached_names import as_written
 from ...core.dag.code.source.pieces import lines_of
 from ...core.dag.node import Node, NodeSpec
-from ...worker.module_files import imports_in
-from ...worker.ship import own_modules
+from ...pickling.module_files import imports_in
+from ...pickling.ship import own_modules
 
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import InteractiveShell

@@ -25,8 +25,8 @@ from ...core.dag.code.source.pieces import (
 from ...core.dag.code.source.text_nodes import REPLACED, full_source, is_text, own_params, undecorated
 from ...core.dag.dag import Dag
 from ...core.dag.diff import diff_of
+from ...core.dag.formats.spec_data import PLAIN_FIELDS
 from ...core.dag.node import CALLBACKS, DEFAULTS, MODELS, NodeSpec, part_of
-from ...core.dag.text.spec_data import PLAIN_FIELDS
 from ...core.machine.state import RunState, Version
 
 PLAIN_OPTIONS = (*(name for name in PLAIN_FIELDS if name != "blob"), "requires", "cost")

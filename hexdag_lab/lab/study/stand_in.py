@@ -11,7 +11,7 @@ from ...core.base.errors import HexdagError
 from ...core.dag.catalog import Catalog
 from ...core.machine.state import RunState
 from ...core.votes.study import parent_of
-from ..connection.connect import Entrance
+from ..connection.connect import LeaderOptions
 from ..connection.connection import Connection
 from ..connection.discovery import Announcement
 from ..connection.paths import address_of
@@ -63,7 +63,7 @@ class StandIn:
 
     def _connect(self) -> Connection:
         return Connection(
-            Entrance.of("inline", self._store, blobs=None, workers=None, threads=1, standby=0, may_lead=False),
+            LeaderOptions.of("inline", self._store, blobs=None, workers=None, threads=1, standby=0, may_lead=False),
             leader=False,
             announced=Announcement(self._store, self._owner),
             address=address_of(self._store),

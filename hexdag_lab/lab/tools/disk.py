@@ -18,7 +18,7 @@ from ...runtime.journal.run_list import deletions
 from ...runtime.leader.housekeeping import without_leader
 from ...runtime.stores import owner_id
 from ..connection.connection import Connection
-from ..connection.depot import Depot, sharing_with
+from ..connection.depot import LabStorage, sharing_with
 from ..run_index import run_rows
 from ..waiting import answer
 
@@ -57,10 +57,10 @@ def delete(connection: Connection, run: str, by: str) -> int:
     return collect(connection, f"run {run} is deleted")
 
 
-def _depot(connection: Connection) -> Depot:
+def _depot(connection: Connection) -> LabStorage:
     """The lab's store and blobs. Raises `SchemaError` if blobs cannot be removed, so call it before journaling."""
     connection.check_open()
-    depot = Depot(connection.store, connection.shipping.blobs, connection.shipping.key, connection.place)
+    depot = LabStorage(connection.store, connection.shipping.blobs, connection.shipping.key, connection.place)
     return depot._replace(blobs=depot.swept)
 
 
@@ -98,7 +98,7 @@ def collect(connection: Connection, done: str) -> int:
     return freed
 
 
-async def _swept(first: Depot) -> tuple[int, int]:
+async def _swept(first: LabStorage) -> tuple[int, int]:
     """Collect the blobs. Returns the bytes that were freed, and those of released blobs that stay."""
     async with sharing_with(first) as depots:
         stores = [(depot.store, depot.journal) for depot in depots]
@@ -112,7 +112,7 @@ async def _swept(first: Depot) -> tuple[int, int]:
     return sum(blob.size for blob in gone), sum(blob.size for blob in found.rewritten)
 
 
-async def _at_work(depots: Sequence[Depot]) -> bool:
+async def _at_work(depots: Sequence[LabStorage]) -> bool:
     """Whether a worker of any of these labs may have written a result that is not journaled yet."""
     for depot in depots:
         for row in await run_rows(depot.store, None, studies=True):

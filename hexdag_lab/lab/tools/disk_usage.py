@@ -14,7 +14,7 @@ from ...runtime.journal.blob_collection import names_in_run, names_outside_runs
 from ...runtime.journal.journal import Damaged
 from ...runtime.journal.run_list import listed_runs
 from ..connection.blob_users import sqlite_path
-from .storage_admin import Depot
+from .storage_admin import LabStorage
 
 
 class RunUsage(NamedTuple):
@@ -52,7 +52,7 @@ class _Names(NamedTuple):
     journal: int
 
 
-async def usage(depot: Depot, keep: int) -> LabUsage:
+async def usage(depot: LabStorage, keep: int) -> LabUsage:
     """Measure a lab. Results are replaced if only versions before the latest `keep` have them."""
     sizes = {blob.sha256: blob.size for blob in await asyncio.to_thread(lambda: list(depot.swept.listed()))}
     total, ids = sum(sizes.values()), await listed_runs(depot.store)
@@ -71,7 +71,7 @@ async def usage(depot: Depot, keep: int) -> LabUsage:
     return LabUsage(rows, sum(sizes.values()), total, _file_size(depot.place.url))
 
 
-async def _names(depot: Depot, run: str, ids: list[str], keep: int) -> _Names:
+async def _names(depot: LabStorage, run: str, ids: list[str], keep: int) -> _Names:
     store, journal = depot.store, depot.journal
     try:
         state, _ = await journal.state(run)

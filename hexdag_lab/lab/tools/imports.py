@@ -16,7 +16,7 @@ from typing import Any
 from ...core.base.errors import DuplicateNode, SchemaError
 from ...core.dag.dag import Dag
 from ...core.dag.node import Node, NodeSpec, name_of
-from ...worker.results.pickling import dumps
+from ...pickling.pickler import dumps
 
 _UNFIT = re.compile(r"[^\w-]")
 LONGEST = 100  #: characters of a node's name, before a number that tells it from others

@@ -10,17 +10,17 @@ from typing import Any
 from ...core.base.errors import NotAllowed, SchemaError, StoreUnavailable
 from ...ports import Store, StoreAway
 from ...runtime.journal import store_schema
-from ...runtime.journal.hmac_key import Seal
+from ...runtime.journal.hmac_key import HmacKey
 from ...runtime.stores import open_store
 from ..connection.blob_place import BlobPlace, initial_blobs
 from ..connection.blob_users import sqlite_path
-from ..connection.depot import Depot as Depot
+from ..connection.depot import LabStorage as LabStorage
 from ..connection.depot import sharing_with
 from ..connection.paths import home_of, key_of
 
 
 @asynccontextmanager
-async def depot_of(store: Any, blobs: Any = None) -> AsyncIterator[Depot]:
+async def depot_of(store: Any, blobs: Any = None) -> AsyncIterator[LabStorage]:
     """Open a lab for maintenance.
 
     Args:
@@ -44,13 +44,13 @@ async def depot_of(store: Any, blobs: Any = None) -> AsyncIterator[Depot]:
             raise
         except (NotAllowed, StoreUnavailable) as error:
             unknown = str(error)
-        yield Depot(opened, place.blobs, seal, place, unknown)
+        yield LabStorage(opened, place.blobs, seal, place, unknown)
 
 
 @asynccontextmanager
 async def depots_of(
     store: Any, blobs: Any = None, also: Iterable[str] = (), *, gone: Iterable[str] = (), dry: bool = False
-) -> AsyncIterator[list[Depot]]:
+) -> AsyncIterator[list[LabStorage]]:
     """Open all labs that share one place for blobs, that of `store` first.
 
     Args:
@@ -76,10 +76,10 @@ def check_not_own(path: Path, store: str) -> None:
         raise ValueError(f"{path} is one of the lab's own files, and would be overwritten; choose another name")
 
 
-async def _seal(store: Store, home: Path) -> Seal | None:
+async def _seal(store: Store, home: Path) -> HmacKey | None:
     """The key in the lab's folder, unless it is missing, damaged, or that of another lab."""
     try:
-        seal = Seal.of_file(home / "key") if (home / "key").exists() else None
+        seal = HmacKey.of_file(home / "key") if (home / "key").exists() else None
     except SchemaError:
         return None
     known = await store.get(store_schema.LAB)

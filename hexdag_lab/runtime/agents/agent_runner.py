@@ -34,10 +34,10 @@ from ...core.votes.agent import Seat
 from ...core.votes.ballot import Ballot, Choice, ceiling, choice_of
 from ...core.votes.calls import Call
 from ...core.votes.proposal import Proposal, ProposalState, Request
+from ...pickling.ship import parameters_of
 from ...ports import StoreAway
 from ...worker.context import check_printable
 from ...worker.failures import message_of
-from ...worker.ship import parameters_of
 from ..artifacts.shipping import Shipping
 from ..publish.question_view import QuestionView
 from ..publish.run_view import ProposalView, RunView
@@ -107,7 +107,7 @@ class _Earlier(NamedTuple):
     seq: int
 
 
-class Desk:
+class AgentRunner:
     """Asks agents on behalf of one controller; with an `id`, those of one process that does not lead."""
 
     def __init__(self, door: Door, shipping: Shipping, id_: str = "") -> None:

@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
+from ...blobs import FileBlobs
 from ...core.base.errors import HexdagError, NotFinished, Refused, SchemaError, StoreUnavailable
 from ...core.base.frozen import FrozenDict
 from ...core.base.limits import check_params
@@ -26,12 +27,11 @@ from ...core.runs.attempt import Task
 from ...core.runs.value import Kept
 from ...core.votes.policies.custom import named, own_parts
 from ...core.votes.policy import Policy
+from ...pickling.ship import Loaded, classes_of, load, other_python, pack, pack_value, unpack
 from ...ports import Blobs
 from ...worker.agent_node import Given
 from ...worker.results import stored
-from ...worker.results.blobs import FileBlobs
-from ...worker.ship import Loaded, classes_of, load, other_python, pack, pack_value, unpack
-from ..journal.hmac_key import Seal
+from ..journal.hmac_key import HmacKey
 
 CODE_CACHE = 64 * 2**20  #: bytes of code that are kept in memory
 FUNCTIONS = 2000  #: functions whose stored code is remembered
@@ -41,7 +41,7 @@ TRIES = 3  #: attempts to read a function while another thread changes what it u
 class Shipping:
     """Prepares code and values of one lab, with its blobs and its key. Any thread may use it."""
 
-    def __init__(self, blobs: Blobs, seal: Seal) -> None:
+    def __init__(self, blobs: Blobs, seal: HmacKey) -> None:
         self.blobs, self._seal = blobs, seal
         self.key = seal
         self.previews = True  #: False: only nodes with a `preview` function of their own have previews

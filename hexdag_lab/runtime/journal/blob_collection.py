@@ -19,10 +19,10 @@ from contextlib import suppress
 from math import inf
 from typing import NamedTuple
 
+from ...blobs import FileBlobs
 from ...core.base.errors import StoreUnavailable
 from ...core.replica.packing import unpack
 from ...ports import Blobs, ListedBlob, ListedBlobs, Store
-from ...worker.results.blobs import FileBlobs
 from . import store_schema
 from .journal import Journal, drafts_of, rows_of, values_of
 from .missing_blobs import dropped_by

@@ -18,7 +18,7 @@ from ...core.machine.state import RunState
 from ...ports import Blobs, CommitRefused, Row, Store
 from . import hash_chain, snapshots, store_schema
 from .archive import Archive, Saved, Segment, packed_segment
-from .hmac_key import Seal
+from .hmac_key import HmacKey
 from .journal import Journal, rows_of, signed
 
 SEGMENT = 10_000  #: rows of a segment, approximately
@@ -39,7 +39,7 @@ class Compacted(NamedTuple):
 class Compaction:
     """Moves journal rows of a lab's runs to its blobs. `least`: the minimum number of rows for a segment."""
 
-    def __init__(self, store: Store, blobs: Blobs, seal: Seal, least: int = SEGMENT) -> None:
+    def __init__(self, store: Store, blobs: Blobs, seal: HmacKey, least: int = SEGMENT) -> None:
         self._store, self._blobs, self._seal, self._least = store, blobs, seal, least
         self._journal = Journal(store, blobs, seal)
 

@@ -21,7 +21,7 @@ from ...core.votes.signed import Claims, Proof, canonical_text
 from ...ports import Store
 from . import store_schema
 from .agent_keys import good, sign
-from .hmac_key import Seal
+from .hmac_key import HmacKey
 from .journal import rows_of
 
 HEAD = "hexdag-lab head 1"
@@ -62,7 +62,7 @@ def unpack(row: bytes) -> Link:
     return link
 
 
-def signed_head(run: str, link: Link, at: float, seal: Seal) -> Proof:
+def signed_head(run: str, link: Link, at: float, seal: HmacKey) -> Proof:
     """The head of a run's chain at a time (unix seconds), signed with the lab's key."""
     said: Claims = {"type": HEAD, "run": run, "seq": link.seq, "hash": link.hash, "at": round(at)}
     return sign(seal.signer, canonical_text(said))

@@ -18,7 +18,7 @@ from ...core.base.errors import NotAllowed, SchemaError
 from ...core.runs.value import DATA_CODECS, Kept
 
 
-class Seal:
+class HmacKey:
     """Signs and checks with one key."""
 
     def __init__(self, key: bytes | None = None) -> None:
@@ -26,7 +26,7 @@ class Seal:
         self.code_digest = lru_cache(maxsize=1000)(self._code_digest)  # needed for each attempt
 
     @classmethod
-    def of_file(cls, path: Path) -> Seal:
+    def of_file(cls, path: Path) -> HmacKey:
         """Read the key from a file, which is created with mode 0600 if it does not exist."""
         if not path.exists():
             make_secret(path, "the lab's key")

@@ -22,7 +22,7 @@ from ..thread import submitted
 from . import snapshots, store_schema
 from .archive import Archive, Saved, Segment, unpacked_segment
 from .event_list import Past
-from .hmac_key import Seal
+from .hmac_key import HmacKey
 
 TRIES = 50  #: attempts to read a consistent copy of an active run
 CACHED_SEGMENTS = 4  #: segments that are kept in memory
@@ -59,7 +59,7 @@ class Journal:
     """Reads the journals of one lab. Without `blobs`, it can only read rows that are still in the store. Without
     `seal`, it ignores snapshots and folds all rows. Raises `StoreUnavailable` if something cannot be read."""
 
-    def __init__(self, store: Store, blobs: Blobs | None = None, seal: Seal | None = None) -> None:
+    def __init__(self, store: Store, blobs: Blobs | None = None, seal: HmacKey | None = None) -> None:
         self._store, self._blobs, self._seal = store, blobs, seal
         self._cached: OrderedDict[str, tuple[list[Row], list[Row]]] = OrderedDict()  # blob -> rows and links
 

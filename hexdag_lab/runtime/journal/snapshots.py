@@ -1,7 +1,7 @@
 """Snapshots of a run's state, so that attaching a long run need not fold its whole journal.
 
 A snapshot is a pickle, which is five times as fast as JSON. It is only loaded if it is signed with the lab's key
-(`Seal`), and if the core's source code has not changed, because other versions of its records would be read wrongly.
+(`HmacKey`), and if the core's source code has not changed, because other versions of its records would be read wrongly.
 Otherwise the journal is folded. Functions are not included. Graphs of later versions are not included either: they are
 rebuilt from their proposals.
 """
@@ -19,8 +19,8 @@ from typing import Any
 from ... import core
 from ...core.base.errors import SchemaError
 from ...core.dag.code.source.definitions import NodeSource
+from ...core.dag.formats.spec_data import spec_from_data, spec_to_data
 from ...core.dag.node import NodeSpec
-from ...core.dag.text.spec_data import spec_from_data, spec_to_data
 from ...core.machine.state import RunState
 
 

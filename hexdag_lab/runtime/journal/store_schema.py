@@ -12,7 +12,7 @@ from ...core.base.errors import REFUSALS, NotAllowed, Refused, SchemaError
 from ...core.base.serial import dumps, loads
 from ...core.machine.messages import ANSWERS, COMMANDS, AnswerQuestion, CastBallot, Message, Propose
 from ...ports import SHARED
-from .hmac_key import Seal
+from .hmac_key import HmacKey
 
 ID_BYTES = 12  #: length of a command's id
 _ID = re.compile("[0-9a-f]{%d}" % (2 * ID_BYTES))  # noqa: UP031
@@ -212,14 +212,14 @@ class Command(NamedTuple):
     message: Message | LeaderRequest | Refused
 
 
-def pack_command(run: str, message: Message | LeaderRequest, seal: Seal) -> tuple[str, bytes]:
+def pack_command(run: str, message: Message | LeaderRequest, seal: HmacKey) -> tuple[str, bytes]:
     """A command's id, and its signed text for the inbox."""
     id_ = secrets.token_hex(ID_BYTES)
     body = json.dumps({"id": id_, "run": run, "message": dumps(message).decode()})
     return id_, json.dumps({"mac": seal.mac("command", body), "body": body}).encode()
 
 
-def unpack_command(data: bytes, seal: Seal) -> Command:
+def unpack_command(data: bytes, seal: HmacKey) -> Command:
     """The command in a row of the inbox. Its message is a refusal if it is damaged or not authenticated."""
     id_ = ""
     try:

@@ -22,7 +22,7 @@ from ...core.machine.step import Sign, unsigned
 from ...worker.failures import message_of
 from ..artifacts import cache
 from ..journal import hash_chain, store_schema
-from ..journal.hmac_key import Seal
+from ..journal.hmac_key import HmacKey
 from ..journal.run_summary import summary
 from .inbox import Item
 
@@ -91,7 +91,7 @@ class Batch:
         return {run: [*self._effects.get(run, ()), *last.get(run, ())] for run in {**self._effects, **last}}
 
     def writes(
-        self, leader: str, links: Mapping[str, hash_chain.Link], seal: Seal
+        self, leader: str, links: Mapping[str, hash_chain.Link], seal: HmacKey
     ) -> tuple[dict[str, bytes | None], dict[str, list[bytes]]]:
         """The keys to put and the rows to append. `links`: the last links of the runs' hash chains."""
         append, puts = dict[str, list[bytes]](), dict[str, bytes | None]()

@@ -27,7 +27,7 @@ from ...core.runs.worker import Worker
 from ...ports import Pool, Regional, Store, StoreFull
 from ...worker.context import Note, Notes
 from ...worker.failures import substitute
-from ..agents.agent_runner import Desk, Door, Functions
+from ..agents.agent_runner import AgentRunner, Door, Functions
 from ..artifacts.cache import Cache
 from ..artifacts.results import Results, Tell, previews_made
 from ..artifacts.shipping import Shipping
@@ -49,10 +49,10 @@ from .housekeeping import Housekeeping
 from .inbox import Inbox, Item, settle
 from .leader_lease import GuardFailed, Lead
 from .led_runs import LedRuns, RunLoader
-from .locks import Sections, claims_of, results_of
+from .locks import Locks, claims_of, results_of
 from .pool_commands import drained, serve
-from .regions import Census
-from .surroundings import RunSurroundings
+from .regions import RegionReporter
+from .run_surroundings import RunSurroundings
 from .timers import Timers
 
 BATCH_WINDOW = 0.016  #: seconds that reports wait for others while the workers are busy anyway
@@ -83,7 +83,7 @@ class Controller:
         self._postponed: list[Item] = []  # the messages whose commit a full store has refused
         self._full = False
         self._closing = False
-        self._census: Census | None = None
+        self._census: RegionReporter | None = None
         self._down: asyncio.Task[None] | None = None
         self._ended = asyncio.Event()
         self._turn = asyncio.Lock()  # held during a step, and while a run is deleted
@@ -96,10 +96,10 @@ class Controller:
         self._loop = asyncio.get_running_loop()
         self._inbox = Inbox(self._loop)
         self._consumer = Consumer(self._store, self._shipping, self._inbox.put, self.has, self._wanted)
-        self.desk = Desk(
+        self.desk = AgentRunner(
             Door(self.put, self.command, self.view, self._desk_lives, lambda run: self.feed(run).events), self._shipping
         )
-        self._sections = Sections(self._store, self._lead.owner, self.put)
+        self._sections = Locks(self._store, self._lead.owner, self.put)
         self._results = Results(self._pool, self._shipping, self._loop, lambda run: self.feed(run).state)
         cache = Cache(self._store, self._journal, self._shipping, self._site)
         self._effects = EffectHandlers(
@@ -129,7 +129,7 @@ class Controller:
         self._task(keep_logs(self._store, self._runs.logs, lambda: self._lead.lease))
         self._task(keep_health(self._store, self.workers, lambda: self._lead.lease))
         if isinstance(self._pool, Regional):
-            self._census = Census(self._store, self._pool.regions, self.seqs)
+            self._census = RegionReporter(self._store, self._pool.regions, self.seqs)
             self._task(self._census.keep(lambda: self._lead.lease))
         compaction = Compaction(self._store, self._shipping.blobs, self._shipping.key)
         self._task(keep_compact(compaction, lambda: self._runs.live))

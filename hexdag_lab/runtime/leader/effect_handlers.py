@@ -25,11 +25,11 @@ from ...core.runs.files import Site
 from ...core.runs.run import NodeRecord, NodeState
 from ...ports import ListedBlobs, Pool
 from ...worker.failures import failure_of
-from ..agents.agent_runner import Desk
+from ..agents.agent_runner import AgentRunner
 from ..artifacts.cache import Cache
 from ..artifacts.shipping import Shipping
 from ..thread import cancelled
-from .surroundings import RunSurroundings
+from .run_surroundings import RunSurroundings
 
 QUICK_TURNS = 10  #: turns of the event loop in which work is done that waits for nothing outside this process
 _log = logging.getLogger(__name__)
@@ -46,7 +46,7 @@ class EffectHandlers:
     def __init__(
         self,
         pool: Pool,
-        desk: Desk,
+        desk: AgentRunner,
         shipping: Shipping,
         cache: Cache,
         put: Callable[[str, Any], None],

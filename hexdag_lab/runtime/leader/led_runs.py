@@ -19,7 +19,7 @@ from ...core.machine.studies.opening import opened
 from ...core.runs.run import RESTING
 from ...core.votes.study import parent_of
 from ...ports import Store, StoreAway
-from ..agents.agent_runner import Desk
+from ..agents.agent_runner import AgentRunner
 from ..artifacts.shipping import Shipping
 from ..journal import store_schema
 from ..journal.event_list import Past
@@ -118,7 +118,7 @@ class RunLoader:
     """Loads runs into `runs`, to continue them or only to show them. `command` sends a command to the controller."""
 
     def __init__(
-        self, store: Store, journal: Journal, shipping: Shipping, runs: LedRuns, consumer: Consumer, desk: Desk,
+        self, store: Store, journal: Journal, shipping: Shipping, runs: LedRuns, consumer: Consumer, desk: AgentRunner,
         inbox: Inbox, command: Callable[[str, Message], Future[Any]],
     ) -> None:  # fmt: skip
         self._store, self._journal, self._shipping, self._runs = store, journal, shipping, runs

@@ -1,4 +1,4 @@
-"""`Sections`: holds the leases of critical sections for the runs that are led here (`@node(exclusive="warehouse")`).
+"""`Locks`: holds the leases of critical sections for the runs that are led here (`@node(exclusive="warehouse")`).
 
 It follows the states of the runs. A lease that a state claims is taken as soon as it is free, renewed, and released
 when the claim ends, however the attempt ended. Leases are in the store, under names that all its labs share. Each lease
@@ -39,7 +39,7 @@ class HeldSection(NamedTuple):
     rev: int
 
 
-class Sections:
+class Locks:
     """The critical sections of one controller. `put` sends it the outcomes of claims."""
 
     def __init__(self, store: Store, owner: str, put: Callable[[str, ms.Message], None], ttl: float = TTL) -> None:

@@ -42,7 +42,7 @@ class Sighting:
     runs: FrozenDict[int]
 
 
-class Census:
+class RegionReporter:
     """The regions as the leader sees them. `regions`: those of its pool; `heads`: the lengths of the journals."""
 
     def __init__(self, store: Store, regions: Callable[[], Sequence[Region]], heads: EventCounts) -> None:

@@ -15,9 +15,10 @@ from typing import Any
 from ...core.runs.attempt import Task
 from ...core.runs.value import Kept
 from ..context import Note, Say
+from ..process.open_figures import close
+from ..process.stdout_capture import Printed, Tee
+from ..process.timeout import Stopped
 from ..results import values
-from ..stdout_capture import Printed, Tee
-from ..timeout import Stopped
 from . import figures
 from .recording import Recording, current
 
@@ -91,7 +92,7 @@ class Cell:
         for figure in figures.open_figures(self._recording):
             if show and figure is not but:
                 figures.show(figure, self._recording)
-            figures.close(figure)
+            close(figure)
 
     def expect_result(self, value: Any, *, hidden: bool) -> bool:
         """End the node's own output. Returns whether there is a result to show."""

@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
 from functools import cache
 from io import BytesIO
 from types import ModuleType
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from .imports import on_import
+from ..process.import_hooks import on_import
+from ..process.open_figures import close, managers
 from .recording import Recording, current
 
 _BASES = "matplotlib.backend_bases"
@@ -52,40 +50,7 @@ def show(figure: Any, recording: Recording) -> None:
 
 def open_figures(recording: Recording) -> list[Any]:
     """Return the figures that an attempt has opened with pyplot, and not closed."""
-    return [manager.canvas.figure for manager in _managers() if _opened_by.get(manager) is recording]
-
-
-def close(figure: Any) -> None:
-    """Remove a figure from pyplot. It can still be drawn."""
-    sys.modules["matplotlib._pylab_helpers"].Gcf.destroy_fig(figure)
-
-
-def pyplot_state() -> tuple[bool, list[Any]]:
-    """Return a value that changes when code imports matplotlib, or opens or closes a figure with pyplot."""
-    return "matplotlib" in sys.modules, _managers()
-
-
-def _managers() -> list[Any]:
-    figures = getattr(sys.modules.get("matplotlib._pylab_helpers"), "Gcf", None)
-    return [] if figures is None else sorted(figures.get_all_fig_managers(), key=lambda manager: manager.num)
-
-
-@contextmanager
-def figures_closed(pickle: bytes) -> Iterator[None]:
-    """In a kernel, close the figures that reading a pickle opens. Jupyter would draw them below the running cell."""
-    if "ipykernel.zmqshell" not in sys.modules or b"matplotlib.figure" not in pickle:
-        yield
-        return
-    from matplotlib import pyplot
-
-    pyplot.draw_if_interactive()  # loads the backend, without which Jupyter shows a figure as text
-    before = _managers()
-    try:
-        yield
-    finally:
-        for manager in _managers():
-            if manager not in before:
-                close(manager.canvas.figure)
+    return [manager.canvas.figure for manager in managers() if _opened_by.get(manager) is recording]
 
 
 @cache

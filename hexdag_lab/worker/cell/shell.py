@@ -22,9 +22,9 @@ from IPython.lib.pretty import pretty
 from traitlets.config import Config
 
 from ..failures import message_of
-from ..timeout import Stopped
+from ..process.import_hooks import on_import
+from ..process.timeout import Stopped
 from . import figures
-from .imports import on_import
 from .recording import Recording, current
 
 WIDGET = "application/vnd.jupyter.widget-view+json"

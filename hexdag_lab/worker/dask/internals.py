@@ -23,7 +23,7 @@ from distributed.batched import BatchedSend
 from distributed.comm.core import CommClosedError
 from tornado.ioloop import IOLoop
 
-from ..timeout import THREAD_NAME
+from ..process.timeout import THREAD_NAME
 
 TRIED = ("2026.8.0",)  #: releases of dask and distributed that have all parts
 

@@ -13,7 +13,7 @@ from typing import Any
 from distributed import Worker
 from distributed.core import Status
 
-from ..thread_limits import ThreadLimits
+from ..process.thread_limits import ThreadLimits
 from . import internals
 from .board import Board
 

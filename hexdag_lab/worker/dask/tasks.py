@@ -21,6 +21,7 @@ from distributed import Worker, WorkerPlugin, get_worker
 from distributed.system import MEMORY_LIMIT
 from distributed.utils import sync
 
+from ...blobs import FileBlobs
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.base.serial import loads
 from ...core.dag.changeset import Changeset
@@ -29,17 +30,16 @@ from ...core.machine.messages import Failed, Lost, Skipped, Started, Succeeded, 
 from ...core.runs.attempt import Task
 from ..execute import NOTHING, AttemptOutcome, Services
 from ..failures import failure_of
-from ..results.blobs import FileBlobs
 from ..results.recent import SHARE, Recent
 from ..safepoint import Answers
 from ..versions import OVER, Versions, VersionWanted
 from . import internals
+from .attempt_runner import AttemptRunner
 from .bundle import Rerun, pending
 from .lab_worker import LabWorker, executing, pause
 from .outbox import Outbox
 from .paused import hold, holding
 from .start_log import Trail
-from .surroundings import AttemptRunner
 
 POLL_INTERVAL = 0.1  #: seconds between checks whether other tasks still run on this worker
 VERSION_POLL_INTERVAL = 0.005  #: seconds between checks whether a requested graph version has arrived

@@ -7,13 +7,17 @@ Where Python raises no audit event, a method is wrapped instead.
 from __future__ import annotations
 
 import glob
+import io
 import os
+import pickle
 import sys
 import threading
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from contextvars import ContextVar
-from functools import cache, wraps
+from functools import cache, cached_property, wraps
+from itertools import islice
+from pathlib import PurePath
 from traceback import walk_stack
 from types import FrameType
 from typing import Any, Self
@@ -21,7 +25,7 @@ from urllib.parse import unquote, urlsplit
 from weakref import WeakKeyDictionary
 
 from ...core.runs.files import StampKind
-from .pickled_paths import paths_in
+from .mentions import MOST_VALUES
 from .stamps import MOST_IN_TREE, fixed_part, is_below, signature_of, status
 
 _WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT
@@ -31,6 +35,7 @@ _LOADERS = (
     "linecache", "pkgutil", "pkg_resources",
 )  # fmt: skip
 _WORKERS = ("hexdag_lab", "distributed")  #: packages whose background threads read nothing for a node
+LARGEST = 2**20  #: bytes; a larger pickle holds data, and reading it would slow the node down
 
 
 class Accesses:
@@ -214,3 +219,45 @@ def _module_of(frame: FrameType) -> str:
 
 def _absolute(path: Any) -> str:
     return os.path.abspath(os.fsdecode(path))
+
+
+def paths_in(data: bytes | memoryview) -> list[str]:
+    """Return the strings and paths of a pickle, without the source files of its functions."""
+    if len(data) > LARGEST:
+        return []
+    reader = _TextFinder(data)
+    with suppress(Exception):  # any bytes can be sent; what was found until then counts
+        reader.found.append(reader.load())
+    for value in islice(reader.found, MOST_VALUES):  # the list grows meanwhile
+        if isinstance(value, dict | list | tuple | set | frozenset) and len(reader.found) < MOST_VALUES:
+            reader.found += value.values() if isinstance(value, dict) else value
+    texts = (str(value) for value in islice(reader.found, MOST_VALUES) if isinstance(value, str | PurePath))
+    return [text for text in texts if not text.endswith(".py")]
+
+
+class _TextFinder(pickle.Unpickler):
+    """Reads a pickle with a placeholder for each class and function. `found` has what these were given."""
+
+    def __init__(self, data: bytes | memoryview) -> None:
+        super().__init__(io.BytesIO(data))
+        self.found: list[Any] = []
+
+    def find_class(self, module: str, name: str) -> Any:
+        return PurePath if module.partition(".")[0] == "pathlib" else self._placeholder
+
+    @cached_property
+    def _placeholder(self) -> type:
+        found = self.found
+
+        class Placeholder:
+            def __new__(cls, *values: Any, **named: Any) -> Self:
+                found.extend((*values, *named.values()))
+                return super().__new__(cls)
+
+            def __call__(self, *values: Any) -> Self:
+                found.extend(values)
+                return self
+
+            __setstate__ = __setitem__ = extend = __call__
+
+        return Placeholder

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from ...core.dag.node import Node
-from ..module_files import is_library_file
+from ...pickling.module_files import is_library_file
 
 MOST_VALUES = 20_000  #: that are looked at, for one function or one call
 LONGEST = 20_000  #: characters of a text that may have paths in it

@@ -23,7 +23,7 @@ from zoneinfo import ZoneInfo
 import numpy as np
 
 from ...core.base.errors import SchemaError
-from ..score import Score
+from ..scores.score import Score
 from . import plain_pandas, plain_polars, plain_sparse
 from .plain_parts import NamedPart, NotPlain, Steps, checked, checked_zone, refusal, zones
 

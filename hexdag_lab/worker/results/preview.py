@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 from ...core.base.field_types import DirectedNumber
 from ...core.base.safe_text import safe
 from ..metrics import metrics_of
-from ..timeout import Stopped
+from ..process.timeout import Stopped
 from . import preview_tables
 from .outline import outline_of
 from .preview_html import html_of

@@ -14,7 +14,7 @@ from math import isfinite, prod
 from typing import Any, NamedTuple
 
 from ...core.base.field_types import DirectedNumber
-from ..timeout import Stopped
+from ..process.timeout import Stopped
 
 ROWS, COLUMNS = 10, 30  #: the part of a table that is shown
 CELL = 60  #: characters that are shown of a cell

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from ...core.runs.value import Kept
-from ..system_memory import Memory, control_groups
+from ..process.system_memory import Memory, control_groups
 from .original import Original
 
 SHARE = 1 / 8  #: of a worker's memory that they may take

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from ...blobs import FileBlobs
 from ...core.runs.value import Kept
 from . import values
-from .blobs import FileBlobs
 from .original import Handle, Original, original
 
 ReadBlob = Callable[[str], bytes]

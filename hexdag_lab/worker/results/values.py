@@ -21,9 +21,9 @@ from pydantic_core import from_json
 from ...core.base.errors import SchemaError
 from ...core.base.field_types import DirectedNumber
 from ...core.runs.value import Kept
-from ..cell.figures import figures_closed
+from ...pickling.pickler import Pickler, loads
+from ..process.open_figures import figures_closed
 from .columns import LARGE, BufferPickler
-from .pickling import Pickler, loads
 
 INLINE = 64 * 1024  #: bytes; up to this size, a result is part of its report and stored in the journal
 _JSON = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
@@ -56,7 +56,7 @@ def written(value: Any, buffers: list[PickleBuffer] | None = None) -> tuple[str,
 
 
 def loaded(codec: str, data: bytes, buffers: Iterable[Any] = (), *, writable: bool = True) -> Any:
-    """The value that was written, see `pickling.loads`. Raises `SchemaError` if it cannot be read in this process."""
+    """The value that was written, see `pickler.loads`. Raises `SchemaError` if it cannot be read in this process."""
     if codec == "plain":
         from . import plain  # loads numpy, which is slow
 

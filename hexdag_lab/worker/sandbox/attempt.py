@@ -27,15 +27,15 @@ from ...core.runs.run import Failure
 from ...core.runs.sandbox import Denial, Measure, Sandbox, ScoreComparison, explain_denials
 from ...core.runs.surroundings import Surroundings
 from ...core.runs.value import Kept
-from ..comparison import Values, compared
 from ..context import CodeBlob, Say
 from ..execute import NOTHING, AttemptOutcome, Services
 from ..failures import MAX_MESSAGE, failure_of
 from ..files.stamps import working_directory
-from ..measure import measured, with_reported
+from ..process.thread_limits import ALL
 from ..results import plain, stored, values
+from ..scores.comparison import Values, compared
+from ..scores.measure import measured, with_reported
 from ..surroundings import settings
-from ..thread_limits import ALL
 from .access import LAB_FOLDER, Readable, absolute
 from .confine import obstacle
 from .denials import LoggedRequest, Restrictions, requests_in, written

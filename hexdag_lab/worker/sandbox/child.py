@@ -30,16 +30,16 @@ from ...core.runs.attempt import Task
 from ...core.runs.run import Failure
 from ...core.runs.sandbox import GB, MB, Confined, Sandbox
 from ...core.runs.value import Kept
-from .. import importlib_bootstrap
+from ...pickling.ship import Loaded, RunCode, run_code, source_in
 from ..execute import Services, execute
 from ..failures import failure_of
-from ..fingerprint import fingerprint_of
-from ..measure import numbers_of
+from ..process import import_clock
+from ..process.thread_limits import ALL, ThreadLimits
 from ..results import plain, preview, values
 from ..results.original import Handle
-from ..ship import Loaded, RunCode, run_code, source_in
+from ..scores.fingerprint import fingerprint_of
+from ..scores.measure import numbers_of
 from ..surroundings.settings import WorkerSettings
-from ..thread_limits import ALL, ThreadLimits
 from ..unnamed_code import compile_without_files
 from . import landlock, libraries, private_folders, seccomp, shared_memory
 from .access import EditableFinder, path_rules
@@ -210,7 +210,7 @@ class _Reply:
     def run(self) -> None:
         if self._confined.look:
             preview.show_more()
-        importlib_bootstrap.install()
+        import_clock.install()
         run_code.set(RunCode("", _remember_source))
         world = Services("", self._blobs.__getitem__, self._keep, _no_graph, lambda work: None, hold=self._hold)
         if self._job.threads != ALL:

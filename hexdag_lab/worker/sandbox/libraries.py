@@ -19,7 +19,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from ..cell.imports import on_import
+from ..process.import_hooks import on_import
 from .listeners import replace_unix_listeners
 
 _semaphores: list[object] = []  # never freed, because `SemLock` would close them as named ones

@@ -12,7 +12,7 @@ from typing import Literal
 import psutil
 
 from ...core.runs.sandbox import GB
-from ..system_memory import Memory, control_groups
+from ..process.system_memory import Memory, control_groups
 
 MOST_PROCESSES, MOST_THREADS = 64, 4096
 MOST_FILE, MOST_DISK, MOST_FILES = 2 * GB, 4 * GB, 100_000  #: bytes of one file and of all, and their number

@@ -21,9 +21,9 @@ from itertools import islice
 from types import FrameType
 from typing import Any, Literal
 
+from ...pickling.module_files import is_library_file
 from ..files.ignored import is_ignored
 from ..files.stamps import is_below
-from ..module_files import is_library_file
 from .access import Readable
 from .confine import PACKAGE
 from .stand_in import StandInFolder

@@ -19,8 +19,8 @@ from ...core.base.safe_text import safe
 from ...core.runs.files import StampKind
 from ...core.runs.run import Failure
 from ...core.runs.sandbox import GB, Sandbox, size_in_words
+from ...pickling.module_files import is_library_file
 from ..failures import FRAME, MAX_DETAIL, MAX_DETAILS, MAX_MESSAGE, MAX_TRACE
-from ..module_files import is_library_file
 from . import limits
 from .confine import PACKAGE
 from .displays import Checked, SafeText

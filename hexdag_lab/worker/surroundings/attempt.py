@@ -8,9 +8,9 @@ from typing import Any
 
 from ...core.machine.messages import Message, Succeeded
 from ...core.runs.attempt import Task
+from ...pickling.ship import Loaded, RunCode, run_code
 from ..context import Say
 from ..execute import AttemptOutcome, Services, execute
-from ..ship import Loaded, RunCode, run_code
 from .generators import DrawWatch, References
 from .variables import VariableWatch, change_notice
 

@@ -19,7 +19,7 @@ from typing import Any
 from ...core.dag.code.identity.content_digest import cells_of, plain_function
 from ...core.dag.code.identity.definition_source import codes_in
 from ...core.runs.surroundings import RunNotice
-from ..ship import is_own
+from ...pickling.ship import is_own
 
 MOST_OBJECTS = 2000  #: that are searched for generators
 MOST_ITEMS = 50  #: of a container; a larger one is data

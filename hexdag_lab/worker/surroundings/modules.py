@@ -11,7 +11,7 @@ from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
 from types import ModuleType
 
-from ..ship import is_own
+from ...pickling.ship import is_own
 
 MOST_RUNS = 8  #: whose modules are kept while another run has the worker
 

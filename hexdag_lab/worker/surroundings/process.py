@@ -19,7 +19,6 @@ import psutil
 
 from ...core.runs.surroundings import RunNotice, Surroundings
 from . import settings
-from .joblib_pool import end_joblib_pool
 from .modules import OwnModules
 
 FILE_PREFIX = "surroundings-"
@@ -28,6 +27,7 @@ _NOT_THE_USERS = (
     "CLICOLOR", "FORCE_COLOR", "GIT_PAGER", "KMP_", "LC_CTYPE", "MPLBACKEND", "PAGER", "PYDEVD_", "PYTEST_", "TERM",
     "_PYVIZ_", "__DASK_",
 )  # fmt: skip
+_HOMES = ("joblib.externals.loky.reusable_executor", "loky.reusable_executor")
 
 
 def here(*, of_main_thread: bool = True) -> Surroundings:
@@ -146,3 +146,11 @@ def set_environment(wanted: Mapping[str, str]) -> None:
     os.environ.update({name: value for name, value in wanted.items() if os.environ.get(name) != value})
     if zone != wanted.get("TZ") and hasattr(time, "tzset"):
         time.tzset()
+
+
+def end_joblib_pool() -> None:
+    """End those processes, so that the next call starts new ones. No node may be running."""
+    for home in _HOMES:
+        if (executor := getattr(sys.modules.get(home), "_executor", None)) is not None:
+            with suppress(OSError):  # they have ended already
+                getattr(executor, "terminate", executor.shutdown)(kill_workers=True)  # `terminate` removes its files

@@ -16,7 +16,7 @@ from ...core.dag.code.identity.content_digest import ContentDigest, cells_of, mo
 from ...core.dag.code.identity.definition_source import codes_in, functions_in
 from ...core.dag.code.identity.reading import Reading, is_plain
 from ...core.runs.surroundings import RunNotice
-from ..ship import Loaded, load
+from ...pickling.ship import Loaded, load
 
 #: Other objects may change just by being used, such as a colour map that fills its table.
 _DATA = frozenset({"dict", "list", "set", "Counter", "OrderedDict", "deque", "ndarray", "DataFrame", "Series"})

@@ -20,9 +20,9 @@ from hexdag_lab.core.dag.code.identity.function_code import code_of
 from hexdag_lab.core.dag.code.identity.reached_names import MOST_NAMES
 from hexdag_lab.core.dag.code.identity.reading import Reading
 from hexdag_lab.core.dag.code_change import changed_names, reloaded, same_graph, same_node
+from hexdag_lab.core.dag.formats.spec_data import spec_from_data, spec_to_data
 from hexdag_lab.core.dag.keys import spec_key, under_first_scheme
 from hexdag_lab.core.dag.node import NodeSpec, all_current, current
-from hexdag_lab.core.dag.text.spec_data import spec_from_data, spec_to_data
 from tests.core.dag.test_code import Notebook, code
 
 Write = Callable[[str, str], None]

@@ -19,7 +19,7 @@ from pydantic import BaseModel, PrivateAttr
 import hexdag_lab as hx
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.dag.keys import spec_key
-from hexdag_lab.worker.ship import load, pack
+from hexdag_lab.pickling.ship import load, pack
 
 
 class Settings(NamedTuple):

@@ -11,8 +11,8 @@ import pytest
 from hexdag_lab.core.base.errors import CycleError, DagError, DuplicateNode, InvalidName, SchemaError, UnboundParameter
 from hexdag_lab.core.dag.catalog import Catalog
 from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.dag.formats import dag_text
 from hexdag_lab.core.dag.node import NodeSpec, node
-from hexdag_lab.core.dag.text import dag_text
 
 
 @node

@@ -11,7 +11,7 @@ import pytest
 from pydantic import BaseModel
 
 import hexdag_lab as hx
-from hexdag_lab.core.dag.text.untyped import argument, fitted
+from hexdag_lab.core.dag.formats.untyped import argument, fitted
 
 
 class Mode(StrEnum):

@@ -257,11 +257,11 @@ def test_an_agent_elsewhere_votes_with_its_own_key_and_without_the_labs(tmp_path
 ELSE = """
 import sys
 import hexdag_lab as hx
-from hexdag_lab.runtime.journal.hmac_key import Seal
+from hexdag_lab.runtime.journal.hmac_key import HmacKey
 
 store, proposal, right, wrong = sys.argv[1:]
 with hx.Lab(store=store, owner="dana", leader=False) as lab:
-    lab.shipping.key = Seal()  # as on a host that has no copy of the lab's
+    lab.shipping.key = HmacKey()  # as on a host that has no copy of the lab's
     p = lab.proposal(proposal)
     for key in (None, wrong, right):
         if key:

@@ -9,14 +9,14 @@ import threading
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab import blobs
+from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.errors import NotFinished, StoreUnavailable
 from hexdag_lab.lab import waiting
-from hexdag_lab.lab.connection.connect import Entrance
+from hexdag_lab.lab.connection.connect import LeaderOptions
 from hexdag_lab.lab.connection.discovery import Announcement
 from hexdag_lab.lab.connection.service import Service
 from hexdag_lab.runtime.journal import store_schema
-from hexdag_lab.worker.results import blobs
-from hexdag_lab.worker.results.blobs import FileBlobs
 from hexdag_lab.worker.results.values import INLINE
 from tests.runtime.kit import until
 
@@ -111,7 +111,7 @@ def test_a_service_that_is_told_to_stop_waits_for_them_too(url):
 
     async def serve():
         leads = asyncio.Event()
-        entrance = Entrance.of("inline", url, None, None, 1, 0, may_lead=True, label=store_schema.SERVICE)
+        entrance = LeaderOptions.of("inline", url, None, None, 1, 0, may_lead=True, label=store_schema.SERVICE)
         service = Service(entrance, "dana", lambda text: leads.set(), Announcement(url, "dana"))
         leading = asyncio.create_task(service.up())
         await leads.wait()

@@ -5,7 +5,7 @@ import sys
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.worker import ship
+from hexdag_lab.pickling import ship
 from tests.lab import gates
 
 SAID = rf"packed by Python 3\.10, and this is Python 3\.{sys.version_info[1]}.*the run stays as it is"

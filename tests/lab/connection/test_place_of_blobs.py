@@ -10,10 +10,10 @@ from contextlib import chdir, contextmanager
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.cli import main
 from hexdag_lab.lab.connection import blob_place, registry
 from hexdag_lab.lab.connection.launch import Launch
-from hexdag_lab.worker.results.blobs import FileBlobs
 from tests.runtime.kit import until
 
 

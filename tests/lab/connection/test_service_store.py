@@ -10,7 +10,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.lab.connection import service
-from hexdag_lab.lab.connection.connect import Entrance
+from hexdag_lab.lab.connection.connect import LeaderOptions
 from hexdag_lab.lab.connection.discovery import Announcement
 from hexdag_lab.ports import Row, StoreAway, Value
 from hexdag_lab.runtime.leader import led_runs
@@ -83,7 +83,7 @@ def test_runs_go_on_however_often_the_store_does_not_answer_at_first(url: str) -
 
     async def serve() -> list[Any]:
         store, said = Unsteady(url.removeprefix("sqlite:///")), list[str]()
-        entrance = Entrance.of("inline", url, None, None, 1, 0, may_lead=True)._replace(store=store)
+        entrance = LeaderOptions.of("inline", url, None, None, 1, 0, may_lead=True)._replace(store=store)
         leading = asyncio.create_task(service.Service(entrance, "dana", said.append, Told(url, store)).up())
         try:
             return await asyncio.wait_for(asyncio.to_thread(use), PATIENCE)

@@ -10,7 +10,7 @@ import psutil
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.worker.results.blobs import FileBlobs
+from hexdag_lab.blobs import FileBlobs
 from tests.cli.conftest import until
 from tests.lab.study.conftest import DAG, improved, slope
 from tests.lab.study.test_recovery import GATED

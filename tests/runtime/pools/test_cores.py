@@ -13,7 +13,7 @@ from dask.system import CPU_COUNT
 
 import hexdag_lab as hx
 from hexdag_lab.runtime.pools.local.core_shares import share_of
-from hexdag_lab.worker.thread_limits import ALL
+from hexdag_lab.worker.process.thread_limits import ALL
 from tests.runtime.kit import until
 
 HALF = max(1, CPU_COUNT // 2)

@@ -16,9 +16,9 @@ from hexdag_lab.core.base.errors import NotFinished
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.attempt import Input, Task
+from hexdag_lab.pickling.ship import pack
 from hexdag_lab.runtime.pools.inline import InlinePool
 from hexdag_lab.runtime.pools.priority import LATEST, Priorities
-from hexdag_lab.worker.ship import pack
 from tests.runtime.kit import executions, open_gate, pass_gate, ran, until
 
 pytestmark = pytest.mark.anyio

@@ -12,7 +12,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.runtime.pools.local import cluster
-from hexdag_lab.worker.system_memory import Memory
+from hexdag_lab.worker.process.system_memory import Memory
 from tests.runtime.kit import executions, pass_gate, ran, until
 
 MB = 2**20

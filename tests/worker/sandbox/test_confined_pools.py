@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.value import Kept
@@ -21,7 +22,6 @@ from hexdag_lab.runtime.pools.inline import InlinePool
 from hexdag_lab.runtime.pools.local.cluster import OwnCluster
 from hexdag_lab.worker.context import CodeBlob
 from hexdag_lab.worker.results import values
-from hexdag_lab.worker.results.blobs import FileBlobs
 from hexdag_lab.worker.surroundings.process import here
 from tests.worker.sandbox.confined import MARKS, is_gone, task_of
 

@@ -21,9 +21,9 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.worker.process.thread_limits import ThreadLimits
 from hexdag_lab.worker.sandbox import limits
 from hexdag_lab.worker.sandbox.servers import DESCRIPTORS, WarmServer, warm_server
-from hexdag_lab.worker.thread_limits import ThreadLimits
 from tests.worker.attempts import Blobs
 from tests.worker.sandbox.confined import MARKS, confined, is_gone
 

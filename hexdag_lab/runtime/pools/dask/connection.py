@@ -16,6 +16,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from ....blobs import FileBlobs
 from ....core.base.errors import HexdagError, PoolUnavailable
 from ....core.runs.attempt import AttemptId
 from ....worker.dask import internals
@@ -24,7 +25,6 @@ from ....worker.dask.connect import nobody_at
 from ....worker.dask.preferred_hosts import PreferredHosts
 from ....worker.dask.start_log import begun, trail_of
 from ....worker.dask.tasks import probe
-from ....worker.results.blobs import FileBlobs
 from ...thread import cancelled
 from ..local.cluster import OwnCluster
 from . import packages

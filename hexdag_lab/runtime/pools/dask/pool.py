@@ -39,9 +39,9 @@ from ....core.runs.surroundings import Surroundings, WorkerSurroundings
 from ....core.runs.worker import Worker, WorkerState
 from ....ports import Put, ReadCode
 from ....worker.dask import internals, lab_worker
+from ....worker.dask.attempt_runner import labs_here
 from ....worker.dask.bundle import Rerun
 from ....worker.dask.resources import needed
-from ....worker.dask.surroundings import labs_here
 from ....worker.dask.tasks import held_keys, picked, version_keys
 from ....worker.versions import VersionWanted
 from ...thread import cancelled
@@ -52,7 +52,7 @@ from .bundler import Bundler
 from .connection import DaskConnection
 from .graph_versions import GraphVersions
 from .holders import Holders
-from .surroundings import PoolSurroundings
+from .pool_surroundings import PoolSurroundings
 from .tasks import TaskBuilder, with_blobs
 from .worker_commands import WorkerCommands
 from .worker_table import WorkerTable

@@ -8,15 +8,15 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
 
+from ....blobs import FileBlobs
 from ....core.base.errors import HexdagError
 from ....core.runs.attempt import Task
 from ....core.runs.value import Kept
 from ....ports import ReadCode
 from ....worker.dask.tasks import run_bundle, run_task
-from ....worker.results.blobs import FileBlobs
 from ....worker.results.stored import carried
 from .connection import DaskConnection
-from .surroundings import PoolSurroundings
+from .pool_surroundings import PoolSurroundings
 
 LARGE_CODE = 16 * 1024  #: bytes; larger code is sent once per worker, not with each task
 MOST_CODE = 64  #: pieces of large code that are cached on the cluster

@@ -19,8 +19,8 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from ....worker.dask.resources import offered
-from ....worker.system_memory import control_groups
-from ....worker.thread_limits import cores
+from ....worker.process.system_memory import control_groups
+from ....worker.process.thread_limits import cores
 from ...temporary_folders import remove_folder
 from . import head_start
 from .libraries import LibraryList

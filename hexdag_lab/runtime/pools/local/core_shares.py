@@ -13,7 +13,7 @@ from distributed import Scheduler
 from distributed.diagnostics.plugin import SchedulerPlugin
 
 from ....worker.dask.board import Board
-from ....worker.thread_limits import ALL
+from ....worker.process.thread_limits import ALL
 
 
 class CoreShares(SchedulerPlugin):

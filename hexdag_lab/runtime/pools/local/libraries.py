@@ -14,8 +14,8 @@ from types import FunctionType, ModuleType
 from typing import NamedTuple
 
 from ....core.dag.code.packages import is_installed
-from ....worker.module_files import is_library_file
-from ....worker.ship import is_own
+from ....pickling.module_files import is_library_file
+from ....pickling.ship import is_own
 from .head_start import running_cell
 
 FILE = "libraries"

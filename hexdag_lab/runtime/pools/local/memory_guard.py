@@ -20,7 +20,7 @@ from distributed import Scheduler
 from distributed.diagnostics.plugin import SchedulerPlugin
 
 from ....worker.dask.board import Board, MemoryKill
-from ....worker.system_memory import Memory, Room
+from ....worker.process.system_memory import Memory, Room
 from .processes import Child
 
 BUSY_INTERVAL, IDLE_INTERVAL = 0.1, 0.5  #: seconds between two checks

@@ -19,9 +19,9 @@ from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
 
+from ....worker.process.system_memory import Memory
 from ....worker.surroundings.process import set_environment
 from ....worker.surroundings.settings import BACKEND
-from ....worker.system_memory import Memory
 from .libraries import FILE, Wanted
 from .processes import Child
 

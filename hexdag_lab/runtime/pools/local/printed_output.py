@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from ....worker.stdout_capture import STREAMS, shown
+from ....worker.process.stdout_capture import STREAMS, shown
 
 END_TIMEOUT = 2.0  #: seconds to wait at the end for a terminal that blocks
 CHUNK = 1 << 16  #: bytes that are copied at a time

@@ -78,7 +78,7 @@ def _lines(parent: int) -> Iterator[bytes]:
 
 def _become(options: dict[str, Any], directory: str, parent: int) -> None:
     from hexdag_lab.worker.dask import internals
-    from hexdag_lab.worker.system_memory import be_killed_first
+    from hexdag_lab.worker.process.system_memory import be_killed_first
 
     role = options.pop("role")
     with suppress(OSError):  # the name in `ps` and `top`, on systems that allow it
@@ -194,7 +194,7 @@ async def _scheduler(port: int, slots: int, groups: list[str], directory: str) -
 
     from hexdag_lab.worker.dask import internals
     from hexdag_lab.worker.dask.board import Board
-    from hexdag_lab.worker.system_memory import Memory
+    from hexdag_lab.worker.process.system_memory import Memory
 
     from .core_shares import CoreShares
     from .memory_guard import MemoryGuard
@@ -237,14 +237,14 @@ async def _worker(
 ) -> None:
     from distributed import Worker
 
-    from hexdag_lab.worker import importlib_bootstrap
     from hexdag_lab.worker.dask.lab_worker import LabWorker
-    from hexdag_lab.worker.system_memory import Memory
+    from hexdag_lab.worker.process import import_clock
+    from hexdag_lab.worker.process.system_memory import Memory
 
     from .libraries import FIRST_WORKER
     from .preload import Preloader
 
-    importlib_bootstrap.install()
+    import_clock.install()
     preloader = Preloader(Path(directory), Memory(groups), own_environment=nthreads == 1, first=name == FIRST_WORKER)
     worker: Worker = LabWorker(
         scheduler, name=name, nthreads=nthreads, local_directory=directory, resources=resources, host="127.0.0.1",

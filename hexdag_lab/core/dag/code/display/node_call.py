@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from ...formats.spec_data import PLAIN_FIELDS
 from ...node import CALLBACKS, DEFAULTS, MODELS, NodeSpec
-from ...text.spec_data import PLAIN_FIELDS
 from ...wiring import Wire
 from ..source.literals import Literals, bracketed, quoted
 

@@ -31,7 +31,7 @@ from uuid import uuid4
 import cloudpickle
 from cloudpickle import cloudpickle as inner
 
-from .. import module_files, sent_modules
+from . import module_files, sent_modules
 
 Classes = Mapping[tuple[str, str], type]
 """Classes by module and qualified name."""

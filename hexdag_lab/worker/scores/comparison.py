@@ -12,9 +12,9 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ..core.base.errors import SchemaError
-from ..core.base.field_types import LARGEST
-from ..core.runs.sandbox import Measure
+from ...core.base.errors import SchemaError
+from ...core.base.field_types import LARGEST
+from ...core.runs.sandbox import Measure
 from .score import Score
 
 LARGEST_SCORE = 1e18  #: the journal takes numbers below 2**63, and a gain is the difference of two scores

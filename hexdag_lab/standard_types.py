@@ -12,8 +12,8 @@ from typing import Any
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
-from ...core.base.errors import SchemaError
-from ...core.base.typed import Kind
+from .core.base.errors import SchemaError
+from .core.base.typed import Kind
 
 
 def kind_of(class_or_name: type | str) -> Kind | None:

@@ -19,14 +19,14 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ..core.base.errors import SchemaError
-from ..core.base.field_types import brief
-from ..core.base.frozen import FrozenDict
-from ..core.base.safe_text import safe_line
-from ..core.runs.metrics import Direction
-from ..core.runs.sandbox import Measure
+from ...core.base.errors import SchemaError
+from ...core.base.field_types import brief
+from ...core.base.frozen import FrozenDict
+from ...core.base.safe_text import safe_line
+from ...core.runs.metrics import Direction
+from ...core.runs.sandbox import Measure
+from ..metrics import LONGEST_NAME, VALUE, as_number, metrics_of
 from .comparison import LARGEST_SCORE, Values, noise_of, scale_of
-from .metrics import LONGEST_NAME, VALUE, as_number, metrics_of
 from .score import Score
 
 MOST_METRICS = 30  #: other numbers that are kept beside a score

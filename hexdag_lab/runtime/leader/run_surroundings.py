@@ -11,9 +11,9 @@ from ...core.base.field_types import checked
 from ...core.runs.surroundings import RunNotice
 from ...core.votes.study import parent_of
 from ...ports import Pool, Store, Surrounding
-from ..artifacts.surroundings import holder_of, pack_notices
+from ..artifacts.stored_surroundings import holder_of, pack_notices
 from ..journal import store_schema
-from ..journal.hmac_key import Seal
+from ..journal.hmac_key import HmacKey
 
 FRESH = 1.0  #: seconds until surroundings are read again, because a follower can attach without a command
 MOST_NOTICES = 40  #: of one run
@@ -23,7 +23,7 @@ LONGEST_TEXT = 600  #: characters of a notice
 class RunSurroundings:
     """The leader's side of `artifacts.surroundings`."""
 
-    def __init__(self, store: Store, pool: Pool, seal: Seal) -> None:
+    def __init__(self, store: Store, pool: Pool, seal: HmacKey) -> None:
         self._store, self._seal = store, seal
         self._pool = pool if isinstance(pool, Surrounding) else None
         self._read_at: dict[str, float] = {}

@@ -34,8 +34,7 @@ from ..core.dag.code.identity.function_code import code_of
 from ..core.dag.code.signature.params import as_given, objects_in
 from ..core.dag.node import Node, NodeSpec
 from . import module_files, sent_modules
-from .results.pickling import Classes, Pickler, Unpickler, class_id, dumps, register_all
-from .safepoint import has_safe_points
+from .pickler import Classes, Pickler, Unpickler, class_id, dumps, register_all
 
 _HEADER = b"hexdag-code-1\n"
 _SOURCE = b"hexdag-source-1\n"  #: the last bytes of code that has its text; unpickling ends before the text
@@ -420,3 +419,13 @@ def _looks_own(name: str, module: Any) -> bool:
     if has.get("__name__") != name or (file is None and (has.get("__spec__") or "__path__" in has)):
         return False  # an alias of a module, a built-in module, or a namespace package
     return file is None or not module_files.is_library_file(str(file))
+
+
+def has_safe_points(fn: Callable[..., Any]) -> bool:
+    """Whether a function probably has safe points: it is a generator, or uses the name `checkpoint`.
+
+    If only a function that it calls has them, the lab learns that at the first one."""
+    fn = inspect.unwrap(fn)
+    code = getattr(fn, "__code__", None)
+    generates = inspect.isgeneratorfunction(fn) or inspect.isasyncgenfunction(fn)
+    return generates or "checkpoint" in getattr(code, "co_names", ())

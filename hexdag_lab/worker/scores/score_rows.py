@@ -11,8 +11,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..core.base.errors import SchemaError
-from ..core.base.field_types import brief
+from ...core.base.errors import SchemaError
+from ...core.base.field_types import brief
 from .row_hashes import MISSING, Hashes, mixed, row_hashes
 
 _NEVER_BY_ROW = ("labels", "classes", "multioutput")  # they can have the length of the rows by chance

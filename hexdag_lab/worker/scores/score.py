@@ -19,10 +19,10 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..core.base.errors import SchemaError
-from ..core.base.field_types import DirectedNumber, Direction, brief
-from ..core.runs.metrics import named_direction
-from ..core.runs.result_metrics import as_number
+from ...core.base.errors import SchemaError
+from ...core.base.field_types import DirectedNumber, Direction, brief
+from ...core.runs.metrics import named_direction
+from ...core.runs.result_metrics import as_number
 from .row_hashes import mixed
 from .score_rows import ScoredRows
 

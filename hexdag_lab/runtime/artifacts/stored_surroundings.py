@@ -19,7 +19,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from ...core.runs.surroundings import RunNotice, Surroundings
 from ...ports import Store
 from ..journal import store_schema
-from ..journal.hmac_key import Seal
+from ..journal.hmac_key import HmacKey
 
 NONCE = 12  #: bytes
 
@@ -35,13 +35,13 @@ class Holder(NamedTuple):
         """Return whether its lab is still open."""
         return (await store.holder(self.lease) or "").startswith(self.process)
 
-    def encrypted(self, run: str, seal: Seal) -> bytes:
+    def encrypted(self, run: str, seal: HmacKey) -> bytes:
         """Return it as the store keeps it."""
         nonce = secrets.token_bytes(NONCE)
         return nonce + _cipher(seal).encrypt(nonce, zlib.compress(pickle.dumps(tuple(self)), 1), run.encode())
 
 
-async def holder_of(store: Store, run: str, seal: Seal) -> tuple[Holder | None, int]:
+async def holder_of(store: Store, run: str, seal: HmacKey) -> tuple[Holder | None, int]:
     """Return the holder of a run, and the revision of its key. None if there is none that this lab can read."""
     value = await store.get(store_schema.surroundings(run))
     if value is None:
@@ -53,7 +53,7 @@ async def holder_of(store: Store, run: str, seal: Seal) -> tuple[Holder | None, 
         return None, value.rev
 
 
-def _cipher(seal: Seal) -> AESGCM:
+def _cipher(seal: HmacKey) -> AESGCM:
     return AESGCM(bytes.fromhex(seal.mac("aes-gcm", "surroundings")))
 
 

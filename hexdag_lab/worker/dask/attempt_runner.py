@@ -11,10 +11,10 @@ from distributed import Worker
 
 from ...core.machine.messages import Failed
 from ...core.runs.attempt import Task
+from ...pickling.sent_modules import sent_modules
+from ...pickling.ship import modules_in
 from ..context import Say
 from ..execute import NOTHING, AttemptOutcome, Services
-from ..sent_modules import sent_modules
-from ..ship import modules_in
 from ..surroundings.attempt import execute_watched
 from ..surroundings.process import FILE_PREFIX, WorkerProcess, here, saved
 from . import internals

@@ -19,9 +19,9 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from ...core.base.errors import StoreUnavailable
-from ...core.base.urls import without_secrets
-from ...ports import Blobs, ListedBlob
+from .core.base.errors import StoreUnavailable
+from .core.base.urls import without_secrets
+from .ports import Blobs, ListedBlob
 
 _NAME = re.compile("[0-9a-f]{64}")
 _RENEWED = ".renewed"  # an empty file beside a remote blob, whose own time could only be set by a new upload

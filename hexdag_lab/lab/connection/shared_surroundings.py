@@ -21,9 +21,9 @@ from typing import Any, Protocol, TypeVar
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.runs.surroundings import RunNotice, Surroundings
 from ...ports import CommitRefused, Store
-from ...runtime.artifacts.surroundings import Holder, holder_of, notices_for
+from ...runtime.artifacts.stored_surroundings import Holder, holder_of, notices_for
 from ...runtime.journal import store_schema
-from ...runtime.journal.hmac_key import Seal
+from ...runtime.journal.hmac_key import HmacKey
 from ...runtime.stores import owner_id
 from ...worker.surroundings.generators import NUMPY, numpy_is_seeded
 from ...worker.surroundings.process import here
@@ -49,7 +49,7 @@ class InStore(Protocol):
 class SharedSurroundings:
     """The holder's side of `artifacts.surroundings`. `client` returns the lab's current client."""
 
-    def __init__(self, in_store: InStore, client: Callable[[], LabClient], seal: Seal, held: HeldRuns) -> None:
+    def __init__(self, in_store: InStore, client: Callable[[], LabClient], seal: HmacKey, held: HeldRuns) -> None:
         self._in_store, self._client, self._seal, self._held = in_store, client, seal, held
         self._disk = DiskNotice()
         self._process = owner_id()

@@ -1,0 +1,1 @@
+"""Graphs and changes in file formats: JSON, YAML and DOT, and values whose type a format leaves open."""

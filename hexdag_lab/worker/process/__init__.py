@@ -1,0 +1,1 @@
+"""What attempts share in one process: its memory, threads, imports, output and open figures."""

@@ -1,0 +1,1 @@
+"""`hx.score`, and the measuring and comparing of results for a study."""
