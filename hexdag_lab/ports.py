@@ -419,3 +419,8 @@ class Confining(Protocol):
 
     async def cannot_confine(self) -> str | None:
         """Return why a worker cannot confine code, with the fix; empty if all can, and None if no worker answers."""
+
+
+def writes_results(pool: Pool) -> bool:
+    """Whether the workers write their results. A pool says with `reaches_blobs` that they cannot at the moment."""
+    return isinstance(pool, Writing) and getattr(pool, "reaches_blobs", True)

@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Literal
 
 from ..agents.prompt_context import TOKENS, WORDS, framed, framed_lines, node_line, tokens_of
+from ..core.base.wording import and_more
 from ..core.machine.explain.outdated import outdated
 from ..lab import Run
 from ..worker.failures import shortened
@@ -79,7 +80,7 @@ def preview_text(shown: Preview, name: str, tokens: int, full: bool) -> str:
         return "\n  ".join(
             f"{framed(key, f'part of {name}', 60)} is {preview_text(part, name, tokens // len(parts), full)}"
             for key, part in parts
-        ) + (f"\n  and {more:,} more" if (more := shown.data["more"]) else "")
+        ) + (f"\n  {and_more(more)}" if (more := shown.data["more"]) else "")
     text = framed(shown.text, f"result of {name}", min(WORDS, max(40, 3 * tokens)))
     if shown.kind != "table" or not isinstance(shown.data, Mapping):
         return text

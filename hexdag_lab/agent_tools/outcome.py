@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from ..agents.prompt_context import framed, framed_lines
+from ..core.base.wording import first_few
 from ..core.dag.conflict import Conflict
 from ..core.machine.state import RunState
 from ..core.runs.metrics import objective_of
@@ -59,11 +60,8 @@ def outcome_of(state: RunState, proposal: Proposal, viewer: str | None = None) -
     done = all(state.nodes[name].state in SETTLED for name in ran)
     if len(ran) > MOST_NODES:
         ran.sort(key=lambda name: state.nodes[name].state is not NodeState.FAILED)
-    told = [_node(state, name) for name in ran[:MOST_NODES]]
-    more = [f"and {len(ran) - MOST_NODES} more"] if len(ran) > MOST_NODES else []
-    return OutcomeText(
-        True, done, f"{text}. It is version {proposal.version}: {', '.join([*told, *more]) or 'nothing runs'}"
-    )
+    told = first_few([_node(state, name) for name in ran], MOST_NODES)
+    return OutcomeText(True, done, f"{text}. It is version {proposal.version}: {told or 'nothing runs'}")
 
 
 def receipt_of(outcome: OutcomeText, view: RunView, proposal: Proposal) -> Receipt | None:

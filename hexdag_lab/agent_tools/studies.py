@@ -7,12 +7,13 @@ from dataclasses import replace
 from types import MappingProxyType
 
 from ..core.base.errors import Refused
+from ..core.base.wording import listed
 from ..core.dag.code.display.hidden import Hidden
 from ..core.dag.code.source.definitions import Definition, GlobalName
 from ..core.dag.dag import Dag
 from ..core.machine.studies.experiments import barred
 from ..core.machine.studies.withheld import Withheld, holdout_only
-from ..core.votes.study import StudyTerms, is_study, listed, parent_of
+from ..core.votes.study import StudyTerms, is_study, parent_of
 from ..lab import Lab, Run
 from ..lab.lab import connection_of
 from ..lab.run_index import GOING_ON, RunRow, run_rows

@@ -10,6 +10,7 @@ from typing import Any
 
 from ..agents.prompt_context import framed, framed_lines
 from ..core.base.safe_text import safe_line
+from ..core.base.wording import listed, span
 from ..core.dag.code.secrets import masked
 from ..core.dag.code.source.text_nodes import SOURCE, own_params
 from ..core.dag.dag import Dag
@@ -20,7 +21,6 @@ from ..core.machine.studies.scope import chain, readable
 from ..core.machine.studies.state import StudyState
 from ..core.runs.experiment import CONTROL
 from ..core.runs.run import NodeState
-from ..core.votes.study import listed, span
 from ..lab.source_change import stored_functions
 from ..lab.study.changes import withheld_in
 from ..lab.study.experiment import Experiment

@@ -14,11 +14,11 @@ from pydantic import BaseModel, ConfigDict, ValidationError
 
 from ..agents.prompt_context import framed_lines
 from ..core.base.errors import DagError, HexdagError, Refused
+from ..core.base.wording import number
 from ..core.machine.state import RunState
 from ..core.machine.studies.evolve_studies import study_of
 from ..core.runs.experiment import BASELINE
 from ..core.runs.run import NodeState
-from ..core.votes.study import number
 from ..lab.lab import connection_of
 from ..lab.study.changes import change_for
 from ..lab.study.experiment import Experiment

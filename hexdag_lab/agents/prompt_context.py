@@ -16,6 +16,7 @@ from fractions import Fraction
 from itertools import islice
 from typing import Any
 
+from ..core.base.wording import first_few
 from ..core.dag.catalog import operation_of
 from ..core.dag.changeset import Changeset
 from ..core.dag.code.display.hidden import NOTHING_HIDDEN, Hidden
@@ -247,7 +248,7 @@ def _outcome(name: str, rec: NodeRecord, preview: PreviewText) -> str:
 
 
 def _names(names: list[str], most: int = 6) -> str:
-    return ", ".join(names[:most]) + (f", … {len(names) - most} more" if len(names) > most else "")
+    return first_few(names, most)
 
 
 def call_text(spec: NodeSpec) -> str:

@@ -11,8 +11,9 @@ from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn
 
 from ..core.base.errors import HexdagError
+from ..core.base.wording import span
 from ..core.runs.run import NodeState
-from ..core.votes.study import parent_of, span
+from ..core.votes.study import parent_of
 from ..lab import Lab, Run, Study
 from ..views.render import terminal, terminal_study
 from .follow import FRAME, LeaderWatch, follow

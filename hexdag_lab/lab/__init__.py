@@ -1,4 +1,4 @@
-"""The facade: labs, runs and proposals as people use them. Sugar; it decides nothing."""
+"""What users call: labs, runs, proposals, studies and drafts. It also follows notebooks, and pulls changes."""
 
 from .drafts.draft import SharedDraft
 from .lab import Lab

@@ -15,6 +15,7 @@ from typing import Any
 
 from ..core.base.errors import HexdagError, NotFinished, RunFailed, StaleWarning, StoreUnavailable, UnknownNode
 from ..core.base.safe_text import safe
+from ..core.base.wording import first_few
 from ..core.machine import messages as ms
 from ..core.machine.execution.lost_results import lost
 from ..core.machine.execution.pruning import is_pruned
@@ -189,8 +190,7 @@ def warn_of_outdated(view: RunView, names: Iterable[str]) -> None:
 
 def listed(names: list[str]) -> str:
     """Return the first of some names, and the number of the others."""
-    more = f" and {len(names) - _NAMED} more" if len(names) > _NAMED else ""
-    return ", ".join(names[:_NAMED]) + more
+    return first_few(names, _NAMED)
 
 
 def _warn(text: str, category: type[Warning]) -> None:

@@ -1,4 +1,4 @@
-"""Tunes thread switching and garbage collection while the controller runs.
+"""Tunes thread switching and garbage collection while the controller runs, and returns free memory to the system.
 
 These settings are shared by the whole process. So they are only changed in one direction, the last loop restores them,
 and a value that other code sets in between stays.
@@ -6,10 +6,12 @@ and a value that other code sets in between stays.
 
 from __future__ import annotations
 
+import ctypes
 import gc
 import sys
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Generic, TypeVar
 
 T = TypeVar("T")
@@ -52,3 +54,10 @@ def _rarer(thresholds: tuple[int, int, int]) -> tuple[int, int, int]:
 turns = Borrowed(sys.getswitchinterval, sys.setswitchinterval, lambda seconds: min(TURN, seconds))
 #: the state of a run is many objects that stay and no cycles, through which Python would look again and again
 garbage = Borrowed(gc.get_threshold, lambda thresholds: gc.set_threshold(*thresholds), _rarer)
+
+
+def return_free_memory() -> None:
+    """glibc keeps the gaps that freed objects leave, so a process that reads run after run would grow. Other C
+    libraries do not need this, and have no such function."""
+    with suppress(AttributeError, OSError, TypeError):
+        ctypes.CDLL(None).malloc_trim(0)

@@ -1,7 +1,8 @@
 """The code that runs in workers: it takes a node's code and inputs, calls the function, and reports the outcome.
 
 `execute` runs one attempt and sends its reports through a callback, so it depends on neither Dask nor a store. `dask`
-has the part for Dask workers.
+has the part for Dask workers, and `sandbox` confines code that nobody has approved. The contract "Worker" in
+pyproject.toml lists the layers.
 """
 
 from .context import Note, RunContext, context

@@ -8,6 +8,7 @@ from reprlib import Repr
 from typing import Any
 
 from ..core.base.errors import SchemaError
+from ..core.base.wording import and_more
 from ..core.dag.code.signature.models import is_model
 from ..core.runs.attempt import Task
 from ..pickling.ship import Loaded, parameters_of
@@ -104,7 +105,7 @@ def _valid(validate: Callable[[], Any], kind: Any, what: str) -> Any:
             raise
         texts = [_fault(fault) for fault in faults(include_url=False, include_context=False)[:MAX_FAULTS]]
         more = error.error_count() - len(texts)
-        text = "; ".join([*texts, *([f"and {more} more"] if more > 0 else [])])
+        text = "; ".join([*texts, *([and_more(more)] if more > 0 else [])])
         raise ValidationError(f"{what} does not fit {getattr(kind, '__qualname__', kind)}: {text}") from None
 
 

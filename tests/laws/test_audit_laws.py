@@ -16,7 +16,7 @@ from hexdag_lab.runtime.journal import hash_chain, store_schema
 from hexdag_lab.runtime.journal.agent_keys import public_half
 from hexdag_lab.runtime.journal.audit import Report, audited
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
-from hexdag_lab.runtime.journal.run_summary import summary
+from hexdag_lab.runtime.journal.journal import summary
 from hexdag_lab.runtime.stores.memory import MemoryStore
 from hexdag_lab.testing.outcome import SimulatedRun
 from hexdag_lab.testing.world import World

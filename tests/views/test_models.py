@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.base.wording import duration
 from hexdag_lab.core.machine.explain.story import seen_by, sentence
 from hexdag_lab.lab.lab import lab_of
 from hexdag_lab.views.model import card_model, models, outcomes, wording
@@ -215,4 +216,4 @@ def test_a_node_says_what_is_not_kept_which_code_it_ran_and_that_it_moves(run: h
     ],
 )
 def test_a_run_that_ends_earlier_ends_sooner(later: tuple[float, float], said: str) -> None:
-    assert card_model._differs(later, "later", "sooner", wording.duration) == said
+    assert card_model._differs(later, "later", "sooner", duration) == said

@@ -121,6 +121,6 @@ def test_a_worker_is_told_in_words_and_what_no_worker_has_is_no_column() -> None
     assert table["rows"] == [
         ["inline", "", "idle", "nothing", "1", "", "", "this process", ""],
         ["w0", "h1", "paused", "nothing", "1", "", "2 kB", "2 min ago", "asked to drain"],
-        ["w1", "h1", "busy", "fit_1, fit_2", "2", "gpu", "68 MB of 2.0 GB", "3 s ago", ""],
+        ["w1", "h1", "busy", "fit_1, fit_2", "2", "gpu", "68 MB of 2 GB", "3 s ago", ""],
     ]
     assert tables.workers(rows[-1:], 0.0)["heads"] == ["worker", "state", "running", "slots", "last heartbeat"]

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from hexdag_lab.worker.dask import paused
-from hexdag_lab.worker.dask.bundle import PendingAttempts
+from hexdag_lab.worker.dask import unstarted
+from hexdag_lab.worker.dask.unstarted import PendingAttempts
 
 A, B, C = ("run", "a", 1), ("run", "b", 1), ("run", "c", 1)
 
@@ -33,7 +33,7 @@ def test_it_is_said_back_once() -> None:
 
 
 def test_what_never_comes_is_forgotten_in_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(paused, "REMEMBERED", 2)
+    monkeypatch.setattr(unstarted, "REMEMBERED", 2)
     pending = PendingAttempts()
     pending.take_back([A, B, C])
     assert [pending.begins(attempt) for attempt in (A, B, C)] == [True, False, False]

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from hexdag_lab.worker.dask import paused
-from hexdag_lab.worker.dask.paused import Holding
+from hexdag_lab.worker.dask import unstarted
+from hexdag_lab.worker.dask.unstarted import Holding
 
 A, B, C = ("lab", "run", "a", 1), ("lab", "run", "b", 1), ("lab", "run", "c", 1)
 
@@ -24,7 +24,7 @@ def test_another_attempt_and_another_lab_are_something_else() -> None:
 
 
 def test_what_never_comes_is_forgotten_in_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(paused, "REMEMBERED", 2)
+    monkeypatch.setattr(unstarted, "REMEMBERED", 2)
     held = Holding()
     held.hold([A, B, C])
     assert [held.holds(attempt) for attempt in (A, B, C)] == [False, True, True]

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from ...core.base.errors import HexdagError
+from ...core.base.wording import size
 from ...ports import Store
 from ...runtime.journal import missing_blobs, store_schema
 from ...runtime.journal.run_list import listed_runs
@@ -198,7 +199,7 @@ def _disk(directory: Path) -> CheckResult:
         directory = directory.parent
     free = shutil.disk_usage(directory).free
     fix = "" if free >= MIN_FREE else "free some space, or use another --store"
-    return CheckResult("disk", f"{free / 2**30:.1f} GiB free in {directory}", fix)
+    return CheckResult("disk", f"{size(free)} free in {directory}", fix)
 
 
 async def _opened(store: Store, name: str) -> CheckResult:

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from ...core.base.errors import Refused, SchemaError, StoreUnavailable
-from ...core.base.sizes import size
+from ...core.base.wording import size
 from ...core.machine.execution.pruning import KEEP
 from ...lab.lab import connection_of
 from ...lab.runs import refuse_study

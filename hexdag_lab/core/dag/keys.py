@@ -63,7 +63,7 @@ def spec_key(spec: NodeSpec) -> bytes:
 
 
 def under_first_scheme(spec: NodeSpec) -> NodeSpec:
-    """A spec with the digests that releases of the first scheme gave it; the same object if those are its digests."""
+    """Return a spec with the digests that the first releases computed. If it has them already, return it as it is."""
     changes: dict[str, Any] = {"code": _first(spec.code)} if spec.code.first else {}
     for name in CALLBACKS:
         if (callback := getattr(spec, name)) is not None and callback.code.first:

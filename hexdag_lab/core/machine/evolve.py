@@ -18,9 +18,17 @@ from . import events as ev
 from .budget.limits import charge, clocked
 from .execution.cleanup import cleanup_ready, cleanups_in, run_ending, without_rest
 from .execution.concurrency import queued, taken_out
-from .execution.evolve_control import node_checkpointed, node_moved, node_moving, on_their_way
-from .execution.evolve_locks import lease_awaited, lease_held, leases_claimed, without_ended
-from .execution.evolve_previews import with_preview
+from .execution.evolve_execution import (
+    lease_awaited,
+    lease_held,
+    leases_claimed,
+    node_checkpointed,
+    node_moved,
+    node_moving,
+    on_their_way,
+    with_preview,
+    without_ended,
+)
 from .execution.pruning import results_pruned
 from .execution.readiness import counted_below, lacks, recounted, with_downs
 from .proposals.evolve_agents import AGENTS, seated

@@ -13,6 +13,7 @@ from ..base.codec import record
 from ..base.errors import SchemaError
 from ..base.field_types import brief, builtin
 from ..base.frozen import FrozenDict
+from ..base.wording import first_few, size
 from .metrics import Direction
 from .value import Kept
 
@@ -84,7 +85,7 @@ class Sandbox:
             "uses the network" if self.network else "no network",
             "uses the GPU" if self.gpu else "",
             "uses the shared memory of other programs" if self.shared_memory else "",
-            f"{size_in_words(self.memory)} of memory" if self.memory else "half of the machine's memory",
+            f"{size(self.memory)} of memory" if self.memory else "half of the machine's memory",
         )
         return tuple(filter(None, phrases))
 
@@ -161,8 +162,7 @@ def _denied(kind: str, names: list[str]) -> str:
         return without
     if kind == "variable" and len(names) > 1:
         with_names = "the variables {}"
-    more = f" and {len(names) - MOST_NAMED} more" if len(names) > MOST_NAMED else ""
-    return with_names.format(", ".join(names[:MOST_NAMED]) + more)
+    return with_names.format(first_few(names, MOST_NAMED))
 
 
 def _options(sandbox: Sandbox) -> Iterator[tuple[str, str]]:
@@ -176,14 +176,10 @@ def _options(sandbox: Sandbox) -> Iterator[tuple[str, str]]:
         if getattr(sandbox, name):
             yield f"{name}=True", f"--{name.replace('_', '-')}"
     if sandbox.memory:
-        size = size_in_words(sandbox.memory).replace(" ", "")
-        size = size if _size(size) == sandbox.memory else str(sandbox.memory)
-        yield f'memory="{size}"', f"--memory {size}"
-
-
-def size_in_words(size: int) -> str:
-    """Return a number of bytes as in "1.5 GB"."""
-    return f"{round(size / GB, 1):g} GB" if size >= GB else f"{size / MB:.0f} MB"
+        memory = size(sandbox.memory).replace(" ", "")
+        if _size(memory) != sandbox.memory:
+            memory = str(sandbox.memory)
+        yield f'memory="{memory}"', f"--memory {memory}"
 
 
 def _texts(given: object, rule: str, pattern: str) -> tuple[str, ...]:
@@ -204,13 +200,13 @@ def _switch(given: object, name: str) -> bool:
 
 
 def _size(given: object) -> int:
-    size = builtin(given)
-    if isinstance(size, str) and (found := _SIZE.fullmatch(size)):
-        size = float(found[1]) * _UNITS[(found[2] or "").lower()]
-    if type(size) not in (int, float) or not LEAST_MEMORY <= size < 2**63:
-        text = f'memory must be at least {size_in_words(LEAST_MEMORY)}, in bytes or as text such as "4GB"'
+    count = builtin(given)
+    if isinstance(count, str) and (match := _SIZE.fullmatch(count)):
+        count = float(match[1]) * _UNITS[(match[2] or "").lower()]
+    if type(count) not in (int, float) or not LEAST_MEMORY <= count < 2**63:
+        text = f'memory must be at least {size(LEAST_MEMORY)}, in bytes or as text such as "4GB"'
         raise SchemaError(f"Sandbox: {text}, not {brief(given)}")
-    return int(size)
+    return int(count)
 
 
 @record

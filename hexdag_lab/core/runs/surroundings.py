@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from hashlib import sha256
 
 from ..base.codec import record
+from ..base.wording import first_few
 
 MOST_NAMES = 5  #: that one sentence lists
 
@@ -50,11 +51,12 @@ class Surroundings:
             text = f"nodes run in the working directory {found.directory}, not in {self.directory}"
             yield RunNotice("directory", f"{text}; use absolute paths")
         if names := [name for name in self.changed if self._lacks(found, name)]:
-            text = f"nodes do not see this program's changes of the environment variables {_listed(names)}"
+            variables = first_few(names, MOST_NAMES)
+            text = f"nodes do not see this program's changes of the environment variables {variables}"
             yield RunNotice(f"variables {names}", f"{text}; set them where the workers start")
         for library, values in self.settings.items():
             if names := [key for key, value in values.items() if _mark(key, value) not in found.marks]:
-                text = f"nodes do not see this program's settings of {library} ({_listed(names)})"
+                text = f"nodes do not see this program's settings of {library} ({first_few(names, MOST_NAMES)})"
                 yield RunNotice(f"{library} {names}", f"{text}; set them inside the node")
 
     def _lacks(self, found: WorkerSurroundings, variable: str) -> bool:
@@ -85,8 +87,3 @@ class RunNotice:
 
 def _mark(name: str, value: str | bytes) -> str:
     return sha256(ascii((name, value)).encode()).hexdigest()[:16]
-
-
-def _listed(names: list[str]) -> str:
-    more = len(names) - MOST_NAMES
-    return ", ".join(names[:MOST_NAMES]) + (f" and {more} more" if more > 0 else "")

@@ -1,4 +1,4 @@
-"""Scores and run times as text, with no more digits than their measurement supports."""
+"""Scores as text, with no more digits than their measurement supports."""
 
 from __future__ import annotations
 
@@ -12,13 +12,6 @@ _PLAIN = range(-4, 15)  #: powers of ten that are written without an exponent
 def margin_of(noise: float | None) -> float | None:
     """Return half the width of about a 95 % interval, for a standard error."""
     return None if noise is None else 2 * noise
-
-
-def duration(seconds: float) -> str:
-    """Return a measured run time with two digits, which is all that a second run would repeat."""
-    if seconds >= 120:
-        return f"{_significant(seconds / 60, 2)} min"
-    return f"{_significant(round(seconds, 3), 2)} s"
 
 
 def rounded(value: float, margin: float | None, *, signed: bool = False) -> str:

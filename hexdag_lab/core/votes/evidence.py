@@ -9,9 +9,10 @@ from typing import Any, Literal
 from ..base.codec import record
 from ..base.frozen import FrozenDict
 from ..base.safe_text import safe_line
+from ..base.wording import span
 from ..runs.experiment import ControlOutcome
 from ..runs.metrics import Direction
-from .digits import duration, margin_of, rounded_gain, rounded_interval, rounded_pair, rounded_score, rounded_share
+from .digits import margin_of, rounded_gain, rounded_interval, rounded_pair, rounded_score, rounded_share
 from .study import UNCONFINED, better
 
 HoldoutVerdict = Literal["better", "worse", "unclear", "unchecked"]
@@ -181,7 +182,7 @@ class Evidence:
             before, after = rounded_pair(*self.metrics[name], None)
             yield f"Much worse: {name} went from {before} to {after}."
         if self.much_slower:
-            before, after = map(duration, self.seconds)
+            before, after = (span(seconds, digits=2) for seconds in self.seconds)
             yield f"Much slower: the run time went from {before} to {after}."
 
     def _scores(self) -> Iterator[str]:
@@ -218,7 +219,7 @@ class Evidence:
         others = {name: values for name, values in self.metrics.items() if name not in self.much_worse}
         changes = [f"{name} {' -> '.join(rounded_pair(*values, None))}" for name, values in others.items()]
         if any(self.seconds) and not self.much_slower:
-            changes.append(f"run time {' -> '.join(map(duration, self.seconds))}")
+            changes.append(f"run time {' -> '.join(span(seconds, digits=2) for seconds in self.seconds)}")
         if changes:
             yield f"Beside the score{', from one fit of each side' if self.random else ''}: {', '.join(changes)}"
 

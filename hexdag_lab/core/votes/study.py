@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ..base.codec import record
 from ..base.frozen import FrozenDict
+from ..base.wording import listed, span
 from ..runs.fingerprint import Fingerprint
 from ..runs.metrics import Direction
 from ..runs.sandbox import Measure, Sandbox
@@ -159,22 +160,3 @@ UNCONFINED = "No sandbox: the code runs with the owner's permissions, and can re
 def better(best: Direction) -> str:
     """Return "lower" or "higher"."""
     return "lower" if best == "min" else "higher"
-
-
-def listed(names: tuple[str, ...] | list[str]) -> str:
-    """Return "a", "a and b" or "a, b and c"."""
-    return " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))
-
-
-def number(value: float, *, signed: bool = False) -> str:
-    """Return a score with six significant digits."""
-    sign = "+" if signed else ""
-    return f"{value:{sign},.0f}" if 1e6 <= abs(value) < 1e15 else f"{value + 0.0:{sign},.6g}"
-
-
-def span(seconds: float) -> str:
-    """Return a length of time in the largest unit that fits: "8 h", "10 min", "30 s"."""
-    for unit, size in (("h", 3600), ("min", 60)):
-        if seconds >= 2 * size or seconds == size:
-            return f"{seconds / size:.3g} {unit}" if seconds < 1000 * size else f"{seconds / size:,.0f} {unit}"
-    return f"{seconds:.3g} s"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping
 
-from ...core.base.sizes import size
+from ...core.base.wording import size
 from ...core.machine.execution.pruning import KEEP, prunable
 from ...core.machine.state import RunState
 from ...ports import CommitRefused, Store

@@ -1,1 +1,1 @@
-"""Magics, and how runs show themselves in cells."""
+"""Keeps the graph of a run in step with the cells of a notebook."""

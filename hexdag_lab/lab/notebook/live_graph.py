@@ -407,7 +407,7 @@ class LiveGraph(FollowingRun):
 
 
 def _still_counts(earlier: Proposal, change: Changeset) -> bool:
-    """Whether an earlier proposal of the same nodes answers for a change: it is open, or it was turned down."""
+    """Return whether this change was already proposed, and is still open or was turned down."""
     if not earlier.terminal:
         return earlier.changeset.results.keys() == change.results.keys()
     edits = bool(change.nodes or change.edges or change.inputs)

@@ -147,7 +147,7 @@ def _restorable(
         if (entry.spec.effects or rec.set_by or is_set_by_hand(state.nodes.get(name))) and _value(rec) != values.get(
             name
         ):
-            return False  # neither the outside world nor a person's value is undone unasked
+            return False  # side effects and values set by hand stay until the user asks
         return (
             then.wires == entry.wires
             and same_node(then.spec, entry.spec)

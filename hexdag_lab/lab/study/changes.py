@@ -12,6 +12,7 @@ from typing import Any
 
 from ...core.base.errors import HexdagError, Refused, SchemaError
 from ...core.base.limits import check_params, limited_nesting
+from ...core.base.wording import listed
 from ...core.dag.changeset import Changeset, NodeChange
 from ...core.dag.code.proposed_text.parsing import checked_tree
 from ...core.dag.code.proposed_text.pullable import check_one_namespace
@@ -24,7 +25,6 @@ from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.withheld import Withheld
 from ...core.runs.value import Kept
-from ...core.votes.study import listed
 from ...runtime.artifacts.shipping import Shipping
 from ..source_change import TextEditor, source_of
 

@@ -9,11 +9,12 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
+from ...core.base.wording import listed
 from ...core.dag.code.source.text_nodes import full_source
 from ...core.machine.state import RunState
 from ...core.runs.files import NO_FILES, PATTERNS, Files, Site, Stamp
 from ...core.runs.sandbox import Sandbox, with_reading
-from ...core.votes.study import StudyTerms, listed
+from ...core.votes.study import StudyTerms
 from ...worker.files.stamps import Disk, is_below
 from ...worker.sandbox.access import Readable, lineage
 from ...worker.sandbox.denials import MOST_SIBLINGS, spelled

@@ -439,10 +439,9 @@ class Study:
         state = self.feed.state
         if state.study is None:
             opening = self._opening
+            text = f"study {self.id} has not started, because its terms are {opening.state}"
             fix = "open it again with run.improve(…)" if opening.terminal else f"wait for the vote on {opening.id}"
-            raise Refused(
-                f"study {self.id} is not open: its opening is {opening.state}", rule="study-unopened", fix=fix
-            )
+            raise Refused(text, rule="study-unopened", fix=fix)
         return state
 
     def _command(self, message: ms.Message) -> Any:

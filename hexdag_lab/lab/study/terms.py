@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError, Refused
 from ...core.base.frozen import FrozenDict
+from ...core.base.wording import listed
 from ...core.dag.code.source.capture import SECRET
 from ...core.dag.code.source.definitions import Definition, NodeSource, SourceTable
 from ...core.dag.code.source.text_nodes import full_source
@@ -29,7 +30,7 @@ from ...core.machine.studies.withheld import Withheld
 from ...core.runs.metrics import Direction, direction_of, named_direction
 from ...core.runs.sandbox import Sandbox
 from ...core.runs.value import Kept
-from ...core.votes.study import PAUSES, Basis, StudyTerms, better, listed, study_id
+from ...core.votes.study import PAUSES, Basis, StudyTerms, better, study_id
 from ...runtime.publish.run_view import RunView
 from ...worker.results import values
 from ...worker.sandbox.access import Readable

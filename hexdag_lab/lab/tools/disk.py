@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import Any
 
 from ...core.base.errors import Refused, StoreUnavailable
-from ...core.base.sizes import size
+from ...core.base.wording import size
 from ...runtime.artifacts.results import being_stored
 from ...runtime.follower import Remote
 from ...runtime.journal import store_schema

@@ -45,10 +45,9 @@ from ...ports import Blobs, Row, Store
 from . import hash_chain
 from .agent_keys import good
 from .hash_chain import Link
-from .journal import Journal
+from .journal import Journal, summary
 from .missing_blobs import missing_blobs
 from .run_list import check_not_being_deleted, no_such_run
-from .run_summary import summary
 
 UNSIGNED = "the seat has no key"
 

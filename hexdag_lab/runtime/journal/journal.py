@@ -17,6 +17,7 @@ from ...core.base.serial import loads
 from ...core.machine.events import AnyEvent
 from ...core.machine.evolve import evolve
 from ...core.machine.state import RunState
+from ...core.runs.run import SETTLED
 from ...ports import BatchStore, Blobs, Row, Store, Value
 from ..thread import submitted
 from . import snapshots, store_schema
@@ -235,3 +236,15 @@ async def drafts_of(store: Store) -> list[str]:
                 f"row {row.seq} of the list of drafts is damaged ({error}); lab.draft(name) still opens one by its name"
             ) from error
     return sorted(found)
+
+
+def summary(state: RunState) -> dict[str, Any]:
+    """The status, progress and start of a run. `open`: proposals and questions that people or agents have to decide."""
+    over = state.resting
+    done = sum(rec.state in SETTLED for rec in state.nodes.values()) if over else len(state.dag) - state.left
+    asked = sum(1 for _ in state.open_questions())
+    return {
+        "status": state.status.value, "version": state.version, "done": done, "nodes": len(state.dag),
+        "open": len(state.open) + asked, "seq": state.seq, "at": state.at, "by": state.versions[0].by,
+        "started": state.versions[0].at,
+    }  # fmt: skip

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 from ...core.base.codec import decode
 from ...core.base.errors import SchemaError, StoreUnavailable
 from ...core.base.serial import loads
+from ...core.base.wording import first_few
 from ...core.machine.events import EvaluationsDropped, ResultsPruned
 from ...ports import Blobs, Row
 
@@ -85,8 +86,7 @@ def _is_whole(blobs: Blobs, sha256: str) -> bool:
 
 def listed(missing: Sequence[Reference]) -> str:
     """Return the first few missing blobs as text."""
-    more = f" and {len(missing) - SHOWN} more" if len(missing) > SHOWN else ""
-    return ", ".join(map(str, missing[:SHOWN])) + more
+    return first_few(missing, SHOWN)
 
 
 def _references(data: Any, owner: str) -> Iterator[tuple[str, str]]:

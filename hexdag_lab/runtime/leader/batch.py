@@ -23,7 +23,7 @@ from ...worker.failures import message_of
 from ..artifacts import cache
 from ..journal import hash_chain, store_schema
 from ..journal.hmac_key import HmacKey
-from ..journal.run_summary import summary
+from ..journal.journal import summary
 from .inbox import Item
 
 #: after these events, the outcomes of a run are saved, because the next run starts with them

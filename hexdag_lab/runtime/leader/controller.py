@@ -24,7 +24,7 @@ from ...core.runs.region import Region
 from ...core.runs.surroundings import RunNotice
 from ...core.runs.value import Kept
 from ...core.runs.worker import Worker
-from ...ports import Pool, Regional, Store, StoreFull
+from ...ports import Pool, Regional, Store, StoreFull, writes_results
 from ...worker.context import Note, Notes
 from ...worker.failures import substitute
 from ..agents.agent_runner import AgentRunner, Door, Functions
@@ -35,7 +35,6 @@ from ..journal import store_schema
 from ..journal.agent_keys import Keys
 from ..journal.compaction import Compaction, keep_compact
 from ..journal.journal import Journal
-from ..pools.writing import writes_results
 from ..publish.feed import Feed
 from ..publish.node_output import keep_logs
 from ..publish.run_view import RunView

@@ -167,7 +167,7 @@ class Lead:
                 await self._store.commit(puts={store_schema.LED: mark}, fence=lease)
             except StoreAway:
                 raise
-            except Exception as error:  # no other fault, such as a full disk, may keep the lease
+            except Exception as error:  # release the lease even if the disk is full
                 _log.debug("the last mark could not be written: %s", error)
             await self._store.release(lease)
         except StoreUnavailable as error:

@@ -21,7 +21,7 @@ from ...core.machine.state import RunState
 from ...core.votes.study import parent_of
 from ...ports import Store
 from ..artifacts.shipping import Shipping
-from ..free_memory import return_free_memory
+from ..interpreter_tuning import return_free_memory
 from ..journal import store_schema
 from ..journal.event_list import Past
 from ..journal.journal import Damaged, Journal, folded

@@ -7,6 +7,7 @@ from fractions import Fraction
 from typing import Any, NamedTuple
 
 from ...core.base.field_types import full_repr
+from ...core.base.wording import duration, first_few, first_lines, listed, span
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.conflict import Conflict
@@ -23,7 +24,6 @@ from ...core.votes.policies.people import deadline_of, opinion_of
 from ...core.votes.policies.weights import ORCHESTRATORS, voting_weight
 from ...core.votes.policy import Opinion, Policy, Verdict
 from ...core.votes.proposal import ENVELOPE, MEANING, Effect, Proposal, ProposalState, covered
-from ...core.votes.study import listed
 from . import wording
 from .needed import needed_for, progress
 from .review_data import BallotData
@@ -71,7 +71,7 @@ class Card(NamedTuple):
         """What happens at the deadline, and when: "refused automatically in 2 min"; empty without a deadline."""
         if self.seconds_left is None:
             return ""
-        return f"{self.settles or 'decided automatically'} in {wording.duration(self.seconds_left)}"
+        return f"{self.settles or 'decided automatically'} in {duration(self.seconds_left)}"
 
 
 MOST_CHANGES = 12  #: lines of changes on a card
@@ -142,7 +142,7 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
     if proposal.state is ProposalState.OPEN and proposal.why:
         notes.append(f"needs a new vote, earlier ballots no longer count: {wording.clean(proposal.why, 200)}")
     if held := waiting(state, proposal):
-        notes.append(f"approved, waits for {', '.join(held[:3])}{f' and {len(held) - 3} more' * (len(held) > 3)}")
+        notes.append(f"approved, waits for {first_few(held, 3)}")
     elif proposal.apply_from != "now" and not proposal.terminal:
         notes.append(f"to be applied {_FROM.get(proposal.apply_from, proposal.apply_from.replace(':', ' '))}")
     if revalidated := _revalidated(state, proposal):
@@ -213,7 +213,7 @@ def _tried(state: RunState, proposal: Proposal) -> list[str]:
     words = {"SUCCEEDED": "worked", "FAILED": "failed"}
     return [
         f"tried by {wording.clean(trial.by, 40)}: {name} {words.get(tried.state.value, tried.state.value.lower())}"
-        + (f" in {wording.seconds(tried.seconds)}" if tried.seconds else "")
+        + (f" in {span(tried.seconds, digits=2)}" if tried.seconds else "")
         + (" on a sample" if tried.sampled else "")
         + (f": {wording.clean(tried.why, 200)}" if tried.why else "")
         for name, tried in trial.nodes.items()
@@ -275,7 +275,7 @@ def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES) -> tuple[s
             f"{sign} {up} -> {down}" for up, down in edges if down not in told and not (sign == "-" and up in told)
         ]
     if len(lines) > most:
-        lines = [*lines[: most - 1], f"… {len(lines) - most + 1} more"]
+        lines = first_lines(lines, most - 1)
     return tuple(
         wording.clean(line, 200) if line.startswith("…") else line[:2] + wording.clean(line[2:], 200) for line in lines
     )
@@ -299,11 +299,7 @@ def effect_text(effect: Effect) -> str:
     """How a proposal affects work: discarded work by name, the rest as counts."""
     parts = [f"keeps {effect.keep} done or running", f"starts {len(effect.start)}" if effect.start else ""]
     named = (("restarts", effect.restart), ("cancels", effect.cancel), ("re-runs", effect.rerun))
-    lost = [
-        f"{verb} {', '.join(names[:4])}{f' and {len(names) - 4} more' * (len(names) > 4)}"
-        for verb, names in named
-        if names
-    ]
+    lost = [f"{verb} {first_few(names, 4)}" for verb, names in named if names]
     return " · ".join(part for part in (*parts, *(lost or ["no work discarded"])) if part)
 
 
@@ -325,7 +321,7 @@ def _outlook(effect: Effect) -> str:
     parts = [f"{effect.lost:.1f} s of work lost"] if effect.lost else []
     found = effect.estimate
     if found is not None:
-        parts.append("ends " + _differs(found.later, "later", "sooner", wording.duration))
+        parts.append("ends " + _differs(found.later, "later", "sooner", duration))
         parts += ["costs " + _differs(found.cost, "more", "less", "{:.2f}".format)] if any(found.cost) else []
         bound = [f"{ENVELOPE * found.work[1]:.1f} s of work"] if found.known else []
         bound += [f"cost {ENVELOPE * found.spend[1]:.2f}"] if found.spend[1] else []
@@ -341,12 +337,8 @@ def later(found: tuple[float, float]) -> str:
     """How much later a run ends: "6 s later, at worst 9 s", "at most 2 s later", or "as before"."""
     likely, worst = found
     if abs(likely) >= 0.5:
-        return _differs(found, "later", "sooner", wording.duration)
-    return (
-        "as before"
-        if abs(worst) < 0.5
-        else f"at most {wording.duration(abs(worst))} {'later' if worst > 0 else 'sooner'}"
-    )
+        return _differs(found, "later", "sooner", duration)
+    return "as before" if abs(worst) < 0.5 else f"at most {duration(abs(worst))} {'later' if worst > 0 else 'sooner'}"
 
 
 def _differs(found: tuple[float, float], more: str, less: str, text: Callable[[float], str]) -> str:
@@ -366,7 +358,7 @@ def ballot_data(ballot: Ballot, proposal: Proposal, policy: Policy) -> BallotDat
         weight = policy.weights(proposal.electorate).get(ballot.voter, Fraction(0))
     else:
         weight = voting_weight(seat, proposal.electorate, ORCHESTRATORS)
-    limits = [] if ballot.most_lost is None else [f"at most {wording.duration(ballot.most_lost)} of work lost"]
+    limits = [] if ballot.most_lost is None else [f"at most {duration(ballot.most_lost)} of work lost"]
     limits += [] if ballot.most_cost is None else [f"at most {ballot.most_cost:g} spent"]
     return {
         "voter": wording.clean(ballot.voter, 40),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 
+from ...core.base.wording import duration
 from ...core.dag.changeset import Changeset, NodeChange
 from ...core.dag.code.display.text_diff import Differ
 from ...core.dag.dag import Dag
@@ -41,7 +42,7 @@ def behind(copy: Copy, now: float) -> str:
     """How far behind a copy is: "2 changes behind for 3 min"."""
     if not copy.behind:
         return "up to date"
-    since = f" for {wording.duration(now - copy.since / 1000)}" if copy.since is not None else ""
+    since = f" for {duration(now - copy.since / 1000)}" if copy.since is not None else ""
     return f"{copy.behind} change{'s' * (copy.behind != 1)} behind{since}"
 
 

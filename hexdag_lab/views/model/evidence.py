@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import Literal
 
 from ...core.base.safe_text import safe_line
-from ...core.votes.digits import duration, margin_of, rounded, rounded_interval, rounded_pair, rounded_share
+from ...core.base.wording import span
+from ...core.votes.digits import margin_of, rounded, rounded_interval, rounded_pair, rounded_share
 from ...core.votes.evidence import Evidence, Gain
 from ...core.votes.study import PAUSES, UNCONFINED, StudyTerms
 from . import wording
@@ -86,7 +87,7 @@ def _side_effects(evidence: Evidence) -> list[SideEffect]:
         before, after = rounded_pair(*evidence.metrics[name], None)
         effects.append({"name": wording.clean(name, 40), "before": before, "after": after})
     if any(evidence.seconds) and not evidence.much_slower:
-        before, after = map(duration, evidence.seconds)
+        before, after = (span(seconds, digits=2) for seconds in evidence.seconds)
         effects.append({"name": "run time", "before": before, "after": after})
     return effects
 

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from ...core.base.wording import span
 from ...core.machine.studies.control import spread_of
 from ...core.machine.studies.finding import much_worse_in, noise_of
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import ExperimentRecord
-from ...core.votes.digits import duration, margin_of, rounded, rounded_gain, rounded_pair, rounded_score, rounded_share
+from ...core.votes.digits import margin_of, rounded, rounded_gain, rounded_pair, rounded_score, rounded_share
 from . import wording
 from .study_data import BestFigures, ExperimentFigures, MetricFigure
 
@@ -23,7 +24,7 @@ def figures(study: StudyState, record: ExperimentRecord) -> ExperimentFigures:
         "change": "" if change is None else rounded_gain(change, noise, signed=True),
         "noise": "" if gain is None else plus_minus(noise),
         "is_clear": gain is not None and abs(gain) > (margin or 0.0),
-        "time": duration(record.seconds),
+        "time": span(record.seconds, digits=2),
         "metrics": _metrics(study, record),
     }
 

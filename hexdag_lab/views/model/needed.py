@@ -10,13 +10,13 @@ import re
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
+from ...core.base.wording import listed
 from ...core.machine.state import RunState
 from ...core.votes.ballot import Ballot, Choice
 from ...core.votes.policies.people import opinion_of
 from ...core.votes.policies.weights import Supermajority
 from ...core.votes.policy import Opinion, Policy, Verdict
 from ...core.votes.proposal import Proposal
-from ...core.votes.study import listed
 from . import wording
 
 MOST_TRIED = 12  #: missing voters up to which the policy is asked about each

@@ -158,6 +158,6 @@ class DraftsPage(TypedDict):
 
 
 class NoRunYet(TypedDict):
-    """In place of a page that needs a run."""
+    """What a page gets instead of its data while the lab has no run."""
 
     none: Literal[True]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from typing import Any, NamedTuple
 
+from ...core.base.wording import duration
 from ...core.machine.questions.questions import may_answer
 from ...core.machine.state import RunState
 from ...core.votes.question import Question
@@ -36,7 +37,7 @@ class QuestionCard(NamedTuple):
 
     def countdown(self, now: float) -> str:
         """What counts at the deadline, and when: "no" counts in 2 min; empty without a deadline."""
-        return "" if self.deadline is None else f'"{self.default}" counts in {wording.duration(self.deadline - now)}'
+        return "" if self.deadline is None else f'"{self.default}" counts in {duration(self.deadline - now)}'
 
 
 def question_card(state: RunState, question: Question, viewer: str = "") -> QuestionCard:

@@ -9,6 +9,7 @@ from typing import Any
 
 from ...core.base.field_types import full_repr
 from ...core.base.natural_order import natural
+from ...core.base.wording import duration
 from ...core.machine.events import AnyEvent
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import seen_by, sentence
@@ -94,13 +95,13 @@ def _spent(used: Any, limits: Any) -> str:
     parts = [f"{float(used.cost or 0):g} of {float(limits.cost):g} spent"] if limits.cost is not None else []
     parts += [f"{used.nodes} of {limits.nodes} nodes started"] if limits.nodes is not None else []
     if limits.seconds is not None:
-        parts.append(f"{wording.duration(used.seconds)} of {wording.duration(limits.seconds)} used")
+        parts.append(f"{duration(used.seconds)} of {duration(limits.seconds)} used")
     return " · ".join(parts)
 
 
 def receipt(found: Receipt, evidence: Evidence | None = None) -> str:
     """The outcome of a decision: "12 s of work, cost 5, best score 0.96 → 0.983". `evidence` is that of its study."""
-    parts = [f"{wording.duration(found.seconds)} of work"] + [f"cost {found.cost:g}"] * bool(found.cost)
+    parts = [f"{duration(found.seconds)} of work"] + [f"cost {found.cost:g}"] * bool(found.cost)
     if evidence is not None and found.after is not None and found.before == evidence.before:
         scores = rounded_pair(evidence.before, found.after, margin_of(evidence.noise))
         parts.append(f"{found.label} {' → '.join(scores)}")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
+from ...core.base.wording import first_few, size
 from ...core.machine.state import RunState
 from ...core.runs.region import Region, clock
 from ...core.runs.worker import Worker
@@ -100,8 +101,8 @@ def workers(rows: Sequence[Worker], now: float) -> TableData:
 
 
 def _worker(row: Worker, now: float) -> _Row:
-    used = wording.size(row.memory) if row.memory else ""
-    limit = f" of {wording.size(row.limit)}" if row.memory and row.limit else ""
+    used = size(row.memory) if row.memory else ""
+    limit = f" of {size(row.limit)}" if row.memory and row.limit else ""
     heartbeat = "this process" if row.heartbeat is None else wording.ago(now - row.heartbeat)
     return (
         clean(row.id, 80), clean(row.host, 80), row.state.value, _some(row.nodes), str(row.slots),
@@ -118,8 +119,7 @@ def work(state: RunState | None) -> TableData:
 
 
 def _some(names: Sequence[str], most: int = 8) -> str:
-    more = f" and {len(names) - most} more" if len(names) > most else ""
-    return ", ".join(clean(name, 40) for name in names[:most]) + more or "nothing"
+    return first_few([clean(name, 40) for name in names], most) or "nothing"
 
 
 def regions(rows: Sequence[Region]) -> TableData:

@@ -1,13 +1,11 @@
-"""Formats times and sizes for people, and cleans text written by agents: one line, no control or bidirectional
-characters, shortened with "…".
-"""
+"""Words for screens: clocks, metrics, and agents' text in one clean line."""
 
 from __future__ import annotations
 
 import math
 
 from ...core.base.safe_text import ANSI
-from ...core.base.sizes import size as size
+from ...core.base.wording import duration
 
 NOT_SIGNED_IN = (
     "You cannot {} because you are not signed in as a member. Open the address that `hexdag-lab serve` printed, or "
@@ -18,22 +16,6 @@ NOT_SIGNED_IN = (
 def clock(seconds: float) -> str:
     """Seconds as minutes and seconds: "01:58"."""
     return f"{int(seconds) // 60:02d}:{int(seconds) % 60:02d}"
-
-
-def seconds(took: float) -> str:
-    """How long something took: "12 ms", "2.4 s", "03:20"."""
-    if took < 1:
-        return f"{took * 1000:.0f} ms" if took else "0 s"
-    return f"{took:.1f} s" if took < 100 else clock(took)
-
-
-def duration(length: float) -> str:
-    """Seconds in one rounded unit: "0.2 s", "40 s", "2 min", "3 h", "2 days"."""
-    if length < 60:
-        return f"{length:.0f} s" if length >= 1 else f"{round(max(0.0, length), 1):g} s"
-    if length < 3600:
-        return f"{length / 60:.0f} min"
-    return f"{length / 3600:.0f} h" if length < 2 * 86400 else f"{length / 86400:.0f} days"
 
 
 def number(value: float) -> str:

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from html import escape
 from typing import Any
 
+from ...core.base.wording import first_few
 from ...core.dag.code.source.text_nodes import SOURCE, is_text, own_params
 from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff
@@ -105,8 +106,7 @@ def _waves_table(dag: Dag) -> str:
 
 
 def _names(names: tuple[str, ...]) -> str:
-    more = f", … {len(names) - MOST_NAMES} more" if len(names) > MOST_NAMES else ""
-    return escape(", ".join(names[:MOST_NAMES])) + more
+    return escape(first_few(names, MOST_NAMES))
 
 
 # -- a difference

@@ -21,6 +21,7 @@ from rich.table import Table
 from rich.text import Text
 
 from ...core.base.safe_text import UNSAFE, safe, safe_line
+from ...core.base.wording import duration
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now, handover
 from ...core.runs.run import NodeState
@@ -127,7 +128,7 @@ def header(state: RunState) -> Text:
     parts = [f"v{h.version}", f"wave {at} of {waves}", f"{h.done}/{h.nodes} nodes"]
     parts += [f"{h.running} running"] if h.running else []
     parts += [f"{h.open} to decide"] if h.open else []
-    parts += [f"about {wording.duration(left)} left"] if left is not None and left >= 1 else []
+    parts += [f"about {duration(left)} left"] if left is not None and left >= 1 else []
     parts += ["workers are starting"] if not state.slots and not state.resting else []
     return Text.assemble(
         (h.run, "bold"), "  ", (h.status, "bold"), "  " + " · ".join(parts), overflow="ellipsis", no_wrap=True

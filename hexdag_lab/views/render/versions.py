@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ...core.base.wording import first_lines
 from ...core.dag.diff import diff
 from ...core.machine.state import RunState
 from ..model import outcomes
@@ -19,6 +20,4 @@ def side_by_side(state: RunState, old: int, new: int) -> VersionPair:
     for row, svg in zip((rows[old - 1], rows[new - 1]), pictures.side_by_side(found), strict=True):
         about = " · ".join(filter(None, (row.by, row.change, row.reason, row.votes)))
         sides.append(VersionPicture(number=row.number, about=about, svg=svg))
-    lines = str(found).splitlines()
-    more = [f"… and {len(lines) - MOST_CHANGES:,} more"] if len(lines) > MOST_CHANGES else []
-    return {"sides": sides, "changes": lines[:MOST_CHANGES] + more}
+    return {"sides": sides, "changes": first_lines(str(found).splitlines(), MOST_CHANGES)}

@@ -35,11 +35,10 @@ from ..safepoint import Answers
 from ..versions import OVER, Versions, VersionWanted
 from . import internals
 from .attempt_runner import AttemptRunner
-from .bundle import Rerun, pending
 from .lab_worker import LabWorker, executing, pause
 from .outbox import Outbox
-from .paused import hold, holding
 from .start_log import Trail
+from .unstarted import Rerun, hold, holding, pending
 
 POLL_INTERVAL = 0.1  #: seconds between checks whether other tasks still run on this worker
 VERSION_POLL_INTERVAL = 0.005  #: seconds between checks whether a requested graph version has arrived

@@ -18,6 +18,7 @@ from stat import S_ISREG
 from typing import BinaryIO
 
 from ...core.base.field_types import encodable
+from ...core.base.wording import and_more
 from ...core.runs.files import PATTERNS, Files, Site, Stamp, StampKind
 
 MOST_BYTES = 2**30  #: that are hashed for one attempt; further files are compared by size and time
@@ -138,7 +139,7 @@ class Disk:
         """The first change in words. Folders and patterns are only named if no single file has changed."""
         found = [(stamp.kind, change) for stamp in stamps if (change := self._change(stamp, files, folder))]
         changes = [change for kind, change in found if kind == "file"] or [change for _, change in found]
-        more = f" (and {len(changes) - 1} more)" if len(changes) > 1 else ""
+        more = f" ({and_more(len(changes) - 1)})" if len(changes) > 1 else ""
         return encodable(changes[0] + more) if changes else ""
 
     def _change(self, stamp: Stamp, files: Files, folder: str) -> str:

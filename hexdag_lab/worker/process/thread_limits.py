@@ -66,7 +66,7 @@ def _size_of_libraries() -> bytes:
 
 
 class ThreadLimits:
-    """One for each process. `share` returns the threads that a node may use now, or `ALL`."""
+    """The thread limits of this process. `share` returns the threads that a node may use now, or `ALL`."""
 
     def __init__(self, share: Callable[[], int]) -> None:
         self.share = share

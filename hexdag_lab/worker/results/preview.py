@@ -19,6 +19,7 @@ from typing import Any, NamedTuple
 
 from ...core.base.field_types import DirectedNumber
 from ...core.base.safe_text import safe
+from ...core.base.wording import and_more
 from ..metrics import metrics_of
 from ..process.timeout import Stopped
 from . import preview_tables
@@ -227,7 +228,7 @@ def _parts(value: Any, depth: int) -> Preview:
     items, count = _items(value)
     parts = [_part(shortened(str(name)), _guarded(_made, item, depth - 1)) for name, item in items]
     lines = [shortened(f"{part['name']}: {' '.join(part['text'].split())}", 80) for part in parts]
-    lines += [f"and {count - len(parts):,} more"] if count > len(parts) else []
+    lines += [and_more(count - len(parts))] if count > len(parts) else []
     data = {"outline": outline_of(value), "parts": parts, "more": count - len(parts)}
     shown = Preview("parts", shortened("\n".join(lines), TEXT), data)
     return fitted(shown, MOST + MOST_IMAGE if _has_picture(shown) else MOST)

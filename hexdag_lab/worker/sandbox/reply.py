@@ -16,9 +16,10 @@ from typing import Annotated, Literal, NamedTuple
 from pydantic import Field, FiniteFloat
 
 from ...core.base.safe_text import safe
+from ...core.base.wording import size
 from ...core.runs.files import StampKind
 from ...core.runs.run import Failure
-from ...core.runs.sandbox import GB, Sandbox, size_in_words
+from ...core.runs.sandbox import GB, Sandbox
 from ...pickling.module_files import is_library_file
 from ..failures import FRAME, MAX_DETAIL, MAX_DETAILS, MAX_MESSAGE, MAX_TRACE
 from . import limits
@@ -138,7 +139,7 @@ def _reason(got: Exchanged, seconds: float | None, memory: int) -> tuple[type[Ex
                 f"it was stopped after {seconds:g} s; make it faster, or give the study a longer timeout=",
             )
         case "memory":
-            text = f"it was stopped at {size_in_words(memory)} of memory"
+            text = f"it was stopped at {size(memory)} of memory"
             return MemoryError, f"{text}; use less, or allow more with hx.Sandbox(memory=...)"
         case "processes":
             text = f"it started more than {limits.MOST_PROCESSES} processes or {limits.MOST_THREADS:,} threads"
@@ -147,9 +148,9 @@ def _reason(got: Exchanged, seconds: float | None, memory: int) -> tuple[type[Ex
             text = f"its temporary folder grew beyond {limits.MOST_DISK // GB} GB or {limits.MOST_FILES:,} files"
             return OSError, f"{text}, and it was stopped; write less"
         case "result":
-            return RuntimeError, f"its result has more than {size_in_words(limits.MOST_RESULT)}; return less data"
+            return RuntimeError, f"its result has more than {size(limits.MOST_RESULT)}; return less data"
         case "printed":
-            text = f"it printed more than {size_in_words(limits.MOST_PRINTED)}"
+            text = f"it printed more than {size(limits.MOST_PRINTED)}"
             return RuntimeError, f"{text}, and was stopped; print less"
     if got.code is None:
         return RuntimeError, "the process that supervises the sandbox has died; submit the experiment again"

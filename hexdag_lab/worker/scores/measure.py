@@ -23,6 +23,7 @@ from ...core.base.errors import SchemaError
 from ...core.base.field_types import brief
 from ...core.base.frozen import FrozenDict
 from ...core.base.safe_text import safe_line
+from ...core.base.wording import and_more
 from ...core.runs.metrics import Direction
 from ...core.runs.sandbox import Measure
 from ..metrics import LONGEST_NAME, VALUE, as_number, metrics_of
@@ -185,7 +186,7 @@ def _names(value: Any) -> str:
         own: Any = getattr(value, "_fields", ()) or getattr(value, "__dict__", ()) or getattr(value, "__slots__", ())
         keys = [name for name in own if not name.startswith("_")]
     listed = ", ".join(repr(str(key)[:LONGEST_NAME]) for key in islice(keys, _LISTED))
-    return listed + (f" and {len(keys) - _LISTED} more" if len(keys) > _LISTED else "")
+    return listed + (f" {and_more(len(keys) - _LISTED)}" if len(keys) > _LISTED else "")
 
 
 def _no_such_metric(value: Any, path: str, where: str = "the result") -> str:

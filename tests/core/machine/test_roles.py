@@ -3,7 +3,7 @@
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.core.machine.explain.roles import roles_in
+from hexdag_lab.core.machine.explain.review import roles_in
 
 
 def graph(**edges: str) -> hx.Dag:

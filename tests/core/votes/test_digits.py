@@ -4,7 +4,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from hexdag_lab.core.votes.digits import duration, rounded, rounded_gain, rounded_interval, rounded_pair, rounded_share
+from hexdag_lab.core.base.wording import span
+from hexdag_lab.core.votes.digits import rounded, rounded_gain, rounded_interval, rounded_pair, rounded_share
 
 
 @pytest.mark.parametrize(
@@ -49,7 +50,7 @@ def test_a_share_is_as_coarse_as_its_scores():
 
 
 def test_a_run_time_has_two_digits():
-    assert [duration(seconds) for seconds in (0.0001, 0.2345, 4.0, 61.2, 754)] == [
+    assert [span(seconds, digits=2) for seconds in (0.0001, 0.2345, 4.0, 61.2, 754)] == [
         "0 s",
         "0.23 s",
         "4 s",

@@ -19,7 +19,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.lab.connection import held_runs
 from hexdag_lab.ports import StoreAway
-from hexdag_lab.runtime.free_memory import return_free_memory
+from hexdag_lab.runtime.interpreter_tuning import return_free_memory
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.journal import Journal
 from hexdag_lab.runtime.publish import followed_runs

@@ -32,7 +32,7 @@ from ..state import RunState, Version
 from ..step import Step
 from .attempt_failures import FAULTS, ended_again, lost, premature
 from .concurrency import MAIN, Queue, Taken, lane_of
-from .evolve_previews import with_preview
+from .evolve_execution import with_preview
 from .locks import to_claim
 from .lost_results import lost as lost_results
 from .lost_results import make_again, needed

@@ -6,19 +6,19 @@ from collections.abc import Collection
 from typing import NamedTuple
 
 from ...base.last_answer import last_answer
+from ...base.wording import first_few
 from ...dag.catalog import LOW, operation_of
 from ...dag.changeset import Changeset
 from ...dag.code.source.text_nodes import SOURCE, is_text
 from ...dag.conflict import Conflict
 from ...dag.dag import Dag
-from ...dag.node import NodeSpec
+from ...dag.node import NodeSpec, part_of
 from ...runs.inputs import readers
 from ...runs.metrics import Ranking, directed_objective, objective_of
 from ...votes.proposal import Proposal
 from ..state import RunState
 from ..studies.opening import terms_of
 from .objective import objective_in, studies_before
-from .roles import roles_in
 
 MOST_NAMES = 4
 
@@ -131,5 +131,54 @@ def _code_of(spec: NodeSpec) -> tuple[bytes, str]:
 
 
 def _names(names: Collection[str]) -> str:
-    first = sorted(names)[:MOST_NAMES]
-    return ", ".join(first) + (f" and {len(names) - MOST_NAMES} more" if len(names) > MOST_NAMES else "")
+    return first_few(sorted(names), MOST_NAMES)
+
+
+class Roles(NamedTuple):
+    """The nodes above an objective. `unknown` are those that are probably models, though the graph does not say so."""
+
+    data: frozenset[str]
+    models: frozenset[str]
+    unknown: frozenset[str]
+
+
+def roles_in(dag: Dag, judges: Collection[str], may_change: Collection[str] = ()) -> Roles:
+    """Split the upstreams of an objective's nodes. `may_change`: the nodes that a study of it may change.
+
+    In `evaluate(model, split)` the data is `split` with its upstreams, and the nodes that reach `evaluate` only through
+    `model` make the model. In `score(model)`, the data is among the inputs of `model`."""
+    changeable = [name for name in may_change if name in dag]
+    moved = dag.below(*changeable).union(changeable)
+    data, unknown = set[str](), set[str]()
+    for judge in judges:
+        inputs = dag.dependencies(judge)
+        if len(inputs) == 1:
+            inputs = dag.dependencies(*inputs)
+        model = _computed_from_others(dag, inputs) or _changed_by_study(dag, inputs, moved)
+        likely = frozenset[str]() if model else _deepest(dag, inputs)
+        data |= inputs - model - likely
+        unknown |= likely
+    data |= dag.above(*data)
+    unknown = (unknown | dag.above(*unknown)) - data
+    return Roles(frozenset(data), dag.above(*judges) - data - unknown, frozenset(unknown))
+
+
+def _computed_from_others(dag: Dag, inputs: frozenset[str]) -> frozenset[str]:
+    """The input that is computed from all others, or from the nodes whose `outputs` they are."""
+    if len(inputs) < 2:
+        return frozenset()
+    last = max(inputs, key=dag.level)
+    others = {part_of(dag.nodes[name]) or name for name in inputs - {last}}
+    return frozenset({last} if others <= dag.above(last) and not part_of(dag.nodes[last]) else ())
+
+
+def _changed_by_study(dag: Dag, inputs: frozenset[str], moved: frozenset[str]) -> frozenset[str]:
+    """The inputs that a study changes, if another one is beyond its reach, and so gives the labels."""
+    return (inputs & moved) - dag.above(*inputs) if inputs - moved else frozenset()
+
+
+def _deepest(dag: Dag, inputs: frozenset[str]) -> frozenset[str]:
+    """The input that takes more steps to compute than any other; none if there is a tie."""
+    deepest = max(map(dag.level, inputs), default=0)
+    last = frozenset(name for name in inputs if dag.level(name) == deepest)
+    return last if len(last) == 1 < len(inputs) else frozenset()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ...base.frozen import FrozenDict
+from ...base.wording import first_few
 from ...dag.code.source.same_source import changed_pieces
 from ...dag.code.source.text_nodes import changed_definitions, is_text
 from ...dag.code_change import changed_names
@@ -148,8 +149,7 @@ def _cause(state: RunState, new: NodeSpec, version: int) -> str:
         names = changed_pieces(old, new)
     elif (old.code.own, old.data) == (new.code.own, new.data):
         names = changed_names(old.code, new.code)
-    more = f" and {len(names) - 3} more" if len(names) > 3 else ""
-    return f"{', '.join(names[:3])}{more} changed" if names else f"it was changed in v{version}"
+    return f"{first_few(names, 3)} changed" if names else f"it was changed in v{version}"
 
 
 def _untried(rec: NodeRecord) -> NodeRecord:

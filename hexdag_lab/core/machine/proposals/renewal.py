@@ -33,7 +33,7 @@ def has_expired(state: RunState, proposal: Proposal, now: float) -> bool:
 
 
 def renewal(state: RunState, id_: str, now: float) -> Proposal | Refused:
-    """The proposal that renews an expired one, checked against the run as it is now; or why there can be none."""
+    """Return a new proposal for an expired one, or a refusal if its change no longer fits the run."""
     old = state.proposals.get(id_)
     if old is None or old.electorate is None or not has_expired(state, old, now):
         text = f"{id_} is {'unknown' if old is None else old.state}, and only an expired proposal can be renewed"

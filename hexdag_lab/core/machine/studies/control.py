@@ -7,13 +7,14 @@ from dataclasses import replace
 from math import isclose
 from statistics import stdev
 
+from ...base.wording import listed
 from ...dag.changeset import Changeset
 from ...runs.experiment import BASELINE, CONTROL, Control, ControlOutcome, ExperimentRecord
 from ...runs.fingerprint import EXACT, ROUNDED, Fingerprint
 from ...runs.run import Failure, NodeState
 from ...runs.sandbox import explain_denials
 from ...votes.digits import rounded, rounded_pair
-from ...votes.study import StudyTerms, listed
+from ...votes.study import StudyTerms
 from .. import events as ev
 from ..state import RunState
 from ..step import Step

@@ -6,11 +6,12 @@ from dataclasses import replace
 
 from ...base.errors import NotAllowed, Refused
 from ...base.frozen import FrozenDict
+from ...base.wording import number, span
 from ...dag.changeset import Handling
 from ...runs.experiment import BASELINE, CONTROL, Evaluation, ExperimentRecord
 from ...runs.run import Failure, NodeState, RunStatus
 from ...votes.agent import Role
-from ...votes.study import MARK, number, parent_of, span
+from ...votes.study import MARK, parent_of
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms

@@ -6,12 +6,12 @@ from dataclasses import replace
 
 from ...base.errors import AlreadyDecided, DagError, NotAllowed, Refused
 from ...base.limits import long_reason
+from ...base.wording import listed
 from ...runs.experiment import Evaluation, ExperimentRecord
 from ...runs.run import Failure, NodeState
 from ...runs.sandbox import Measure
 from ...runs.value import Kept
 from ...votes.agent import Role
-from ...votes.study import listed
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms

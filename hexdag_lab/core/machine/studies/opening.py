@@ -6,13 +6,14 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from ...base.frozen import FrozenDict
+from ...base.wording import listed
 from ...dag.conflict import Conflict
 from ...runs.reuse import Made
 from ...runs.run import NodeRecord, NodeState, Outcome
 from ...runs.value import Kept
 from ...votes.evidence import Evidence
 from ...votes.proposal import Check, Proposal, ProposalState
-from ...votes.study import Basis, StudyTerms, is_study, listed, parent_of
+from ...votes.study import Basis, StudyTerms, is_study, parent_of
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms

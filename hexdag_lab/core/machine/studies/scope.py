@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 
 from ...base.errors import NotAllowed, Refused
+from ...base.wording import listed
 from ...dag.changeset import Changeset
 from ...dag.code.source.text_nodes import is_text
 from ...dag.dag import Dag, unbound_params
 from ...runs.inputs import taken
 from ...runs.value import Kept
-from ...votes.study import StudyTerms, listed
+from ...votes.study import StudyTerms
 from .withheld import Withheld
 
 

@@ -40,9 +40,9 @@ from ....core.runs.worker import Worker, WorkerState
 from ....ports import Put, ReadCode
 from ....worker.dask import internals, lab_worker
 from ....worker.dask.attempt_runner import labs_here
-from ....worker.dask.bundle import Rerun
 from ....worker.dask.resources import needed
 from ....worker.dask.tasks import held_keys, picked, version_keys
+from ....worker.dask.unstarted import Rerun
 from ....worker.versions import VersionWanted
 from ...thread import cancelled
 from ..local.libraries import FIRST_WORKER

@@ -17,9 +17,8 @@ from ....core.dag.code.packages import not_installed
 from ....core.machine.effects import Answer
 from ....core.runs.attempt import AttemptId
 from ....worker.dask import lab_worker
-from ....worker.dask.bundle import take_back
-from ....worker.dask.paused import hold
 from ....worker.dask.tasks import hear_answers, held_keys, unwritten
+from ....worker.dask.unstarted import hold, take_back
 from ....worker.sandbox.confine import obstacle
 from .connection import DaskConnection
 from .worker_table import WorkerTable

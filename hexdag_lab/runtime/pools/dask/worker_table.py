@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from ....core.base.wording import first_few
 from ....core.runs.attempt import Task
 from ....core.runs.worker import Worker, WorkerState
 from ....worker.dask.lab_worker import ABOUT
@@ -118,7 +119,9 @@ class WorkerTable:
             self.vacant += was.state.works
             had = sorted({*self._assigned.pop(address, ()), *was.nodes})
             yield WorkerChange(
-                was.id, WorkerState.FAILED, "its process is gone" + (f"; it had {_some(had)}" if had else "")
+                was.id,
+                WorkerState.FAILED,
+                "its process is gone" + (f"; it had {first_few(had, MOST_NAMES)}" if had else ""),
             )
 
     def _changed_state(self, before: Mapping[str, Worker]) -> Iterable[WorkerChange]:
@@ -181,11 +184,6 @@ def _with(worker: Worker, nodes: Sequence[str]) -> Worker:
     if here == worker.nodes:
         return worker
     return replace(worker, nodes=here, state=(WorkerState.BUSY if here else WorkerState.IDLE) if state.works else state)
-
-
-def _some(names: list[str]) -> str:
-    more = f" and {len(names) - MOST_NAMES} more" if len(names) > MOST_NAMES else ""
-    return ", ".join(names[:MOST_NAMES]) + more
 
 
 def _heartbeat(heard: _Heartbeat | None, row: Mapping[str, Any], since: float) -> _Heartbeat:

@@ -43,10 +43,20 @@ from ....core.runs.region import LABEL, Region
 from ....core.runs.surroundings import Surroundings
 from ....core.runs.value import Kept
 from ....core.runs.worker import Worker
-from ....ports import NOT_CONFINING, Blobs, Confining, Pool, Put, ReadCode, Searching, Surrounding, Writing
+from ....ports import (
+    NOT_CONFINING,
+    Blobs,
+    Confining,
+    Pool,
+    Put,
+    ReadCode,
+    Searching,
+    Surrounding,
+    Writing,
+    writes_results,
+)
 from ....worker.results import stored, values
 from ...thread import cancelled
-from ..writing import writes_results
 from .load import Load
 from .region_pool import RegionPool, opened
 

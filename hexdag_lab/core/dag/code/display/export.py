@@ -20,6 +20,7 @@ from typing import Any
 from ....base.natural_order import natural
 from ....base.safe_text import safe_line
 from ....base.typed import Typed
+from ....base.wording import first_few
 from ...dag import Dag
 from ...structure.entry import Entry
 from ...wiring import wire
@@ -101,7 +102,7 @@ def _head(title: str, lacks: Sequence[str], packages: Sequence[str], files: Sequ
     start = "lab.start(dag, inputs=inputs)" if has_inputs else "lab.start(dag)"
     lines = [title, "", f"Import `dag` from this file, and run it: {start}.wait()"]
     lines += [f"It needs the packages {', '.join(packages)}."]
-    lines += [f"It reads {', '.join(files[:10])}{f' and {len(files) - 10:,} more' * (len(files) > 10)}."] * bool(files)
+    lines += [f"It reads {first_few(files, 10)}."] * bool(files)
     lines += ["", "It lacks:", *(f"- {what}" for what in dict.fromkeys(lacks))] if lacks else []
     text = "\n".join(safe_line(line).replace("\\", "\\\\").replace('"', "'") for line in lines)
     return f'"""{text}\n"""'

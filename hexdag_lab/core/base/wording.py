@@ -1,0 +1,67 @@
+"""Lists, numbers, sizes and lengths of time in words, the same in every message and on every screen."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from itertools import islice
+
+
+def listed(names: Sequence[str]) -> str:
+    """Return "a", "a and b" or "a, b and c"."""
+    return " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))
+
+
+def number(value: float, *, signed: bool = False) -> str:
+    """Return a score with six significant digits."""
+    sign = "+" if signed else ""
+    return f"{value:{sign},.0f}" if 1e6 <= abs(value) < 1e15 else f"{value + 0.0:{sign},.6g}"
+
+
+def first_few(items: Collection[object], most: int, separator: str = ", ") -> str:
+    """Return the first items, and count the others: "a, b, c and 4 more"."""
+    text = separator.join(str(item) for item in islice(items, most))
+    if len(items) <= most:
+        return text
+    return f"{text} {and_more(len(items) - most)}"
+
+
+def first_lines(lines: Sequence[str], most: int) -> list[str]:
+    """Return the first lines, and a last one that counts the others: "… 4 more"."""
+    if len(lines) <= most:
+        return list(lines)
+    return [*lines[:most], f"… {len(lines) - most:,} more"]
+
+
+def and_more(count: int) -> str:
+    """Return "and 4 more", for items that a text leaves out."""
+    return f"and {count:,} more"
+
+
+def size(count: float) -> str:
+    """Return a number of bytes in powers of 1000: "68 MB", "1.5 GB"."""
+    for unit in ("B", "kB", "MB"):
+        if count < 1000:
+            return f"{count:.0f} {unit}"
+        count /= 1000
+    return f"{round(count, 1):g} GB"
+
+
+def span(seconds: float, *, digits: int = 3) -> str:
+    """Return a time that was set or measured, with some significant digits: "8 h", "2.5 min", "90 s"."""
+    count, unit = round(seconds, 3), "s"
+    if seconds >= 2 * 3600 or seconds == 3600:
+        count, unit = seconds / 3600, "h"
+    elif seconds >= 2 * 60 or seconds == 60:
+        count, unit = seconds / 60, "min"
+    if count >= 10**digits - 0.5:
+        return f"{count:,.0f} {unit}"
+    return f"{count:.{digits}g} {unit}"
+
+
+def duration(length: float) -> str:
+    """Return an estimate or a countdown in one whole unit: "0.2 s", "40 s", "2 min", "3 h", "2 days"."""
+    if length < 60:
+        return f"{length:.0f} s" if length >= 1 else f"{round(max(0.0, length), 1):g} s"
+    if length < 3600:
+        return f"{length / 60:.0f} min"
+    return f"{length / 3600:.0f} h" if length < 2 * 86400 else f"{length / 86400:.0f} days"

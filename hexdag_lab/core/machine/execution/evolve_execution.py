@@ -1,0 +1,132 @@
+"""How safe points, moves, leases of critical sections and late previews change the state: a part of `evolve`.
+
+A claim of a lease lasts from its event to the end of its attempt. The runtime takes the leases that the state claims,
+and releases the others.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...base.frozen import FrozenDict
+from ...base.persistent.overlay import Overlay
+from ...runs.claim import Claim
+from ...runs.run import SETTLED, Bookmark, NodeRecord, NodeState, RunStatus
+from ...runs.value import Kept
+from .. import events as ev
+from .. import messages as ms
+from ..state import Moving, RunState
+from .concurrency import queued
+from .readiness import recounted, with_downs
+
+
+def node_checkpointed(state: RunState, e: ev.NodeCheckpointed) -> RunState:
+    rec = state.nodes[e.node]
+    rec = rec._replace(movable=True, checkpoints=e.number)
+    if e.saved is not None:
+        rec = rec._replace(saved=e.saved, bookmark=e.bookmark or _after_all_answers(state, rec))
+    return state._replace(nodes=state.nodes.set(e.node, rec))
+
+
+def _after_all_answers(state: RunState, rec: NodeRecord) -> Bookmark:
+    """Earlier releases journaled no bookmarks. Assume that the node had read all its answers."""
+    return Bookmark(max((state.questions[id_].number for id_ in rec.decisions if id_ in state.questions), default=0))
+
+
+def node_moving(state: RunState, e: ev.NodeMoving) -> RunState:
+    rec = _sent_away(state.nodes[e.node], e.to)  # also where its attempt ends in another way before that
+    moves = FrozenDict({**state.moves, e.node: Moving(e.to, e.due)})
+    return state._replace(nodes=state.nodes.set(e.node, rec), moves=moves)
+
+
+def node_moved(state: RunState, e: ev.NodeMoved) -> RunState:
+    old = state.nodes[e.node]
+    rec = _sent_away(old, e.to)._replace(submitted=False, saved=None if e.afresh else old.saved)
+    if old.submitted:
+        rec = rec._replace(state=NodeState.WAITING, why=f"moves to {e.to or 'another worker'}")
+    state = state._replace(nodes=state.nodes.set(e.node, rec), outstanding=state.outstanding - old.submitted)
+    return recounted(state, with_downs(state.dag, [e.node]))
+
+
+def _sent_away(rec: NodeRecord, to: str) -> NodeRecord:
+    """A node that continues on the given worker, or on any but its current one."""
+    return rec._replace(place=to, leaves="" if to else rec.worker)
+
+
+def on_their_way(state: RunState) -> RunState:
+    """Without the moves of nodes whose attempt has ended."""
+    left = {name: moving for name, moving in state.moves.items() if _runs(state, name)}
+    return state if len(left) == len(state.moves) else state._replace(moves=FrozenDict(left))
+
+
+def _runs(state: RunState, name: str) -> bool:
+    return name in state.nodes and state.nodes[name].submitted and state.nodes[name].state is NodeState.RUNNING
+
+
+def leases_claimed(state: RunState, e: ev.LeasesClaimed) -> RunState:
+    made = {node: Claim(name, e.seq) for node, name in e.nodes}
+    return state._replace(claims=FrozenDict({**state.claims, **made}))
+
+
+def lease_held(state: RunState, e: ev.LeaseHeld) -> RunState:
+    held = state.claims[e.node]._replace(held=True, holder="")
+    return queued(state._replace(claims=FrozenDict({**state.claims, e.node: held})), [e.node])
+
+
+def lease_awaited(state: RunState, e: ev.LeaseAwaited) -> RunState:
+    waiting = state.claims[e.node]._replace(holder=e.holder)
+    return state._replace(claims=FrozenDict({**state.claims, e.node: waiting}))
+
+
+def without_ended(before: RunState, after: RunState) -> RunState:
+    """Without the claims of attempts that have ended, and of nodes that are not about to run any more."""
+    kept = {node: claim for node, claim in after.claims.items() if _lasts(node, claim, before, after)}
+    if len(kept) == len(after.claims):
+        return after
+    back = [node for node in after.claims if node not in kept and _may_claim_again(node, after)]
+    return queued(after._replace(claims=FrozenDict(kept)), back)
+
+
+def _lasts(node: str, claim: Claim, before: RunState, after: RunState) -> bool:
+    rec, was = after.nodes.get(node), before.nodes.get(node)
+    if rec is None or rec.state in SETTLED or after.resting:
+        return False
+    if rec.submitted:
+        return True
+    if (was is not None and was.submitted) or after.dag.entries[node].spec.exclusive != claim.name:
+        return False
+    return rec.state is NodeState.READY and after.status is RunStatus.RUNNING
+
+
+def _may_claim_again(node: str, state: RunState) -> bool:
+    rec = state.nodes.get(node)
+    return rec is not None and rec.state is NodeState.READY and not rec.submitted and rec.due is None
+
+
+def with_preview(state: RunState, made: ms.PreviewMade | ev.NodePreviewed) -> RunState:
+    """Return the state with the preview in place of its placeholder; the same object if it has no such placeholder."""
+    node, preview, output = made.node, made.preview, made.output
+
+    def waits(kept: Kept | None) -> bool:
+        return kept is not None and kept.sha256 == made.replaces
+
+    def filled(records: Overlay[NodeRecord]) -> Overlay[NodeRecord] | None:
+        rec = records.get(node)
+        return records.set(node, rec._replace(preview=preview, output=output)) if rec and waits(rec.preview) else None
+
+    if (nodes := filled(state.nodes)) is not None:
+        state = state._replace(nodes=nodes)
+    if (gone := filled(state.gone)) is not None:
+        state = state._replace(gone=gone)
+    for place, version in enumerate(state.versions):
+        if (nodes := filled(version.nodes)) is not None:
+            versions = state.versions
+            state = state._replace(versions=(*versions[:place], version._replace(nodes=nodes), *versions[place + 1 :]))
+    if (held := state.held.get(node)) is not None and waits(held[4]):
+        state = state._replace(held=FrozenDict({**state.held, node: (*held[:4], preview, held[5], output)}))
+    for id_, trial in state.trials.items():
+        if (tried := trial.nodes.get(node)) is not None and waits(tried.preview):
+            tried = replace(tried, preview=preview, output=output)
+            done = replace(trial, nodes=FrozenDict({**trial.nodes, node: tried}))
+            state = state._replace(trials=FrozenDict({**state.trials, id_: done}))
+    return state
