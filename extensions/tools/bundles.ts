@@ -2,7 +2,7 @@
 
 import { execFileSync } from "node:child_process";
 import path from "node:path";
-import { build, type Format } from "esbuild";
+import { build, type Format, type Plugin, transform } from "esbuild";
 import { compile } from "json-schema-to-typescript";
 import { type Files, filesIn, publish, read, ROOT, STATIC } from "./output.ts";
 
@@ -11,10 +11,21 @@ const PACKAGE = /^.*node_modules\/(@[^/]+\/)?[^/]+/;
 const ENTRIES: { name: string; source: string; format: Format }[] = [
   { name: "workbench", source: "widgets/hosts.js", format: "esm" },
   { name: "first", source: "workbench/first.js", format: "iife" },
-  { name: "graph", source: "graph/graph.js", format: "esm" },
   { name: "draft", source: "pages/draft_widget.js", format: "esm" },
   { name: "report", source: "report/report.js", format: "iife" },
 ];
+
+/** Imports a style sheet as one line of text. Each bundle needs its own copy, because it must work as a single file. */
+const cssAsText: Plugin = {
+  name: "css-as-text",
+  setup(bundler) {
+    bundler.onLoad({ filter: /\.css$/ }, async (file) => {
+      const source = read(path.relative(ROOT, file.path)).toString();
+      const { code } = await transform(source, { loader: "css", minifyWhitespace: true, charset: "utf8" });
+      return { contents: code.trimEnd(), loader: "text" };
+    });
+  },
+};
 
 /** Returns a bundle's code, and the folders of the packages in it. */
 async function bundle(source: string, format: Format): Promise<{ code: string; packages: string[] }> {
@@ -26,7 +37,7 @@ async function bundle(source: string, format: Format): Promise<{ code: string; p
     tsconfigRaw: { compilerOptions: { strict: true } }, // not a tsconfig.json that happens to be above the clone
     jsx: "automatic",
     jsxImportSource: "preact",
-    loader: { ".css": "text" },
+    plugins: [cssAsText],
     bundle: true,
     format,
     target: "es2022",

@@ -19,9 +19,9 @@ from typing import Any, Literal, NamedTuple
 
 import psutil
 
+from .. import json_text
 from ..core.base.errors import HexdagError
 from ..core.base.urls import hide_passwords, without_password
-from . import commented_json
 from .skill import SkillEdit, skill_edit
 
 Settings = dict[str, Any]
@@ -222,7 +222,7 @@ def _up_to_jupyters_root(folder: Path) -> list[Path]:
 
 
 def _loaded(text: str) -> Settings:
-    found = commented_json.loads(text)
+    found = json_text.loads(text)
     if not isinstance(found, dict):
         raise TypeError("it has to be a JSON object")
     return found
@@ -236,7 +236,7 @@ def _updated(text: str, path: tuple[str, str | int], old: Settings, server: Serv
     """Change only how a server is started, so that the user's own keys stay."""
     for name, value in _start(server).items():
         if old.get(name) != value:
-            text = commented_json.put(text, (*path, name), value)
+            text = json_text.put(text, (*path, name), value)
     return text
 
 
@@ -249,13 +249,13 @@ def _by_name(key: str, **more: str) -> _Format:
     def put(text: str, server: Server) -> str:
         servers, entry = _loaded(text).get(key), {**more, **_start(server)}
         if servers is None:
-            return commented_json.put(text, (key,), {server.name: entry})
+            return json_text.put(text, (key,), {server.name: entry})
         if server.name in servers:
             return _updated(text, (key, server.name), servers[server.name], server)
-        return commented_json.put(text, (key, server.name), entry)
+        return json_text.put(text, (key, server.name), entry)
 
     def drop(text: str, name: str) -> str:
-        return commented_json.remove(text, (key, name))
+        return json_text.remove(text, (key, name))
 
     return listed, put, drop
 
@@ -269,14 +269,14 @@ def _in_a_list(key: str) -> _Format:
     def put(text: str, server: Server) -> str:
         servers, entry = _loaded(text).get(key), {"name": server.name, **_start(server), "env": []}
         if servers is None:
-            return commented_json.put(text, (key,), [entry])
+            return json_text.put(text, (key,), [entry])
         for index, old in enumerate(servers):
             if old["name"] == server.name:
                 return _updated(text, (key, index), old, server)
-        return commented_json.put(text, (key, len(servers)), entry)
+        return json_text.put(text, (key, len(servers)), entry)
 
     def drop(text: str, name: str) -> str:
-        return commented_json.remove(text, (key, [entry["name"] for entry in _loaded(text)[key]].index(name)))
+        return json_text.remove(text, (key, [entry["name"] for entry in _loaded(text)[key]].index(name)))
 
     return listed, put, drop
 

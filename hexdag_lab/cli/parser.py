@@ -89,6 +89,15 @@ def given(text: str, what: str) -> tuple[str, Any]:
     return name, value
 
 
+def node_parameter(text: str, what: str) -> tuple[str, str, Any]:
+    """Return the node, the parameter and the value of NODE.NAME=VALUE."""
+    name, value = given(text, what)
+    node, _, parameter = name.rpartition(".")
+    if not (node and parameter):
+        raise ValueError(f"{what} must be NODE.NAME=VALUE, as in model.depth=6, not {name}=…")
+    return node, parameter, value
+
+
 def must_exist(store: str) -> None:
     """Raise an error if the store does not exist, so that a command that only reads does not create it."""
     if store.startswith("sqlite:///") and not Path(store.removeprefix("sqlite:///")).exists():

@@ -16,7 +16,7 @@ from ...core.runs.sandbox import Sandbox
 from ...core.votes.study import UNCONFINED
 from ...lab import Experiment, Lab, Run, Study
 from ...text_files import read_text
-from ..parser import Commands, given, must_exist, pair, screen, watched
+from ..parser import Commands, must_exist, node_parameter, pair, screen, watched
 
 POOL = 'where experiments run if no process leads the lab: "dask" (own workers), "inline" or a scheduler address'
 SANDBOX_FLAGS = ("read", "env", "network", "gpu", "memory", "shared_memory")
@@ -178,10 +178,7 @@ def _submit(options: argparse.Namespace) -> int:
 
     code = {node: read_text(Path(file)) for node, file in (pair(text, "--code") for text in options.code)}
     params: dict[str, dict[str, Any]] = {}
-    for name, value in (given(text, "--param") for text in options.param):
-        node, _, parameter = name.rpartition(".")
-        if not (node and parameter):
-            raise ValueError(f"--param must be NODE.NAME=VALUE, as in model.depth=6, not {name}=…")
+    for node, parameter, value in (node_parameter(text, "--param") for text in options.param):
         params.setdefault(node, {})[parameter] = value
     if not (code or params or options.remove):
         raise ValueError("this experiment changes nothing; give --code, --param or --remove")

@@ -19,7 +19,7 @@ from ...lab import Lab
 from ...lab.agents.invitation import Guest, invited, with_password
 from ...lab.lab import connection_of
 from ...text_files import read_stdin, read_text
-from ..parser import STORE, Commands, given, watched
+from ..parser import STORE, Commands, given, node_parameter, watched
 
 if TYPE_CHECKING:
     from ...agent_tools.tools import Tool
@@ -145,15 +145,14 @@ def _object(key: str, words: list[str], schema: Mapping[str, Any]) -> dict[str, 
             if not (equals and node.isidentifier()):
                 raise ValueError(f"--{key} must be NODE=FILE, or NODE=- for stdin, not {word[:60]!r}")
             found[node] = _text(file)
+        elif _nested(schema):
+            node, parameter, value = node_parameter(word, f"--{key}")
+            if not isinstance(found.setdefault(node, {}), dict):
+                raise ValueError(f"--{key} has given {node} a value that is not a JSON object")
+            found[node][parameter] = value
         else:
             name, value = given(word, f"--{key}")
-            node, _, parameter = name.rpartition(".")
-            if not _nested(schema):
-                found[name] = value
-            elif node and isinstance(found.setdefault(node, {}), dict):
-                found[node][parameter] = value
-            else:
-                raise ValueError(f"--{key} must be NODE.NAME=VALUE, not {word!r}")
+            found[name] = value
     return found
 
 

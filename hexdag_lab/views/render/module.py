@@ -8,11 +8,6 @@ from pathlib import Path
 STATIC = Path(__file__).parents[1] / "static"
 
 
-def graph_module() -> str:
-    """Return the graph alone, as an ES module that exports `render`."""
-    return _bundle("graph")
-
-
 def workbench_module() -> str:
     """Return the workbench as an ES module for anywidget."""
     return _bundle("workbench")

@@ -448,7 +448,7 @@ export interface TonedText {
   tone: "" | "ok" | "warn" | "bad" | "dim";
 }
 /**
- * In place of a page that needs a run.
+ * What a page gets instead of its data while the lab has no run.
  */
 export interface NoRunYet {
   none: true;

@@ -7,7 +7,6 @@ The stored form is a JSON list of items. An item has `stream` and `text`, or `da
 from __future__ import annotations
 
 import json
-import re
 import threading
 from base64 import b64encode
 from collections.abc import Callable, Mapping
@@ -15,13 +14,14 @@ from contextlib import suppress
 from contextvars import ContextVar
 from typing import Any, NamedTuple
 
+from ..process.stdout_capture import overwritten
+
 EDGE = 10_000  #: characters that are kept at the start and at the end of a long text
 MOST_TURNS, MOST_ORDERED = 500, 100_000  #: items and characters up to which stdout and stderr are kept in order
 MOST_DISPLAYS = 50
 MOST_SIZE = 10_000_000  #: characters of all displays
 MOST_RESULT = 5_000_000  #: characters of the result; a larger one is shown by its preview
 MOST_RESULT_TEXT = 50_000  #: the same for a result that is only text
-_MOVES = re.compile(r"(\n|\r|\x1b\[A)")
 
 OutputItem = dict[str, Any]
 current: ContextVar[Recording | None] = ContextVar("hexdag_lab_recording", default=None)
@@ -45,8 +45,7 @@ class _StreamText:
             self._compact()
 
     def _compact(self) -> None:
-        written = "".join(self._parts)
-        text = _overwritten(written) + "\r" * written.endswith("\r")
+        text = overwritten("".join(self._parts))
         if not self._head and len(text) > 2 * EDGE:
             end = text.rfind("\n", 0, EDGE) + 1 or EDGE
             self._head, text = text[:end], text[end:]
@@ -56,30 +55,12 @@ class _StreamText:
         self._parts, self._size = [text], len(text)
 
     def json(self) -> str:
-        text = _overwritten("".join(self._parts))
+        text = overwritten("".join(self._parts)).rstrip("\r")
         if len(text) > (EDGE if self._head else 2 * EDGE):
             self._compact()
             text = self._parts[0].rstrip("\r")
         gap = f"… {self._left_out:,} characters are not shown …\n" if self._left_out else ""
         return _json({"stream": self.stream, "text": f"{self._head}{gap}{text}"})
-
-
-def _overwritten(text: str) -> str:
-    """Apply the cursor movements with which progress bars redraw themselves."""
-    if "\r" not in text:
-        return text
-    lines, row, returned = [""], 0, False
-    for part in _MOVES.split(text):
-        if part == "\n":
-            row, returned = row + 1, True
-            lines += [""] * (row == len(lines))
-        elif part == "\r":
-            returned = True
-        elif part == "\x1b[A":
-            row = max(0, row - 1)
-        elif part:
-            lines[row], returned = part if returned else lines[row] + part, False
-    return "\n".join(lines)
 
 
 class _Display(NamedTuple):

@@ -11,6 +11,7 @@ notebook it is not, because it would appear twice.
 from __future__ import annotations
 
 import os
+import re
 import sys
 import threading
 import time
@@ -25,6 +26,7 @@ INTERVAL = 0.2  #: seconds between two notes with the output of an attempt; the 
 MAX_LINES = 40  #: lines in a note; if there are more, the last ones are kept
 MAX_LENGTH = 1000  #: characters of a line
 STREAMS = ("stdout", "stderr")
+_MOVES = re.compile(r"(\n|\r|\x1b\[A)")
 
 Tee = Callable[[str, str], None]
 
@@ -144,6 +146,24 @@ class Printed:
             self.flush()
 
 
+def overwritten(text: str) -> str:
+    """Apply the cursor movements with which progress bars redraw themselves. A last "\\r" stays for what follows."""
+    if "\r" not in text:
+        return text
+    lines, row, returned = [""], 0, False
+    for part in _MOVES.split(text):
+        if part == "\n":
+            row, returned = row + 1, True
+            lines += [""] * (row == len(lines))
+        elif part == "\r":
+            returned = True
+        elif part == "\x1b[A":
+            row = max(0, row - 1)
+        elif part:
+            lines[row], returned = part if returned else lines[row] + part, False
+    return "\n".join(lines) + "\r" * text.endswith("\r")
+
+
 class _Open:
     """A line that is not complete yet."""
 
@@ -154,9 +174,8 @@ class _Open:
 
     def add(self, more: str) -> None:
         text = self._text + more
-        if "\r" in text:  # it overwrites the text before it
-            shown = text.rstrip("\r")
-            text, self._cut = shown.rpartition("\r")[2] + text[len(shown) :][:1], 0
+        if "\r" in text:
+            text, self._cut = overwritten(text), 0
         if len(text) > MAX_LENGTH:
             self._cut += len(text) - MAX_LENGTH
             text = text[:MAX_LENGTH]

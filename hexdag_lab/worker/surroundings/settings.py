@@ -10,14 +10,13 @@ import pickle
 import sys
 import threading
 import warnings
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from importlib.machinery import ModuleSpec
-from importlib.util import find_spec
-from types import ModuleType
 from typing import Any, Protocol
 
 import cloudpickle
+
+from ..process.import_hooks import after_import
 
 BACKEND = "agg"  #: of matplotlib on a worker, because a GUI needs the main thread
 _log = logging.getLogger(__name__)
@@ -170,14 +169,13 @@ def _each(convert: Callable[[Any], Any], values: Mapping[str, Any]) -> dict[str,
 
 
 class WorkerSettings:
-    """Keeps the libraries of a worker process at the wanted settings. It is a finder in `sys.meta_path`, so that it
-    also sets those of a library that a node imports."""
+    """Keeps the libraries of a worker process at the wanted settings, also those that a node imports."""
 
     def __init__(self) -> None:
         self._wanted: Mapping[str, Mapping[str, bytes]] = {}
         self._set: dict[str, dict[str, Any]] = {}  # by library, its state after the wanted settings were set
-        self._finding: set[str] = set()
-        sys.meta_path.insert(0, self)
+        for name in _KINDS:
+            after_import(name, lambda module: self._apply(module.__name__))
 
     def apply(self, wanted: Mapping[str, Mapping[str, bytes]]) -> None:
         """Set these settings, undo all others, and close all figures."""
@@ -203,23 +201,3 @@ class WorkerSettings:
             self._set[name] = _copied(_library(name).state())
         except Exception as error:  # this release keeps its settings elsewhere
             _log.warning("cannot set the settings of %s: %r", name, error)
-
-    def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
-        """Find a library as usual, and set its settings after its import."""
-        if name not in _KINDS or name in self._finding:
-            return None
-        self._finding.add(name)
-        try:
-            spec = find_spec(name)
-        finally:
-            self._finding.discard(name)
-        if spec is not None and (loader := spec.loader) is not None:
-            execute = loader.exec_module
-
-            def execute_and_set(module: ModuleType) -> None:
-                execute(module)
-                if module.__name__ == name:
-                    self._apply(name)
-
-            loader.exec_module = execute_and_set  # type: ignore[method-assign]
-        return spec

@@ -241,5 +241,3 @@ export function render({ model, el }) {
     model.off("msg:custom", receive);
   };
 }
-
-export default { render };

@@ -1,6 +1,6 @@
-"""Edits JSON in place, so that comments, trailing commas and layout stay as the user wrote them.
+"""Edits JSON in place, so that comments, trailing commas, escapes and layout stay as the user wrote them.
 
-json5 parses each key and value and says where it ends; this module only cuts and inserts text there.
+A parser reads each key and value and says where it ends; this module only cuts and inserts text there.
 """
 
 from __future__ import annotations
@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 Key = str | int
@@ -16,7 +17,7 @@ _BLANK = re.compile(r"(?:[\s\ufeff]|//[^\r\n]*|/\*.*?\*/)*", re.DOTALL)
 _BARE_KEY = re.compile(r"[\w$]+")
 
 
-class _Member(NamedTuple):
+class Member(NamedTuple):
     """Where a member of an object or array starts, where its value starts and ends, and the comma after it."""
 
     key: Key
@@ -24,6 +25,7 @@ class _Member(NamedTuple):
     value: int
     end: int
     comma: int | None
+    parsed: Any
 
 
 def loads(text: str) -> Any:
@@ -37,8 +39,8 @@ def put(text: str, path: Sequence[Key], value: Any) -> str:
     """Set the value at `path`, whose parent exists. A new key or index is appended."""
     if _skip(text, 0) == len(text):
         text += "{}\n" if text.endswith("\n") or not text.strip("\ufeff") else "\n{}\n"
-    opening = _container(text, path[:-1])
-    members, closing = _members(text, opening)
+    opening = position_of(text, path[:-1])
+    members, closing = members_at(text, opening)
     if old := next((member for member in members if member.key == path[-1]), None):
         return text[: old.value] + _written(text, value, _indent(text, old.start)) + text[old.end :]
     outer = _indent(text, opening)
@@ -55,7 +57,7 @@ def put(text: str, path: Sequence[Key], value: Any) -> str:
 
 def remove(text: str, path: Sequence[Key]) -> str:
     """Remove the member at `path`. The comments around it stay."""
-    members, _ = _members(text, _container(text, path[:-1]))
+    members, _ = members_at(text, position_of(text, path[:-1]))
     index = [member.key for member in members].index(path[-1])
     old = members[index]
     head, tail = text[: old.start], text[old.end :]
@@ -68,17 +70,17 @@ def remove(text: str, path: Sequence[Key]) -> str:
     return head + tail
 
 
-def _container(text: str, path: Sequence[Key]) -> int:
+def position_of(text: str, path: Sequence[Key]) -> int:
     """The position of the bracket that opens the value at `path`."""
     at = _skip(text, 0)
     for key in path:
-        at = {member.key: member.value for member in _members(text, at)[0]}[key]
+        at = {member.key: member.value for member in members_at(text, at)[0]}[key]
     return at
 
 
-def _members(text: str, opening: int) -> tuple[list[_Member], int]:
+def members_at(text: str, opening: int) -> tuple[list[Member], int]:
     """The members of the object or array that opens there, and the position of its closing bracket."""
-    members, at = list[_Member](), _skip(text, opening + 1)
+    members, at = list[Member](), _skip(text, opening + 1)
     while text[at] not in "]}":
         key: Key = len(members)
         value = at
@@ -86,14 +88,17 @@ def _members(text: str, opening: int) -> tuple[list[_Member], int]:
             bare = _BARE_KEY.match(text, at)
             key, after = (bare[0], bare.end()) if bare else _parsed(text, at)
             value = _skip(text, _skip(text, after) + 1)
-        end = _parsed(text, value)[1]
+        parsed, end = _parsed(text, value)
         comma = after if text[after := _skip(text, end)] == "," else None
-        members.append(_Member(key, at, value, end, comma))
+        members.append(Member(key, at, value, end, comma, parsed))
         at = after if comma is None else _skip(text, comma + 1)
     return members, at
 
 
 def _parsed(text: str, at: int) -> tuple[Any, int]:
+    if text[at] in '"[{':
+        with suppress(ValueError):  # json5 is too slow for the outputs in a notebook
+            return json.JSONDecoder().raw_decode(text, at)
     import json5
 
     value, error, end = json5.parse(text, start=at, consume_trailing=False)
