@@ -50,7 +50,7 @@ def test_it_waits_for_a_person_under_any_policy_and_runs_once_she_says_yes(room:
 def test_its_text_is_on_the_card_and_a_change_of_it_as_a_diff(room: Room) -> None:
     run = room.start(hx.Majority())
     first = proposed(room, run, hx.Changeset.on(run.dag).add_node(coded(FIRST)))
-    shown = card_model.card(run.view.state, run.view.state.proposals[first.id], 0.0).source
+    shown = card_model.card(run.view.state, run.view.state.proposals[first.id], 0.0)["source"]
     assert [f"+{line}" for line in FIRST.splitlines()] == list(shown[3 : 3 + len(FIRST.splitlines())])
     assert "+    return total + 1" in shown
     first.vote("marie", "approve")
@@ -58,7 +58,7 @@ def test_its_text_is_on_the_card_and_a_change_of_it_as_a_diff(room: Room) -> Non
     until(lambda: run.nodes["code"].state == "SUCCEEDED", "a change of it throws away what the card says")
     change = hx.Changeset.on(run.dag).replace_node("code", coded(SECOND), running="restart", finished="rerun")
     second = proposed(room, run, change)
-    shown = card_model.card(run.view.state, run.view.state.proposals[second.id], 0.0).source
+    shown = card_model.card(run.view.state, run.view.state.proposals[second.id], 0.0)["source"]
     assert [line for line in shown[2:] if line[0] in "+-"] == ["-    return total + 1", "+    return total + 2"]
     second.vote("marie", "approve")
     second.wait(30)

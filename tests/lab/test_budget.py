@@ -202,12 +202,12 @@ def test_a_card_says_how_the_graph_moved_on_what_it_waits_for_and_what_is_asked(
         state = running.view.state
         return card_model.card(state, state.proposals[p.id], p.at)
 
-    assert card().kind == "add_node"
-    assert card().standing == ("to be applied after held",)
+    assert card()["kind"] == "add_node"
+    assert card()["standing"] == ("to be applied after held",)
     running.propose(base.add_node(hx.NodeSpec("x", lambda: 1)))
-    assert "revalidated at v2: the same change, no further work lost" in card().standing
+    assert "revalidated at v2: the same change, no further work lost" in card()["standing"]
     p.vote("dana", "request_changes", "why?", nodes=["report"])
-    assert "dana requests changes on report: why?" in card().standing
+    assert "dana requests changes on report: why?" in card()["standing"]
     q = running.propose(base.add_node(report.as_node("other").after("fit")), apply_from="after:held")
     state = running.view.state
     for text in (shown(state, state.proposals[q.id]), str(decision(state, state.proposals[q.id], state.at))):
@@ -228,7 +228,7 @@ def test_a_card_says_when_an_approval_would_not_hold(lab: hx.Lab, slow_dag: hx.D
 
     def standing(p: hx.ProposalHandle) -> tuple[str, ...]:
         state = run.view.state
-        return card_model.card(state, state.proposals[p.id], p.at).standing
+        return card_model.standing(state, state.proposals[p.id])
 
     assert standing(strict) == standing(loose) == ()
     gates.open_gate("held")
@@ -247,7 +247,7 @@ def test_a_card_says_p50_p90_losses_and_how_far_an_approval_goes(lab: hx.Lab, ru
     new = hx.NodeSpec("fit", lambda load: 1, cost=2)
     p = running.propose(hx.Changeset.on(running.dag).replace_node("fit", new, finished="rerun"), by="critic")
     state = running.view.state
-    outlook = card_model.card(state, state.proposals[p.id], p.at).outlook
+    outlook = card_model.card(state, state.proposals[p.id], p.at)["outlook"]
     assert "s of work lost" in outlook
     assert ", at worst " in outlook
     assert "approval covers cost 2.50" in outlook

@@ -59,7 +59,7 @@ def approved(proposal, by="marie"):
 def test_a_failed_node_is_mended_with_the_names_that_its_function_used(run):
     proposal = run.rewrite("fit", MENDED, by="scout", reason="one value is missing")
     assert (proposal.state, proposal.tally.needs) == ("OPEN", ("marie",))
-    source = card_model.card(run.view.state, run.view.state.proposals[proposal.id], 0.0).source
+    source = card_model.card(run.view.state, run.view.state.proposals[proposal.id], 0.0)["source"]
     assert "\n".join(source) + "\n" == proposal.diff
     assert [line for line in source if line.startswith(("+    ", "-    ")) and "FACTOR" not in line] == [
         "-    return scaled(statistics.fmean(load)) + shift",

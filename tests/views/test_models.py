@@ -65,36 +65,36 @@ def test_a_card_has_all_that_a_decision_needs(run: hx.Run) -> None:
     p = run.propose(hx.Changeset.on(run.dag).add_node(spec), by="worker", reason="one more")
     p.vote("critic", "approve", reason="cheap")
     c = card(run, p, now=p.at + 30)
-    assert c.title == "worker: add later"
-    assert (c.id, c.reason, c.state) == ("run-1/p1", "one more", "OPEN")
-    assert c.changes == ("+ later (fit='x') after held, load",)
-    assert c.effect == "keeps 3 done or running · starts 1 · no work discarded"
-    assert c.estimate.endswith("s of work · cost 2 of the 10 left of 10")
-    assert all(ok for ok, _ in c.checks)
-    assert (True, "acyclic") in c.checks
-    assert c.votes == ('critic approve (0.80) "cheap"',)
-    assert c.tally == "0.61 of 0.66, needs marie"
-    assert c.seconds_left == pytest.approx(60)
-    assert c.countdown == "refused automatically in 1 min"
+    assert c["title"] == "worker: add later"
+    assert (c["id"], c["reason"], c["state"]) == ("run-1/p1", "one more", "OPEN")
+    assert c["changes"] == ("+ later (fit='x') after held, load",)
+    assert c["effect"] == "keeps 3 done or running · starts 1 · no work discarded"
+    assert c["estimate"].endswith("s of work · cost 2 of the 10 left of 10")
+    assert all(check["ok"] for check in c["checks"])
+    assert {"ok": True, "text": "acyclic"} in c["checks"]
+    assert c["votes"] == ('critic approve (0.80) "cheap"',)
+    assert c["tally"] == "0.61 of 0.66, needs marie"
+    assert c["deadline"] - (p.at + 30) == pytest.approx(60)
+    assert card_model.countdown(c, p.at + 30) == "refused automatically in 1 min"
     assert card_model.waits_for_person(run.view.state, run.view.state.proposals[p.id])
 
 
 def test_advice_is_called_advice(run: hx.Run) -> None:
     p = run.propose(run.dag.add_node(report.after("fit")), by="critic")
     p.vote("worker", "reject", reason="too dear")
-    assert card(run, p).votes == ('worker reject (advice) "too dear"',)
+    assert card(run, p)["votes"] == ('worker reject (advice) "too dear"',)
 
 
 def test_what_is_thrown_away_is_named_and_a_broken_check_says_all(run: hx.Run) -> None:
     redo = hx.Changeset.on(run.dag).replace_node("fit", hx.NodeSpec("fit", lambda load: 1), finished="rerun")
-    assert "re-runs fit" in card(run, run.propose(redo, by="worker")).effect
+    assert "re-runs fit" in card(run, run.propose(redo, by="worker"))["effect"]
     stop = hx.Changeset.on(run.dag).remove_node("held", running="restart")
     c = card(run, run.propose(stop, by="worker"))
-    assert c.changes == ("- held",), "an edge of a node that goes needs no line"
-    assert "cancels held" in c.effect
+    assert c["changes"] == ("- held",), "an edge of a node that goes needs no line"
+    assert "cancels held" in c["effect"]
     bad = card(run, run.propose(hx.Changeset.on(run.dag).remove_node("fit"), by="worker"))
-    assert next(text for ok, text in bad.checks if not ok).startswith("fit has finished; ")
-    assert (bad.seconds_left, bad.settles, bad.state) == (None, "", "REJECTED")
+    assert next(check["text"] for check in bad["checks"] if not check["ok"]).startswith("fit has finished; ")
+    assert (bad["deadline"], bad["settles"], bad["state"]) == (None, "", "REJECTED")
 
 
 def test_edges_between_what_stays_have_lines_and_many_changes_are_cut(run: hx.Run) -> None:
@@ -149,9 +149,9 @@ def test_a_card_of_hostile_words_is_one_line_each(run: hx.Run) -> None:
     )
     p.vote("critic", "reject", reason="no\nno")
     c = card(run, p)
-    words: list[Any] = [c.reason, c.title, *c.votes, *c.changes]
+    words: list[Any] = [c["reason"], c["title"], *c["votes"], *c["changes"]]
     assert all("\n" not in text and "\x1b" not in text and "\u202e" not in text for text in words)
-    assert len(c.reason) <= 300
+    assert len(c["reason"]) <= 300
 
 
 def sealed_run(run: hx.Run) -> tuple[hx.Run, hx.ProposalHandle]:
@@ -168,10 +168,10 @@ def test_a_card_shows_sealed_ballots_to_those_only_who_have_voted(run: hx.Run) -
     proposal = state.proposals[p.id]
     for viewer in ("", "marie"):
         shown = card_model.card(state, proposal, p.at, viewer)
-        assert shown.votes == ("critic sealed (0.80)",)
-        assert shown.tally == "1 of 4 have answered; sealed until you vote"
+        assert shown["votes"] == ("critic sealed (0.80)",)
+        assert shown["tally"] == "1 of 4 have answered; sealed until you vote"
     shown = card_model.card(state, proposal, p.at, "critic")
-    assert shown.votes == ('critic reject (0.80) "too dear"',)
+    assert shown["votes"] == ('critic reject (0.80) "too dear"',)
     assert "too dear" not in str(outcomes.unapplied(state))
     assert "reject" not in str(outcomes.unapplied(state))
 

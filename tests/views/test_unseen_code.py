@@ -96,7 +96,7 @@ def test_each_kind_of_card_has_the_whole_diff_of_a_colleagues_function(run: hx.R
 def test_a_comment_that_looks_like_two_lines_is_refused_or_shown_as_one(run: hx.Run) -> None:
     source = "def pay():\n    amount = 5000\n    # at most 100\u2028    amount = min(amount, 100)\n    return amount\n"
     spec = hx.python_source.spec.but(name="pay", params={"source": source.replace("pay", "run"), "digest": ""})
-    shown = card(run, run.propose(run.dag.add_node(spec), by="lea")).source
+    shown = card(run, run.propose(run.dag.add_node(spec), by="lea"))["source"]
     assert "+    # at most 100⟨U+2028⟩    amount = min(amount, 100)" in shown
 
 
@@ -176,17 +176,17 @@ def test_a_card_tells_a_change_of_the_model_from_one_of_the_objective_or_its_dat
         "Sets the objective by hand": run.set_result("evaluate", {"rmse": 0}, by="lea"),
         "Removes the objective": run.propose(run.dag.add_node(second), by="lea"),
     }
-    notes = [card(run, p).objective for p in made.values()]
-    assert [note.text[: len(start)] for note, start in zip(notes, made, strict=True)] == list(made)
-    assert [note.warns for note in notes] == [False] + [True] * 5
-    assert card(run, addition(lab, run, "one")).objective is None
+    notes = [card(run, p)["objective"] for p in made.values()]
+    assert [note["text"][: len(start)] for note, start in zip(notes, made, strict=True)] == list(made)
+    assert [note["warns"] for note in notes] == [False] + [True] * 5
+    assert card(run, addition(lab, run, "one"))["objective"] is None
 
 
 def test_code_without_source_is_named_in_red(run: hx.Run) -> None:
     names: dict[str, object] = {}
     exec("def made(load):\n    return load\n", names)
     p = run.propose(run.dag.add_node(hx.NodeSpec("made", names["made"])), by="lea")
-    (sentence,) = card(run, p).unseen
+    (sentence,) = card(run, p)["unseen"]
     assert decision(run.view.state, run.view.state.proposals[p.id], 0)["unseen"] == (sentence,)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from fractions import Fraction
-from typing import Any, NamedTuple
+from typing import Any
 
 from ...core.base.field_types import full_repr
 from ...core.base.wording import duration, first_few, first_lines, listed, span
@@ -13,7 +13,6 @@ from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.machine.explain.conversation import Remark, previous, requests_in, rivals, thread
-from ...core.machine.explain.review import ObjectiveNote
 from ...core.machine.explain.work import records_in
 from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.state import RunState
@@ -26,53 +25,8 @@ from ...core.votes.policy import Opinion, Policy, Verdict
 from ...core.votes.proposal import ENVELOPE, MEANING, Effect, Proposal, ProposalState, covered
 from . import wording
 from .needed import needed_for, progress
-from .review_data import BallotData
+from .review_data import BallotData, Card, CheckData
 from .shown_diff import review
-
-
-class Card(NamedTuple):
-    """An open or decided proposal, as text in parts. Text by agents is untrusted and therefore cleaned.
-
-    changes   one line for each node and each edge between nodes that stay; the first character is +, - or ~
-    settles   what happens at the deadline: "refused automatically", "approved automatically", or empty
-    kind      add_node, add_subgraph, replace_node, remove, rewire, composite or budget
-    outlook   how it changes the end and the cost of the run, which work is lost, and what an approval covers
-    standing  notes on its progress: what it waits for, how newer versions affect it, which changes voters request
-    source    its whole diff, uncut;  unseen  a sentence for each part that the diff cannot show
-    objective how it touches the run's objective, if it does
-    thread    one line for each earlier revision and each request for changes to it, the oldest first
-    since     its diff against the revision before;  rivals  one line for each open proposal for the same nodes
-    """
-
-    id: str
-    title: str
-    reason: str
-    changes: tuple[str, ...]
-    effect: str
-    estimate: str
-    checks: tuple[tuple[bool, str], ...]
-    votes: tuple[str, ...]
-    tally: str
-    state: str
-    seconds_left: float | None
-    settles: str = ""
-    kind: str = ""
-    outlook: str = ""
-    standing: tuple[str, ...] = ()
-    source: tuple[str, ...] = ()
-    unseen: tuple[str, ...] = ()
-    objective: ObjectiveNote | None = None
-    thread: tuple[str, ...] = ()
-    since: tuple[str, ...] = ()
-    rivals: tuple[str, ...] = ()
-
-    @property
-    def countdown(self) -> str:
-        """What happens at the deadline, and when: "refused automatically in 2 min"; empty without a deadline."""
-        if self.seconds_left is None:
-            return ""
-        return f"{self.settles or 'decided automatically'} in {duration(self.seconds_left)}"
-
 
 MOST_CHANGES = 12  #: lines of changes on a card
 LONGEST_REASON, LONGEST_VOTE = 300, 120  #: characters of a proposal's reason, and of a ballot's, on a card
@@ -91,35 +45,49 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
     """A proposal with everything that voters need to decide. Sealed ballots are shown as `viewer` may see them."""
     tally = proposal.tally(state.policy, now, viewer)
     effect, reviewed = proposal.effect, review(state, proposal)
-    left, settles = _deadline(state, proposal, now)
+    deadline, settles = _deadline(state, proposal)
     estimated = effect is not None and (proposal.evidence is None or effect.cost > 0)  # a study has done the work
-    passed = {**PASSED, "frozen": "discards only the work named here"} if effect and effect.losses else PASSED
-    return Card(
-        proposal.id,
-        title(proposal),
-        wording.clean(proposal.reason, LONGEST_REASON),
-        changes(proposal.changeset, state.dag),
-        _effect(proposal),
-        _estimate(state, proposal) if estimated else "",
-        tuple(
-            (check.ok, passed.get(check.rule, check.message) if check.ok else str(check)[4:])
-            for check in proposal.checks
-        ),
-        tuple(_vote(ballot, proposal, state.policy) for ballot in tally.ballots),
-        _tally(state, proposal, tally.opinion, viewer),
-        proposal.state.value,
-        left,
-        settles,
-        proposal.kind,
-        _outlook(effect) if effect and estimated else "",
-        standing(state, proposal, viewer),
-        reviewed.diff.lines,
-        reviewed.diff.unseen,
-        reviewed.objective,
-        _thread(state, proposal, viewer),
-        reviewed.since.lines,
-        tuple(_rivals(state, proposal)),
-    )
+    note = reviewed.objective
+    return {
+        "source": reviewed.diff.lines,
+        "source_key": reviewed.diff.key,
+        "unseen": reviewed.diff.unseen,
+        "id": proposal.id,
+        "title": title(proposal),
+        "kind": proposal.kind,
+        "state": proposal.state.value,
+        "reason": wording.clean(proposal.reason, LONGEST_REASON),
+        "deadline": deadline,
+        "settles": settles,
+        "changes": changes(proposal.changeset, state.dag),
+        "objective": {"text": note.text, "warns": note.warns} if note else None,
+        "effect": _effect(proposal),
+        "estimate": _estimate(state, proposal) if estimated else "",
+        "outlook": _outlook(effect) if effect and estimated else "",
+        "checks": _checks(proposal),
+        "votes": tuple(_vote(ballot, proposal, state.policy) for ballot in tally.ballots),
+        "tally": _tally(state, proposal, tally.opinion, viewer),
+        "standing": (*standing(state, proposal, viewer), *_rivals(state, proposal)),
+        "thread": _thread(state, proposal, viewer),
+        "since": reviewed.since.lines,
+    }
+
+
+def countdown(shown: Card, now: float) -> str:
+    """Return what happens at the deadline, and when: "refused automatically in 2 min". Empty without a deadline."""
+    if shown["deadline"] is None:
+        return ""
+    return f"{shown['settles'] or 'decided automatically'} in {duration(shown['deadline'] - now)}"
+
+
+def _checks(proposal: Proposal) -> list[CheckData]:
+    passed = PASSED
+    if proposal.effect and proposal.effect.losses:
+        passed = PASSED | {"frozen": "discards only the work named here"}
+    return [
+        {"ok": check.ok, "text": passed.get(check.rule, check.message) if check.ok else str(check)[4:]}
+        for check in proposal.checks
+    ]
 
 
 def _tally(state: RunState, proposal: Proposal, opinion: Opinion, viewer: str) -> str:
@@ -381,8 +349,8 @@ def _vote(ballot: Ballot, proposal: Proposal, policy: Policy) -> str:
     )
 
 
-def _deadline(state: RunState, proposal: Proposal, now: float) -> tuple[float | None, str]:
-    """The seconds until the deadline of an open proposal, and what happens then."""
+def _deadline(state: RunState, proposal: Proposal) -> tuple[float | None, str]:
+    """The deadline of an open proposal, and what happens then."""
     electorate = proposal.electorate
     if electorate is None or proposal.state is not ProposalState.OPEN:
         return None, ""
@@ -391,7 +359,7 @@ def _deadline(state: RunState, proposal: Proposal, now: float) -> tuple[float | 
         return None, ""
     verdict = opinion_of(state.policy, proposal.cast(), electorate, at).verdict
     outcomes = {Verdict.YES: "approved automatically", Verdict.NO: "refused automatically"}
-    return max(0.0, at - now), outcomes.get(verdict, "")
+    return at, outcomes.get(verdict, "")
 
 
 def whole(state: RunState, proposal: Proposal, viewer: str = "", *, mark: str = "") -> str:

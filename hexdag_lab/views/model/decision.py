@@ -15,13 +15,11 @@ from ...core.machine.proposals.apply_proposal import deciders
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now, handover, taken_over
 from ...core.runs.run import NodeState
-from ...core.votes.policies.people import deadline_of
 from ...core.votes.proposal import Effect, Proposal, ProposalState
 from . import card_model, tally, wording
 from .evidence import evidence_data, terms_data
 from .needed import as_seen_by, needed_for, progress
 from .review_data import CardData, FactData, LostWork, ParameterRow, ParameterTable
-from .shown_diff import review
 
 MOST_ROWS = 50  #: nodes in the table of parameters
 LONGEST_VALUE = 400  #: characters of a parameter in it
@@ -34,22 +32,14 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
     risk, share, electorate = tally.risk(state, proposal), tally.share(state, proposal, viewer), proposal.electorate
     votes, needed = proposal.tally(state.policy, now, viewer), needed_for(state, proposal, viewer)
     evidence, open_ = evidence_now(state, proposal), not proposal.terminal
+    is_narrow = all(len(line) <= LONGEST_ROUTINE for line in shown["source"] or ())
     data: CardData = {
-        "source": shown.source,
-        "source_key": review(state, proposal).diff.key,
-        "unseen": shown.unseen,
-        "id": shown.id,
+        **shown,  # type: ignore[typeddict-item]  # mypy expects the optional keys here
         "run": state.run,
-        "title": shown.title,
         "heading": heading(proposal),
-        "kind": shown.kind,
         "by": wording.clean(proposal.by, 40),
         "at": proposal.at,
-        "state": shown.state,
-        "reason": shown.reason,
         "why": wording.clean(proposal.why, 300) if proposal.terminal else "",
-        "deadline": deadline_of(state.policy, electorate) if electorate and shown.seconds_left is not None else None,
-        "settles": shown.settles,
         "risk": risk.tier,
         "risk_why": risk.why,
         "evidence": None if evidence is None else evidence_data(evidence),
@@ -57,27 +47,16 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
         "terms": None if proposal.opens is None else terms_data(proposal.opens),
         "facts": facts(state, proposal) if open_ else [],
         "lost": lost(state, proposal) if open_ else None,
-        "changes": shown.changes,
-        "objective": {"text": shown.objective.text, "warns": shown.objective.warns} if shown.objective else None,
-        "routine": tally.is_routine(state, proposal) and all(len(line) <= LONGEST_ROUTINE for line in shown.source),
+        "routine": tally.is_routine(state, proposal) and is_narrow,
         "renewable": False,
         "added": added(proposal) if open_ and evidence is None else None,
-        "effect": shown.effect,
-        "estimate": shown.estimate,
-        "outlook": shown.outlook,
-        "checks": [{"ok": ok, "text": text} for ok, text in shown.checks],
-        "votes": shown.votes,
         "ballots": [card_model.ballot_data(ballot, proposal, state.policy) for ballot in votes.ballots],
-        "tally": shown.tally,
-        "progress": progress(votes.opinion) if needed.names else shown.tally,
+        "progress": progress(votes.opinion) if needed.names else shown["tally"],
         "waits": f"Waits for {needed.words(viewer)}" if needed.names else "",
         "share": None if share is None else {"yes": share.yes, "no": share.no, "needed": share.needed},
-        "standing": shown.standing + shown.rivals,
         "whole": card_model.whole(state, proposal, viewer),
         "seen": proposal.seen or "",
         "in_reply_to": wording.clean(proposal.in_reply_to, 80),
-        "thread": shown.thread,
-        "since": shown.since,
         "rivals": [wording.clean(rival.proposal, 80) for rival in rivals(state, proposal, card_model.MOST_RIVALS)],
         "may_vote": electorate is not None and any(seat.id == viewer for seat in electorate.seats),
         "barred": barred(state, viewer),

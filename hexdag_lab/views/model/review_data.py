@@ -136,24 +136,49 @@ class ShareData(TypedDict):
     needed: float
 
 
-class CardData(DiffData):
+class Card(DiffData):
+    """A proposal in words, for terminals and browsers. Text by agents is untrusted, and therefore cleaned.
+
+    Attributes:
+        settles: What happens at the deadline: "refused automatically", "approved automatically", or empty.
+        changes: One line for each node, and each edge between nodes that stay. It begins with +, - or ~.
+        outlook: How it changes the end and the cost of the run, which work is lost, and what an approval covers.
+        standing: What it waits for, how newer versions affect it, which changes voters request, and its rivals.
+        thread: One line for each earlier revision and each request for changes to it, the oldest first.
+        since: Its diff against the revision before.
+    """
+
+    id: str
+    title: str
+    kind: str
+    state: str
+    reason: str
+    deadline: float | None
+    settles: str
+    changes: Sequence[str]
+    objective: ObjectiveData | None
+    effect: str
+    estimate: str
+    outlook: str
+    checks: Sequence[CheckData]
+    votes: Sequence[str]
+    tally: str
+    standing: Sequence[str]
+    thread: Sequence[str]
+    since: Sequence[str]
+
+
+class CardData(Card):
     """A proposal as one viewer may see it. Times are in unix seconds, and no text is markup.
 
     `waits` says who is needed ("Waits for you"), and `progress` is the rest of `tally`. `handover` says which of a
     study's results an approval takes over. Only a `live` card has buttons."""
 
-    id: str
     run: str
-    title: str
     heading: str
-    kind: str
     by: str
     at: float
-    state: str
-    reason: str
     why: str
-    deadline: float | None
-    settles: str
     risk: str
     risk_why: str
     evidence: EvidenceData | None
@@ -161,27 +186,16 @@ class CardData(DiffData):
     terms: TermsData | None
     facts: Sequence[FactData]
     lost: LostWork | None
-    changes: Sequence[str]
-    objective: ObjectiveData | None
     routine: bool
     renewable: bool
     added: ParameterTable | None
-    effect: str
-    estimate: str
-    outlook: str
-    checks: Sequence[CheckData]
-    votes: Sequence[str]
     ballots: Sequence[BallotData]
-    tally: str
     progress: str
     waits: str
     share: ShareData | None
-    standing: Sequence[str]
     whole: str
     seen: str
     in_reply_to: str
-    thread: Sequence[str]
-    since: Sequence[str]
     rivals: Sequence[str]
     may_vote: bool
     barred: str

@@ -9,7 +9,7 @@ from __future__ import annotations
 import io
 import re
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, TextIO
 
 from rich.cells import cell_len, chop_cells
@@ -30,6 +30,7 @@ from ...core.votes.study import UNCONFINED
 from ...runtime.publish.receipts import VersionScore
 from ..model import card_model, models, outcomes, wording
 from ..model.questions import question_card
+from ..model.review_data import CheckData
 from ..model.shown_diff import review
 
 STYLES = {
@@ -105,8 +106,8 @@ def fits(state: RunState, proposal: Proposal, width: int, height: int) -> bool:
 
 
 def _waiting(state: RunState, proposal: Proposal, now: float) -> Text:
-    c = card_model.card(state, proposal, now)
-    return Text(f"◌ {c.title} · {c.tally}", "dim", overflow="ellipsis", no_wrap=True)
+    shown = card_model.card(state, proposal, now)
+    return Text(f"◌ {shown['title']} · {shown['tally']}", "dim", overflow="ellipsis", no_wrap=True)
 
 
 def history(state: RunState, width: int) -> Text:
@@ -193,37 +194,38 @@ def card(
     state: RunState, proposal: Proposal, now: float, width: int = 100, viewer: str = "", *, diff_is: str = ""
 ) -> Panel:
     """A proposal's card with its whole diff; or without it, if `diff_is` says where it is instead."""
-    c = card_model.card(state, proposal, now, viewer)
-    lines = study_lines(state, proposal) + [Text(line, "dim") for line in c.thread]
-    lines += [Text(f'"{c.reason}"  — {wording.clean(proposal.by, 40)}', "italic")] if c.reason else []
+    shown = card_model.card(state, proposal, now, viewer)
+    reason, source, objective = shown["reason"], shown["source"], shown["objective"]
+    lines = study_lines(state, proposal) + [Text(line, "dim") for line in shown["thread"]]
+    lines += [Text(f'"{reason}"  — {wording.clean(proposal.by, 40)}', "italic")] if reason else []
     for line in card_model.changes(proposal.changeset, state.dag, card_model.MOST_CHANGES - bool(diff_is)):
         lines.append(Text("  " + line, SIGNS.get(line[:1], "dim"), overflow="ellipsis", no_wrap=True))
-    if c.source and diff_is:
-        lines.append(Text(f"its diff of {len(c.source):,} lines is {diff_is}", "bold"))
-    elif c.source:
-        lines.append(diff(_with_since(c.source, c.since), min(width, WIDEST_CARD) - 4))
-    lines += [Text(text, "bold red") for text in c.unseen]
-    if c.objective is not None:
-        lines.append(Text(c.objective.text, "bold red" if c.objective.warns else "dim"))
+    if source and diff_is:
+        lines.append(Text(f"its diff of {len(source):,} lines is {diff_is}", "bold"))
+    elif source:
+        lines.append(diff(_with_since(source, shown["since"]), min(width, WIDEST_CARD) - 4))
+    lines += [Text(text, "bold red") for text in shown["unseen"]]
+    if objective is not None:
+        lines.append(Text(objective["text"], "bold red" if objective["warns"] else "dim"))
     table = Table.grid(padding=(0, 2, 0, 0))
     table.add_column(style="dim")
     table.add_column(overflow="fold")
-    for line in c.standing + c.rivals:
+    for line in shown["standing"]:
         table.add_row("now", Text(safe_line(line)))
     if proposal.opens is None:
-        table.add_row("effect", Text(c.effect))
-    if proposal.opens is None and (c.estimate or proposal.evidence is None):
-        table.add_row("estimate", Text(c.estimate))
-    if c.outlook and width >= NARROW:
-        table.add_row("outlook", Text(c.outlook))
-    table.add_row("checks", _checks(c.checks))
-    votes = Text("; ".join(c.votes) or "none yet").append(f"  →  {c.tally}", "bold")
+        table.add_row("effect", Text(shown["effect"]))
+    if proposal.opens is None and (shown["estimate"] or proposal.evidence is None):
+        table.add_row("estimate", Text(shown["estimate"]))
+    if shown["outlook"] and width >= NARROW:
+        table.add_row("outlook", Text(shown["outlook"]))
+    table.add_row("checks", _checks(shown["checks"]))
+    votes = Text("; ".join(shown["votes"]) or "none yet").append(f"  →  {shown['tally']}", "bold")
     table.add_row("votes", votes)
-    left = f" · {c.countdown}" if c.countdown else ""
-    title = Text.assemble((c.title, "bold"), overflow="ellipsis", no_wrap=True)
+    subtitle = " · ".join(filter(None, (shown["id"], shown["state"], card_model.countdown(shown, now))))
+    title = Text.assemble((shown["title"], "bold"), overflow="ellipsis", no_wrap=True)
     return Panel(
         Group(*lines, table), title=title, title_align="left", width=min(width, WIDEST_CARD), border_style="yellow",
-        subtitle=Text(f"{c.id} · {c.state}{left}"), subtitle_align="right",
+        subtitle=Text(subtitle), subtitle_align="right",
     )  # fmt: skip
 
 
@@ -243,9 +245,9 @@ def study_lines(state: RunState, proposal: Proposal) -> list[Text]:
     return [Text(safe_line(line), styles.get(line, "")) for line in lines if line]
 
 
-def _with_since(whole: tuple[str, ...], since: tuple[str, ...]) -> tuple[str, ...]:
+def _with_since(whole: Sequence[str], since: Sequence[str]) -> tuple[str, ...]:
     """A revision's whole diff, after its diff against the revision before."""
-    return ("Changes since the last revision:", *since, "", "The whole change:", *whole) if since else whole
+    return ("Changes since the last revision:", *since, "", "The whole change:", *whole) if since else tuple(whole)
 
 
 def print_card(console: Console, state: RunState, proposal: Proposal, viewer: str) -> None:
@@ -293,8 +295,11 @@ def question(state: RunState, id_: str, now: float, viewer: str = "") -> Group:
     return Group(*lines, Text(f"hexdag-lab answer {card.id} {safe_line(value)}", "dim"))
 
 
-def _checks(checks: tuple[tuple[bool, str], ...]) -> Text:
-    parts = [Text(f"{'✓' if ok else '✕'} {text}", "green" if ok else "bold red") for ok, text in checks]
+def _checks(checks: Sequence[CheckData]) -> Text:
+    parts = []
+    for check in checks:
+        sign, style = ("✓", "green") if check["ok"] else ("✕", "bold red")
+        parts.append(Text(f"{sign} {check['text']}", style))
     return Text("  ").join(parts)
 
 

@@ -546,17 +546,28 @@ export interface CardData {
   source_key: string;
   unseen: string[];
   id: string;
-  run: string;
   title: string;
-  heading: string;
   kind: string;
-  by: string;
-  at: number;
   state: string;
   reason: string;
-  why: string;
   deadline: number | null;
   settles: string;
+  changes: string[];
+  objective: ObjectiveData | null;
+  effect: string;
+  estimate: string;
+  outlook: string;
+  checks: CheckData[];
+  votes: string[];
+  tally: string;
+  standing: string[];
+  thread: string[];
+  since: string[];
+  run: string;
+  heading: string;
+  by: string;
+  at: number;
+  why: string;
   risk: string;
   risk_why: string;
   evidence: EvidenceData | null;
@@ -564,27 +575,16 @@ export interface CardData {
   terms: TermsData | null;
   facts: FactData[];
   lost: LostWork | null;
-  changes: string[];
-  objective: ObjectiveData | null;
   routine: boolean;
   renewable: boolean;
   added: ParameterTable | null;
-  effect: string;
-  estimate: string;
-  outlook: string;
-  checks: CheckData[];
-  votes: string[];
   ballots: BallotData[];
-  tally: string;
   progress: string;
   waits: string;
   share: ShareData | null;
-  standing: string[];
   whole: string;
   seen: string;
   in_reply_to: string;
-  thread: string[];
-  since: string[];
   rivals: string[];
   may_vote: boolean;
   barred: string;
@@ -598,6 +598,20 @@ export interface CardData {
   editable: boolean;
   live?: boolean;
   receipt?: string;
+}
+/**
+ * How a proposal touches the run's objective.
+ */
+export interface ObjectiveData {
+  text: string;
+  warns: boolean;
+}
+/**
+ * A check before the vote.
+ */
+export interface CheckData {
+  ok: boolean;
+  text: string;
 }
 /**
  * What a study has measured. `why` explains the verdict "unchecked" or "unclear"; `doubts` weaken all of it.
@@ -670,13 +684,6 @@ export interface LostWork {
   nodes: string[];
 }
 /**
- * How a proposal touches the run's objective.
- */
-export interface ObjectiveData {
-  text: string;
-  warns: boolean;
-}
-/**
  * The changed nodes, of which `more` have no row.
  */
 export interface ParameterTable {
@@ -693,13 +700,6 @@ export interface ParameterRow {
   params: {
     [k: string]: string;
   };
-}
-/**
- * A check before the vote.
- */
-export interface CheckData {
-  ok: boolean;
-  text: string;
 }
 /**
  * A ballot. `trust` is its weight, or null if it has none; `limits` are those of a yes.

@@ -446,7 +446,9 @@ def test_a_value_that_is_set_stays_when_its_inputs_run_again_and_only_the_node_i
     assert lab.state.nodes["fit"].started == fits, "its input has not changed"
 
     lab.propose("p2", rerun(lab.state, ["clean"]))
-    assert card(lab.state, lab.state.proposals["p2"], 0.0).standing == ("drops the value that ada has set for clean",)
+    assert card(lab.state, lab.state.proposals["p2"], 0.0)["standing"] == (
+        "drops the value that ada has set for clean",
+    )
     lab.runs("clean")
     assert (lab.state.nodes["clean"].result, lab.state.nodes["clean"].set_by) == (result("clean"), "")
 
