@@ -20,7 +20,7 @@ from typing import Any, Literal
 from ..core.base.errors import SchemaError
 from ..core.dag.code.signature.annotations import shown
 from ..core.dag.code.signature.params import is_value
-from ..core.dag.code.source.pieces import Function, parsed
+from ..core.dag.code.syntax import Function, parsed
 
 _JSON = (str, int, float, bool, type(None), list, dict)
 _FORMS = ("Any", "Optional", "Union", "List", "Dict", "Tuple", "Set", "Sequence", "Mapping")

@@ -17,17 +17,16 @@ from ..core.base.frozen import FrozenDict
 from ..core.base.limits import limited_nesting
 from ..core.dag.changeset import Changeset, Handling
 from ..core.dag.code.display.text_diff import FunctionText
-from ..core.dag.code.identity.definition_source import is_node
 from ..core.dag.code.proposed_text.names import check_bindings, check_classes, check_imports, check_withheld, resolved
-from ..core.dag.code.proposed_text.parsing import checked_tree, names_in, without
+from ..core.dag.code.proposed_text.parsing import checked_tree, without
 from ..core.dag.code.proposed_text.pullable import check_pullable, check_takes_effect
 from ..core.dag.code.secrets import masked_code
 from ..core.dag.code.signature.annotations import hints
 from ..core.dag.code.signature.params import objects_in, params_of
 from ..core.dag.code.source.capture import definitions_of
 from ..core.dag.code.source.definitions import Definition, GlobalName, NodeSource, needed
-from ..core.dag.code.source.pieces import Function
 from ..core.dag.code.source.text_nodes import DIGEST, REPLACED, SOURCE, TEXT_PARAMS, is_text, own_params, undecorated
+from ..core.dag.code.syntax import Function, is_node, names_in
 from ..core.dag.code_change import reloaded
 from ..core.dag.dag import Dag
 from ..core.dag.node import CALLBACKS, MODELS, NodeSpec, part_of

@@ -11,9 +11,9 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 
 from ...core.dag.code.identity.function_code import code_of
-from ...core.dag.code.proposed_text.parsing import bindings, names_in
 from ...core.dag.code.source.capture import definitions_of
 from ...core.dag.code.source.text_nodes import is_text, own_params, undecorated
+from ...core.dag.code.syntax import bindings, names_in
 from ...core.dag.code_change import changed_names, same_code, same_node
 from ...core.dag.formats.spec_data import PLAIN_FIELDS
 from ...core.dag.node import NodeSpec

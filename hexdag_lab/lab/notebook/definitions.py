@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from ...core.base.errors import DagError
+from ...core.dag.code.syntax import Function, body_of
 from ...core.dag.node import Node, NodeSpec, as_defined, variant
 
 if TYPE_CHECKING:
@@ -23,7 +24,6 @@ _DEPTH = 3  #: levels of lists and dicts that are searched
 _SAMPLE = 50  #: a container is only searched if one of its first items is a node, because most hold data
 _PROPOSES = re.compile(r"\b(add_node|add_subgraph|replace_node)\(")
 _BUILDS = re.compile(r"\b(Dag\.of|fork|reload)\(")
-_FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
 _TOP_LEVEL = frozenset({"<module>", "<listcomp>", "<dictcomp>", "<setcomp>", "<genexpr>"})
 
 
@@ -165,7 +165,7 @@ def definitions_in(shell: InteractiveShell) -> Definitions:
 
 def functions_in(cell: str) -> list[str]:
     """Return the functions that a cell defines, each once, in order; none for text that is not Python."""
-    return list(dict.fromkeys(one.name for one in _statements(_parsed(cell)) if isinstance(one, _FUNCTIONS)))
+    return list(dict.fromkeys(one.name for one in _statements(_parsed(cell)) if isinstance(one, Function)))
 
 
 def _wirings(cell: str) -> Iterator[tuple[str, str]]:
@@ -181,10 +181,7 @@ def _wirings(cell: str) -> Iterator[tuple[str, str]]:
 
 def _parsed(cell: str) -> list[ast.stmt]:
     code = "".join("\n" if line.startswith(("%", "!")) else line for line in cell.splitlines(keepends=True))
-    try:
-        return ast.parse(code).body
-    except SyntaxError:  # other languages
-        return []
+    return body_of(code)
 
 
 def _statements(body: Iterable[ast.AST]) -> Iterator[ast.AST]:
@@ -192,7 +189,7 @@ def _statements(body: Iterable[ast.AST]) -> Iterator[ast.AST]:
     for statement in body:
         if isinstance(statement, ast.stmt | ast.ExceptHandler):
             yield statement
-            if not isinstance(statement, (*_FUNCTIONS, ast.ClassDef)):
+            if not isinstance(statement, Function | ast.ClassDef):
                 yield from _statements(ast.iter_child_nodes(statement))
 
 

@@ -23,16 +23,9 @@ from weakref import WeakKeyDictionary
 import psutil
 
 from ...core.dag.code.identity.content_digest import module_of, plain_function
-from ...core.dag.code.identity.definition_source import (
-    codes_in,
-    compiled,
-    functions_in,
-    shape_of,
-    source_of,
-    tree_bytes,
-)
+from ...core.dag.code.identity.definition_source import codes_in, functions_in, shape_of, source_of
 from ...core.dag.code.identity.reached_names import as_written
-from ...core.dag.code.source.pieces import lines_of
+from ...core.dag.code.syntax import compiled, lines_of, name_nodes, tree_bytes, tree_or_none
 from ...core.dag.node import Node, NodeSpec
 from ...pickling.module_files import imports_in
 from ...pickling.ship import own_modules
@@ -168,7 +161,7 @@ def _was_edited(module: ModuleType, file: Path) -> bool:
     """Whether a module that was loaded at an unknown time has a function that its file lacks now."""
     if file.stat().st_mtime < psutil.Process().create_time():
         return False
-    whole = (tree := _tree(file.read_bytes())) and compiled(tree)
+    whole = (tree := tree_or_none(file.read_bytes())) and compiled(tree)
     written = list(codes_in(whole)) if whole else []
     shapes = [shape_of(code) for code in written]
     codes = (one.__code__ for one in _definitions(module) if isinstance(one, FunctionType))
@@ -179,7 +172,7 @@ def _keep_source(module: ModuleType, file: str, text: bytes) -> None:
     """Read the source of a module's definitions from the text that was loaded.
 
     Otherwise their digests could be those of the edited file, and results of the old code would outlive a restart."""
-    lines = lines_of(decode_source(text)) if _tree(text) else []
+    lines = lines_of(decode_source(text)) if tree_or_none(text) else []
     linecache.cache[file] = (len(text), None, lines, file)
     try:
         for definition in _definitions(module):
@@ -188,18 +181,11 @@ def _keep_source(module: ModuleType, file: str, text: bytes) -> None:
         linecache.cache.pop(file, None)
 
 
-def _tree(text: bytes) -> ast.Module | None:
-    try:
-        return ast.parse(text)
-    except (SyntaxError, ValueError, RecursionError):
-        return None
-
-
 @lru_cache(maxsize=100)
 def _constants_in(text: bytes) -> dict[str, object]:
     """Return the public names that a module assigns only once, to a number, a string or the like."""
-    tree = _tree(text) or ast.Module([], [])
-    stores = Counter(part.id for part in ast.walk(tree) if isinstance(part, ast.Name) and type(part.ctx) is ast.Store)
+    tree = tree_or_none(text) or ast.Module([], [])
+    stores = Counter(name.id for name in name_nodes(tree) if type(name.ctx) is ast.Store)
     found: dict[str, object] = {}
     for statement in tree.body:
         match statement:
@@ -217,4 +203,4 @@ def _is_same(value: object, constant: object) -> bool:
 
 def _code_in(text: bytes) -> bytes:
     """Return a file without its comments and layout."""
-    return tree_bytes(tree) if (tree := _tree(text)) else text
+    return tree_bytes(tree) if (tree := tree_or_none(text)) else text

@@ -9,9 +9,18 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import NamedTuple, TypeVar
 
-from ...core.dag.code.identity.definition_source import first_line, is_node
-from ...core.dag.code.proposed_text.statements import Statement, run_at_once, statement_at
-from ...core.dag.code.source.pieces import Function, bound_by, has_no_effect, last_line, lines_of, parsed
+from ...core.dag.code.proposed_text.statements import Statement, statement_at
+from ...core.dag.code.syntax import (
+    Function,
+    bound_by,
+    first_line,
+    has_no_effect,
+    is_node,
+    last_line,
+    lines_of,
+    parsed,
+    run_at_once,
+)
 
 _MAGIC = re.compile(r"\s*([\w., ]+=\s*)?[%!?]|.*\?\s*$|\s*(cat|cd|conda|ls|mkdir|pip|pwd|run|time|uv)\s")
 _MAGIC_TARGETS = re.compile(r"\s*(?:%time\s+)?([\w, ]+)=(?!=)")

@@ -8,8 +8,8 @@ import tokenize
 from collections.abc import Iterator
 from contextlib import suppress
 
-from ...core.dag.code.identity.definition_source import first_line, is_node, tree_bytes
-from ...core.dag.code.source.pieces import Function, Piece, assigned, identity_of, last_line, lines_of, parsed
+from ...core.dag.code.source.pieces import Piece, identity_of
+from ...core.dag.code.syntax import Function, assigned, first_line, is_node, last_line, lines_of, parsed, tree_bytes
 from .cells import Position, SourceCell
 from .problems import MergeConflict
 from .project import Project

@@ -5,8 +5,8 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterator
 
-from ...core.dag.code.identity.definition_source import tree_bytes
-from ...core.dag.code.source.pieces import Function, Piece, parsed
+from ...core.dag.code.source.pieces import Piece
+from ...core.dag.code.syntax import Function, parsed, tree_bytes
 from .cells import Position
 from .definitions import check_order, decorated, decorators_of, overwritten, remarks_in, renamed
 from .helpers import Helpers

@@ -7,10 +7,10 @@ import sys
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
-from ...core.dag.code.identity.definition_source import tree_bytes
 from ...core.dag.code.proposed_text.statements import statement_of, statements_in
-from ...core.dag.code.source.pieces import Function, Piece, assigned, bound_by, global_names, is_plain_value, parsed
+from ...core.dag.code.source.pieces import Piece, is_plain_value
 from ...core.dag.code.source.text_nodes import is_text
+from ...core.dag.code.syntax import Function, assigned, bound_by, global_names, parsed, tree_bytes
 from .cells import Position
 from .definitions import check_order, overwritten
 from .history import NodeHistory

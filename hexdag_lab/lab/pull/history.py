@@ -12,17 +12,9 @@ from ...core.dag.code.display.text_diff import FunctionText
 from ...core.dag.code.secrets import masked
 from ...core.dag.code.source.definitions import Definition, NodeSource
 from ...core.dag.code.source.literals import Literals
-from ...core.dag.code.source.pieces import (
-    NodeCode,
-    Piece,
-    bound_by,
-    code_in,
-    global_names,
-    identity_of,
-    parsed,
-    value_identity,
-)
+from ...core.dag.code.source.pieces import NodeCode, Piece, code_in, identity_of, value_identity
 from ...core.dag.code.source.text_nodes import REPLACED, full_source, is_text, own_params, undecorated
+from ...core.dag.code.syntax import bound_by, global_names, parsed
 from ...core.dag.dag import Dag
 from ...core.dag.diff import diff_of
 from ...core.dag.formats.spec_data import PLAIN_FIELDS

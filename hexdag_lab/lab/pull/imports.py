@@ -7,7 +7,7 @@ import re
 from collections.abc import Container
 from pathlib import PurePath
 
-from ...core.dag.code.source.pieces import bound_by
+from ...core.dag.code.syntax import bound_by
 from . import syntax
 from .cells import Position
 from .project import Project

@@ -8,8 +8,9 @@ import re
 
 from ...core.dag.code.proposed_text.statements import BUILTINS
 from ...core.dag.code.source.literals import quoted
-from ...core.dag.code.source.pieces import Function, Piece, bound_by
+from ...core.dag.code.source.pieces import Piece
 from ...core.dag.code.source.text_nodes import is_text
+from ...core.dag.code.syntax import Function, bound_by
 from . import syntax
 from .cells import Position
 from .definitions import decorated, renamed

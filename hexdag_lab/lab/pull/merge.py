@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
 from ...core.base.errors import Refused
-from ...core.dag.code.source.pieces import bound_by, global_names
+from ...core.dag.code.syntax import bound_by, global_names
 from . import membership
 from .functions import FunctionMerge, function_changes, latest_function
 from .helpers import Helpers

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...core.dag.code.identity.definition_source import tree_bytes
-from ...core.dag.code.source.pieces import global_names
+from ...core.dag.code.syntax import global_names, tree_bytes
 from .cells import Position, SourceCell
 from .history import NodeHistory
 from .workspace import Workspace

@@ -8,13 +8,12 @@ import sys
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property
-from itertools import pairwise
 from pathlib import PurePath
 
-from ...core.dag.code.identity.definition_source import first_line, is_node
 from ...core.dag.code.proposed_text.statements import Statement
 from ...core.dag.code.secrets import masked_code
-from ...core.dag.code.source.pieces import Constants, Function, assigned, bound_by, identity_of, last_line, parsed
+from ...core.dag.code.source.pieces import Constants, identity_of
+from ...core.dag.code.syntax import Function, assigned, bound_by, first_line, is_local, is_node, last_line, parsed
 from . import syntax
 from .cells import Position, SourceCell
 from .problems import MergeConflict
@@ -121,7 +120,7 @@ class Project:
             names = [node for node in cell.find(ast.Name) if node.id in aliases and isinstance(node.ctx, ast.Load)]
             for node in (*names, *(node for node in cell.find(ast.Attribute) if node.attr == name)):
                 around = cell.around(node)
-                outside = definition.node not in around and not _is_local(node, around)
+                outside = definition.node not in around and not is_local(node, around)
                 if outside and definition in self.meaning(cell.file, node):
                     yield cell.place(node)
 
@@ -129,7 +128,7 @@ class Project:
         """Whether a file reads a global name."""
         cells = [cell for cell in self.files.get(file, []) if name in cell.text]
         names = ((cell, node) for cell in cells for node in cell.find(ast.Name) if node.id == name)
-        return any(not _is_local(node, cell.around(node)) for cell, node in names)
+        return any(not is_local(node, cell.around(node)) for cell, node in names)
 
     def spelling(self, file: str, member: str) -> str | None:
         """Return how a file can refer to a member of this package, such as "hx.node"; None if it cannot."""
@@ -260,17 +259,6 @@ def _is_standard(package: str) -> bool:
 def _module_path(file: str) -> tuple[str, ...]:
     path = PurePath(file)
     return path.parent.parts if path.name == "__init__.py" else path.with_suffix("").parts
-
-
-def _is_local(node: ast.expr, around: list[ast.AST]) -> bool:
-    """Whether a name is a parameter or a variable of a function around it."""
-    for inner, outer in pairwise(around):
-        if isinstance(node, ast.Name) and isinstance(outer, Function | ast.Lambda):
-            in_body = inner is outer.body or isinstance(inner, ast.stmt)
-            stored = (one.id for one in ast.walk(outer) if isinstance(one, ast.Name) and type(one.ctx) is ast.Store)
-            if in_body and node.id in {*stored, *(one.arg for one in ast.walk(outer.args) if isinstance(one, ast.arg))}:
-                return True
-    return False
 
 
 def _first_with_comments(cell: SourceCell, statement: ast.stmt) -> int:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from ...core.base.errors import Refused
 from ...core.dag.code.secrets import masked_code
-from ...core.dag.code.source.pieces import lines_of
+from ...core.dag.code.syntax import lines_of
 from ...core.machine.state import RunState
 from ...core.runs.run import is_set_by_hand
 from ..connection.connection import Connection

@@ -21,8 +21,9 @@ from ...core.dag.code.proposed_text.statements import (
     statement_of,
     statements_in,
 )
-from ...core.dag.code.source.pieces import Function, Piece, bound_by, global_names, is_plain_value
+from ...core.dag.code.source.pieces import Piece, is_plain_value
 from ...core.dag.code.source.text_nodes import SOURCE, is_text
+from ...core.dag.code.syntax import Function, bound_by, global_names
 from .cells import Position
 from .functions import functions_in_file, latest_function
 from .helpers import Helpers

@@ -8,7 +8,8 @@ from contextlib import suppress
 from typing import Any
 
 from ...core.dag.code.source.literals import literal, quoted
-from ...core.dag.code.source.pieces import is_plain_value, parsed, value_identity, value_of
+from ...core.dag.code.source.pieces import is_plain_value, value_identity, value_of
+from ...core.dag.code.syntax import parsed
 from . import syntax
 from .cells import Position
 from .history import OPTIONS, NodeHistory, NodeRevision, Setting, SettingValue, option_value, param_value

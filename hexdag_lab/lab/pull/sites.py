@@ -9,7 +9,8 @@ from functools import cached_property
 from typing import Any, Literal, NamedTuple
 
 from ...core.base.errors import DagError
-from ...core.dag.code.source.pieces import Function, assigned, value_of
+from ...core.dag.code.source.pieces import value_of
+from ...core.dag.code.syntax import Function, assigned
 from ...core.dag.sweep import grid
 from .cells import Position, SourceCell
 from .project import Project, node_decorator, only

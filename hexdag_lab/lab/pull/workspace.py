@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ...core.dag.code.source.pieces import Function
+from ...core.dag.code.syntax import Function
 from .cells import Position
 from .history import NodeHistory
 from .problems import Unwritable

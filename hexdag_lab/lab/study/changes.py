@@ -17,8 +17,8 @@ from ...core.dag.changeset import Changeset, NodeChange
 from ...core.dag.code.proposed_text.parsing import checked_tree
 from ...core.dag.code.proposed_text.pullable import check_one_namespace
 from ...core.dag.code.source.definitions import Definition, GlobalName, sources_in
-from ...core.dag.code.source.pieces import Function
 from ...core.dag.code.source.text_nodes import own_params
+from ...core.dag.code.syntax import Function
 from ...core.dag.dag import Dag
 from ...core.dag.node import part_of
 from ...core.machine.state import RunState

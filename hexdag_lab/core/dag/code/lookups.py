@@ -6,13 +6,15 @@ import ast
 import re
 import sys
 from collections.abc import Iterator
+from importlib.util import resolve_name
 from typing import NamedTuple
+
+from .syntax import QUERIED, Function, attribute_access, attribute_chain, string_of
 
 ANY_NAME = ".*"  #: the pattern of a name that is computed as a whole
 IMPORTED = ("",)  #: the path of a module that is imported, whether or not anything of it is used
 
 WORD = re.compile(r"(?<![\w.])[^\W\d]\w*")
-QUERIED = re.compile(r"(?<![\w.])@([^\W\d]\w*)")  #: a variable in a query of pandas
 _TABLE = re.compile(r"\b(?:from|join)\s+(\w+)", re.IGNORECASE)  # DuckDB reads frames by their variables
 _CALLED = re.compile(r"(?<![\w.])(\w+)(?:\.\w+)*\(")  # a formula, such as "y ~ np.log(x)", calls functions by name
 _EVALUATORS = frozenset({("pd", "eval"), ("pandas", "eval"), ("ne", "evaluate"), ("numexpr", "evaluate")})
@@ -58,7 +60,7 @@ class Lookups(NamedTuple):
 
 def lookups_in(tree: ast.AST) -> Lookups:
     """The lookups of a syntax tree. The decorators of an outermost function do not run with it, and are left out."""
-    decorators = tree.decorator_list if isinstance(tree, ast.FunctionDef | ast.AsyncFunctionDef) else []
+    decorators = tree.decorator_list if isinstance(tree, Function) else []
     parts = [part for child in ast.iter_child_nodes(tree) if child not in decorators for part in ast.walk(child)]
     chains = sorted(set(_chains(parts)))
     imports = {*modules_imported(parts), *_imported_by_call(parts)}
@@ -66,13 +68,13 @@ def lookups_in(tree: ast.AST) -> Lookups:
         imports |= {target.then(chain[1:]) for chain in chains if chain[0] == name}
 
     keys, evaluated, queried = list(_keys(parts)), list(_evaluated(parts)), list(_queried(parts))
-    names = {text for key in keys if (text := _text(key)) is not None}
-    names |= {word for part in evaluated for word in WORD.findall(_text(part) or "")}
-    patterns = sorted({_pattern(key) for key in keys if _text(key) is None})
-    evaluates = bool(patterns) or any(_text(part) is None for part in evaluated)
+    names = {text for key in keys if (text := string_of(key)) is not None}
+    names |= {word for part in evaluated for word in WORD.findall(string_of(part) or "")}
+    patterns = sorted({_pattern(key) for key in keys if string_of(key) is None})
+    evaluates = bool(patterns) or any(string_of(part) is None for part in evaluated)
 
     said = {id(part.value) for part in parts if isinstance(part, ast.Expr)}  # docstrings
-    texts = [text for part in parts if id(part) not in said and (text := _text(part))]
+    texts = [text for part in parts if id(part) not in said and (text := string_of(part))]
     guesses = {word for text in texts for word in (WORD if evaluates else QUERIED).findall(text)}
     return Lookups(
         chains=tuple(chains),
@@ -81,8 +83,16 @@ def lookups_in(tree: ast.AST) -> Lookups:
         guesses=frozenset({*guesses, *_in_other_languages(parts, texts)}),
         patterns=tuple(patterns),
         evaluates=evaluates,
-        queries=any(_text(part) is None for part in queried),
+        queries=any(string_of(part) is None for part in queried),
     )
+
+
+def absolute(target: Import, package: str) -> str:
+    """The full name of an imported module; empty if a relative import leads nowhere."""
+    try:
+        return resolve_name("." * target.level + target.module, package)
+    except ImportError:
+        return ""
 
 
 def _is_pythons(module: str) -> bool:
@@ -113,8 +123,8 @@ def modules_imported(parts: list[ast.AST]) -> Iterator[Import]:
 
 def _imported_by_call(parts: list[ast.AST]) -> Iterator[Import]:
     for call in _calls(parts):
-        name = _text(call.args[0])
-        if name and _chain(call.func)[-1:] in (("import_module",), ("__import__",)):
+        name = string_of(call.args[0])
+        if name and attribute_chain(call.func, by_getattr=True)[-1:] in (("import_module",), ("__import__",)):
             module = name.lstrip(".")
             yield Import(module, len(name) - len(module), ())
 
@@ -123,33 +133,11 @@ def _calls(parts: list[ast.AST]) -> Iterator[ast.Call]:
     return (part for part in parts if isinstance(part, ast.Call) and part.args)
 
 
-def _text(node: ast.AST) -> str | None:
-    return node.value if isinstance(node, ast.Constant) and isinstance(node.value, str) else None
-
-
-def _step(node: ast.AST) -> tuple[ast.AST, str] | None:
-    """The object and the name of `a.b` or `getattr(a, "b")`."""
-    match node:
-        case ast.Attribute(value=owner, attr=name):
-            return owner, name
-        case ast.Call(func=ast.Name(id="getattr" | "hasattr"), args=[owner, ast.Constant(value=str(name)), *_]):
-            return owner, name
-    return None
-
-
-def _chain(node: ast.AST) -> tuple[str, ...]:
-    """("a", "b", "c") for `a.b.c`; empty if the first part is not a name."""
-    found: list[str] = []
-    while step := _step(node):
-        node, name = step
-        found.append(name)
-    return (node.id, *reversed(found)) if isinstance(node, ast.Name) else ()
-
-
 def _chains(parts: list[ast.AST]) -> Iterator[tuple[str, ...]]:
-    inner = {id(step[0]) for part in parts if (step := _step(part))}
+    """Yield each use of a name with all its attributes: `a.b.c`, but not also `a.b`. It ends before `__dict__`."""
+    owners = {access[0] for part in parts if (access := attribute_access(part, by_getattr=True))}
     for part in parts:
-        if id(part) not in inner and (chain := _chain(part)):
+        if part not in owners and (chain := attribute_chain(part, by_getattr=True)):
             yield chain[: chain.index("__dict__", 1)] if "__dict__" in chain[1:] else chain
 
 
@@ -201,7 +189,7 @@ def _pattern(node: ast.AST) -> str:
 def _evaluated(parts: list[ast.AST]) -> Iterator[ast.AST]:
     """The expressions for strings that are evaluated with the globals of the code."""
     for call in _calls(parts):
-        called = _chain(call.func)
+        called = attribute_chain(call.func, by_getattr=True)
         if called in _EVALUATORS or (called in (("eval",), ("exec",)) and all(map(_is_globals, call.args[1:2]))):
             yield call.args[0]
 

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from ...base.safe_text import python_lines
+from .syntax import tree_or_none
 
 HIDDEN = "<hidden>"
 _NAMED = re.compile(
@@ -42,9 +43,7 @@ def masked_code(text: str) -> str:
     """Return Python source with "<hidden>" for each string literal that is a secret."""
     if not (_MAY_HAVE.search(text) or _LOOKS.search(text)):
         return text
-    try:
-        tree = ast.parse(text)
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    if (tree := tree_or_none(text)) is None:
         return _LOOKS.sub(HIDDEN, text)
     inside = {id(part) for node in ast.walk(tree) if isinstance(node, ast.JoinedStr) for part in ast.walk(node)}
     spans = {

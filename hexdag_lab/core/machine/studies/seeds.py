@@ -14,8 +14,8 @@ from typing import Any, NamedTuple
 
 from ...base.typed import Typed
 from ...dag.changeset import Changeset
-from ...dag.code.source.pieces import Function
 from ...dag.code.source.text_nodes import SOURCE, is_text, own_data
+from ...dag.code.syntax import Function
 from ...dag.dag import Dag
 from ...dag.node import NodeSpec
 

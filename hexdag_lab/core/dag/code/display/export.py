@@ -12,7 +12,6 @@ import re
 import sys
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from itertools import count
 from types import ModuleType
 from typing import Any
@@ -24,11 +23,11 @@ from ....base.wording import first_few
 from ...dag import Dag
 from ...structure.entry import Entry
 from ...wiring import wire
-from ..proposed_text.parsing import bindings, packages_in
 from ..secrets import masked
 from ..source.definitions import Definition, NodeSource, file_text, import_of, needed
 from ..source.literals import Literals, bracketed, quoted
 from ..source.text_nodes import own_data
+from ..syntax import bindings, body_of, compiled, packages_in
 from .node_call import node_call
 from .text_diff import NO_SOURCE, ONLY_FUNCTION, FunctionText, source_or_note
 
@@ -147,7 +146,7 @@ class _Project:
         self._bound |= {(part.module, name): text for name, text in _bound_by(part).items()}
         if part.lacks and part.text not in (NO_SOURCE, ONLY_FUNCTION):
             self.lacks.append(f"{part.name or part.module}: {part.lacks}")
-        if part.kind == "function" and not _compiles(part.text):
+        if part.kind == "function" and "nonlocal" in part.text and not compiled(ast.Module(body_of(part.text), [])):
             self.lacks.append(f"{part.name}: the function around it, whose variables it changes")
 
     def import_package(self, name: str, text: str) -> None:
@@ -199,14 +198,11 @@ class _Project:
         return name
 
     def packages(self) -> list[str]:
-        """The installed packages that the modules import."""
+        """Return the installed packages that the modules import."""
         texts = (part.text for parts in self._modules.values() for part in parts.values() if "import" in part.text)
-        found = set[str]()
-        for text in texts:
-            with suppress(SyntaxError):  # the function of an earlier release may be part of a line
-                found |= packages_in(ast.parse(text))
+        imported = {package for text in texts for statement in body_of(text) for package in packages_in(statement)}
         own = {module.partition(".")[0] for module in self._modules}
-        return sorted(found - own - sys.stdlib_module_names)
+        return sorted(imported - own - sys.stdlib_module_names)
 
     def blocks(self) -> Iterator[str]:
         """The other modules as texts that the file unpacks, and then its own definitions."""
@@ -255,10 +251,3 @@ def _renamed(part: Definition, names: Mapping[str, str]) -> Definition:
     if part.origin is not None and part.origin[0] in names:
         return import_of(module, part.name, (names[part.origin[0]], part.origin[1]))
     return part._replace(module=module)
-
-
-def _compiles(text: str) -> bool:
-    try:
-        return "nonlocal" not in text or bool(compile(ast.parse(text), "<code>", "exec"))
-    except SyntaxError:
-        return False

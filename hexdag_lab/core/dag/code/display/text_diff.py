@@ -22,6 +22,7 @@ from ..source.capture import SECRET, source_of_node
 from ..source.definitions import Definition, GlobalName, NodeSource, file_text
 from ..source.literals import Literals
 from ..source.text_nodes import REPLACED, full_source, is_text, own_data, undecorated
+from ..syntax import body_of
 from .hidden import HIDDEN, NOTHING_HIDDEN, Hidden
 from .node_call import node_call
 
@@ -194,12 +195,9 @@ def source_or_note(spec: NodeSpec, earlier: FunctionText | None) -> NodeSource:
 
 
 def _only_lambda(line: str) -> str:
-    """Earlier releases stored the whole line that has a lambda."""
-    try:
-        found = [node for node in ast.walk(ast.parse(line.strip())) if isinstance(node, ast.Lambda)]
-    except (SyntaxError, ValueError):
-        return ""
-    return masked_code(ast.unparse(found[0])) if len(found) == 1 else ""
+    """Return the lambda in a line, if it has just one. Earlier releases stored the whole line."""
+    lambdas = [node for part in body_of(line.strip()) for node in ast.walk(part) if isinstance(node, ast.Lambda)]
+    return masked_code(ast.unparse(lambdas[0])) if len(lambdas) == 1 else ""
 
 
 def _note(source: NodeSource, text: str) -> Definition:

@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 
 from ....base.canon import canonical, order_of
 from ....base.errors import SchemaError
+from ..syntax import Function, attribute_chain, string_of
 
 _EFFECTLESS = frozenset({
     *(f"builtins.{name}" for name in (
@@ -48,12 +49,9 @@ class WrittenAttribute(NamedTuple):
 
 
 def written_in(body: list[ast.stmt], cls: str = "") -> dict[str, WrittenAttribute]:
-    """The attributes that the body of a module, or of the class `cls`, defines, by name."""
-    found: dict[str, WrittenAttribute] = {}
-    for statement in body:
-        for name, written in _written(statement):
-            found[mangled(cls, name) if cls else name] = written
-    return found
+    """Return the attributes that the body of a module, or of the class `cls`, defines, by name."""
+    attributes = (pair for statement in body for pair in _written(statement))
+    return {mangled(cls, name) if cls else name: attribute for name, attribute in attributes}
 
 
 def _written(statement: ast.stmt) -> Iterator[tuple[str, WrittenAttribute]]:
@@ -70,7 +68,7 @@ def _written(statement: ast.stmt) -> Iterator[tuple[str, WrittenAttribute]]:
             yield name, expression(value)
         case _:  # a loop, a condition, an unpacking: its names are hashed by value
             for part in ast.walk(statement):
-                if isinstance(part, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
+                if isinstance(part, Function | ast.ClassDef):
                     yield part.name, WrittenAttribute(bound=True, decorated=True)
                 elif isinstance(part, ast.Name) and isinstance(part.ctx, ast.Store):
                     yield part.id, WrittenAttribute()
@@ -91,14 +89,10 @@ def expression(value: ast.expr) -> WrittenAttribute:
 
 
 def _called(function: ast.expr) -> tuple[str, ...]:
-    """The dotted path of a called function; ("str",) for a method of a literal, as in "a b".split()."""
-    found: list[str] = []
-    while isinstance(function, ast.Attribute):
-        found.append(function.attr)
-        function = function.value
-    if isinstance(function, ast.Constant) and isinstance(function.value, str):
+    """Return the dotted path of a called function; ("str",) for a method of a literal, as in "a b".split()."""
+    if isinstance(function, ast.Attribute) and string_of(function.value) is not None:
         return ("str",)
-    return (function.id, *reversed(found)) if isinstance(function, ast.Name) else ("",)
+    return attribute_chain(function) or ("",)
 
 
 def beyond(cls: type, written: Mapping[str, WrittenAttribute], scope: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:

@@ -17,13 +17,13 @@ from collections import ChainMap
 from collections.abc import Iterable, Iterator, Mapping
 from enum import Enum
 from functools import lru_cache
-from importlib.util import resolve_name
 from pickle import PickleBuffer
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from ....base.canon import canonical, digest
 from ....base.moved_modules import released_name
+from ..lookups import absolute
 from ..packages import is_installed
 from .class_values import beyond
 from .definition_source import DefinitionSource, codes_in, functions_in, parts_of, source_of
@@ -217,13 +217,11 @@ class ContentDigest:
         return found
 
     def imported(self, source: DefinitionSource, package: str) -> Iterator[tuple[str, Any]]:
-        """What a definition imports from the user's own modules when it runs, if those are loaded already."""
-        for name, module, level, member in source.imports:
-            if level and not package:
-                continue
-            target = sys.modules.get(resolve_name("." * level + module, package) if level else module)
-            if self.is_own_module(target):
-                yield name, getattr(target, member, None) if member else target
+        """Yield what a definition imports from the user's own modules when it runs, if those are loaded already."""
+        for name, target in source.imports:
+            module = sys.modules.get(absolute(target, package))
+            if self.is_own_module(module):
+                yield name, getattr(module, target.path[0], None) if target.path else module
 
     def is_own_module(self, value: Any) -> bool:
         return isinstance(value, ModuleType) and is_own(value.__name__, self.home)

@@ -13,13 +13,23 @@ import ast
 import dis
 import linecache
 import sys
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from types import CodeType, FunctionType, MappingProxyType
 from typing import Any, NamedTuple
 
-from ....base.canon import canonical
 from ....base.safe_text import python_lines
-from ..lookups import Lookups, lookups_in
+from ..lookups import Import, Lookups, aliases_in, lookups_in
+from ..syntax import (
+    Function,
+    attribute_chain,
+    body_of,
+    compiled,
+    first_line,
+    is_node,
+    name_nodes,
+    tree_bytes,
+    tree_or_none,
+)
 from .class_values import WrittenAttribute, written_in
 
 
@@ -29,7 +39,7 @@ class DefinitionSource(NamedTuple):
     tree     its syntax tree as bytes
     names    the globals and closure variables that it loads, sorted
     paths    the attributes that it uses of them: ("helpers", "clean")
-    imports  the imports inside it: (local name, module, level, name in the module or "")
+    imports  the imports inside it: each local name with what it stands for
     written  for a class: how its body defines each attribute
     decorators  for a function: the syntax trees of its decorators as bytes, without `@node`
     lookups  what it reaches in other ways than by loading a name
@@ -39,7 +49,7 @@ class DefinitionSource(NamedTuple):
     tree: bytes
     names: tuple[str, ...]
     paths: tuple[tuple[str, ...], ...]
-    imports: tuple[tuple[str, str, int, str], ...]
+    imports: tuple[tuple[str, Import], ...]
     written: Mapping[str, WrittenAttribute] = MappingProxyType({})
     decorators: bytes = b""
     lookups: Lookups = Lookups()
@@ -114,9 +124,7 @@ def _function_source(fn: FunctionType) -> DefinitionSource | None:
 
 def function_in(text: str, code: CodeType) -> DefinitionSource | None:
     """The source of a function whose file has no name, if this text compiles to it; else None."""
-    try:
-        module = ast.parse(text)
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    if (module := tree_or_none(text)) is None:
         return None
     whole = compiled(module)
     on_its_line = [one for one in codes_in(whole) if one.co_firstlineno == code.co_firstlineno] if whole else []
@@ -135,12 +143,6 @@ def _read_function(file: _File, code: CodeType) -> DefinitionSource | None:
         return None
     decorators = [tree_bytes(part) for part in getattr(tree, "decorator_list", ()) if not is_node(part)]
     return _read(tree, _loaded(code))._replace(decorators=b"".join(decorators), node=tree, lines=file.numbered)
-
-
-def is_node(decorator: ast.expr) -> bool:
-    """Whether a decorator is `@node`, by whatever name the package has."""
-    called = decorator.func if isinstance(decorator, ast.Call) else decorator
-    return getattr(called, "attr", getattr(called, "id", "")) == "node"
 
 
 def _class_source(cls: type, methods: tuple[FunctionType, ...]) -> DefinitionSource | None:
@@ -165,12 +167,9 @@ def _class_source(cls: type, methods: tuple[FunctionType, ...]) -> DefinitionSou
 
 
 def class_in(text: str, name: str) -> DefinitionSource | None:
-    """The source of the last class of a name at the top level of a text; None if there is none."""
-    try:
-        found = [part for part in ast.parse(text).body if isinstance(part, ast.ClassDef) and part.name == name]
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
-        return None
-    return _read_class(found[-1], python_lines(text)) if found else None
+    """Return the source of the last class of a name at the top level of a text; None if there is none."""
+    classes = [part for part in body_of(text) if isinstance(part, ast.ClassDef) and part.name == name]
+    return _read_class(classes[-1], python_lines(text)) if classes else None
 
 
 def _read_class(tree: ast.ClassDef, lines: Sequence[str]) -> DefinitionSource:
@@ -183,11 +182,8 @@ def _file(name: str, scope: dict[str, Any]) -> _File | None:
     kept = _FILES.get(name)
     if kept is not None and kept.lines is lines:
         return kept
-    try:
-        module = ast.parse("".join(lines))
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
-        return None
-    if not module.body:
+    module = tree_or_none("".join(lines))
+    if module is None or not module.body:
         return None
     if len(_FILES) >= _MAX_FILES:
         _FILES.clear()
@@ -200,7 +196,7 @@ def _indexed(lines: list[str], module: ast.Module) -> _File:
     stack: list[tuple[ast.AST, str]] = [(module, "")]
     while stack:
         node, prefix = stack.pop()
-        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
+        if isinstance(node, Function):
             file.functions[node.name, first_line(node)] = node
             prefix += f"{node.name}.<locals>."
         elif isinstance(node, ast.ClassDef):
@@ -211,11 +207,6 @@ def _indexed(lines: list[str], module: ast.Module) -> _File:
             prefix += "<lambda>.<locals>."
         stack += [(child, prefix) for child in ast.iter_child_nodes(node)]
     return file
-
-
-def first_line(node: ast.stmt) -> int:
-    decorators: list[ast.expr] = getattr(node, "decorator_list", [])
-    return min([node.lineno, *(decorator.lineno for decorator in decorators)])
 
 
 def _takes_the_same(tree: Any, code: CodeType) -> bool:
@@ -252,15 +243,6 @@ def _compiled_lambdas(file: _File, line: int) -> Iterator[CodeType | None]:
         ast.increment_lineno(tree, -below)
 
 
-def compiled(module: ast.Module) -> CodeType | None:
-    """The code of a module; None if it cannot be compiled."""
-    try:
-        code: CodeType = compile(module, "<source>", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, dont_inherit=True)
-    except (SyntaxError, ValueError, RecursionError):
-        return None
-    return code
-
-
 def shape_of(code: CodeType) -> list[Any]:
     """The content of a code object without its position."""
     return [
@@ -274,35 +256,16 @@ def shape_of(code: CodeType) -> list[Any]:
 
 
 def _read(tree: ast.AST, loaded: set[str]) -> DefinitionSource:
-    names, paths, imports = set(), set(), set()
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Name):
-            names.add(node.id)
-        elif isinstance(node, ast.Attribute):
-            paths.add(_path(node))
-        elif isinstance(node, ast.Import):
-            imports |= {(a.asname or _root(a.name), a.name if a.asname else _root(a.name), 0, "") for a in node.names}
-        elif isinstance(node, ast.ImportFrom):
-            imports |= {(a.asname or a.name, node.module or "", node.level, a.name) for a in node.names}
-    names &= loaded
-    roots = names | {name for name, *_ in imports}
-    used = sorted(path for path in paths if path and path[0] in roots)
+    """Return the source of a definition whose compiled code loads the names `loaded`."""
+    parts = list(ast.walk(tree))
+    names = loaded.intersection(part.id for part in parts if isinstance(part, ast.Name))
+    imports = sorted(set(aliases_in(parts)))
+    roots = names.union(name for name, _ in imports)
+    chains = {attribute_chain(part) for part in parts if isinstance(part, ast.Attribute)}
+    paths = sorted(chain for chain in chains if chain and chain[0] in roots)
     return DefinitionSource(
-        tree_bytes(tree), tuple(sorted(names)), tuple(used), tuple(sorted(imports)), lookups=lookups_in(tree)
+        tree_bytes(tree), tuple(sorted(names)), tuple(paths), tuple(imports), lookups=lookups_in(tree)
     )
-
-
-def _root(dotted: str) -> str:
-    return dotted.partition(".")[0]
-
-
-def _path(node: ast.expr) -> tuple[str, ...]:
-    """("a", "b", "c") for `a.b.c`; empty if the first part is not a name."""
-    found: list[str] = []
-    while isinstance(node, ast.Attribute):
-        found.append(node.attr)
-        node = node.value
-    return (node.id, *reversed(found)) if isinstance(node, ast.Name) else ()
 
 
 _LOADS = frozenset({"LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS"})
@@ -326,75 +289,10 @@ def codes_in(code: CodeType) -> Iterator[CodeType]:
 
 
 def _class_names(tree: ast.ClassDef) -> set[str]:
-    """The names that a class loads: its body and methods, its bases, decorators and the types of its fields."""
-    whole = compiled(ast.Module([tree], []))
-    inside = [c for c in whole.co_consts if isinstance(c, CodeType) and c.co_name == tree.name] if whole else []
-    found = {name for code in inside for name in _loaded(code)}
-    types = [node.annotation for node in tree.body if isinstance(node, ast.AnnAssign)]
-    outside: Iterable[ast.AST] = (*tree.bases, *tree.keywords, *tree.decorator_list, *types)
-    return found | {node.id for part in outside for node in ast.walk(part) if isinstance(node, ast.Name)}
-
-
-# -- writing it
-
-_SKIPPED_FIELDS = frozenset({"ctx", "type_comment", "kind"})
-
-
-class _Mark(bytes):
-    """Punctuation in the output of `tree_bytes`, as opposed to constants of the tree."""
-
-
-def tree_bytes(tree: ast.AST) -> bytes:
-    """A syntax tree as bytes, without recursion. The decorators of the outermost function are left out."""
-    bare = None if isinstance(tree, ast.ClassDef) else tree
-    out: list[bytes] = []
-    stack: list[Any] = [tree]
-    while stack:
-        item = stack.pop()
-        if type(item) is _Mark:
-            out.append(item)
-        elif isinstance(item, ast.AST):
-            stack.append(_Mark(b")"))
-            for name in sorted(item._fields, reverse=True):
-                if name not in _SKIPPED_FIELDS and not (name == "decorator_list" and item is bare):
-                    field = _field(item, name)
-                    if field is not None and field != []:
-                        stack += [field, _Mark(name.encode() + b"=")]
-            stack.append(_Mark(type(item).__name__.encode() + b"("))
-        elif isinstance(item, list):
-            stack += [_Mark(b"]"), *reversed(item), _Mark(b"[")]
-        else:
-            out.append(b"..." if item is Ellipsis else canonical(item))
-    return b"".join(out)
-
-
-def _field(node: ast.AST, name: str) -> Any:
-    """A field of a tree, without docstrings and empty format specs, and with f-strings normalised."""
-    value: Any = getattr(node, name, None)
-    if name == "body" and isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
-        return value[1:] or [ast.Pass()] if _is_docstring(value[0]) else value
-    if name == "values" and isinstance(node, ast.JoinedStr):
-        return _joined(value)
-    if name == "format_spec" and isinstance(value, ast.JoinedStr) and not _joined(value.values):
-        return None
-    return value
-
-
-def _is_docstring(node: ast.stmt) -> bool:
-    return isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant) and isinstance(node.value.value, str)
-
-
-def _joined(values: list[ast.expr]) -> list[ast.expr]:
-    """The parts of an f-string as in Python 3.12: no empty text, and adjacent texts merged."""
-    found: list[ast.expr] = []
-    text = ""
-    for part in (*values, None):
-        if isinstance(part, ast.Constant):
-            text += str(part.value)
-            continue
-        if text:
-            found.append(ast.Constant(text))
-        if part is not None:
-            found.append(part)
-        text = ""
-    return found
+    """Return the names that a class loads: in its body and methods, its bases, decorators and the types of fields."""
+    module = compiled(ast.Module([tree], []))
+    constants = module.co_consts if module else ()
+    bodies = [code for code in constants if isinstance(code, CodeType) and code.co_name == tree.name]
+    field_types = [node.annotation for node in tree.body if isinstance(node, ast.AnnAssign)]
+    header = name_nodes(*tree.bases, *tree.keywords, *tree.decorator_list, *field_types)
+    return {name.id for name in header}.union(*map(_loaded, bodies))

@@ -19,11 +19,12 @@ from types import FunctionType, MappingProxyType, ModuleType
 from typing import Any, cast
 
 from ....base.canon import canonical
-from ..lookups import ANY_NAME, QUERIED, WORD, Import, Lookups
+from ..lookups import ANY_NAME, WORD, Lookups, absolute
 from ..packages import installed_release
+from ..syntax import QUERIED
 from .content_digest import THIS, ContentDigest, cells_of, is_own, module_of, package_of, plain_function
 from .definition_source import DefinitionSource, source_of
-from .imported_modules import ImportWalk, Module, absolute
+from .imported_modules import ImportWalk, Module
 from .reading import Plain, Reading, is_plain
 
 IMPORT = "import "  #: the start of the name of something that a function imports itself
@@ -121,14 +122,12 @@ class FullDigest(ContentDigest):
         return None if package_of(name) == THIS else self.reading.module(name, self.home)
 
     def imported(self, source: DefinitionSource, package: str) -> Iterator[tuple[str, Any]]:
-        """Only the imports of modules that exist in memory alone. The others are read from their files."""
-        rest = [
-            (name, module, level, member)
-            for name, module, level, member in source.imports
-            if self.find_module(absolute(Import(module, level, ()), package)) is None
+        """Yield only the imports of modules that exist in memory alone. The others are read from their files."""
+        in_memory = [
+            (name, target) for name, target in source.imports if not self.find_module(absolute(target, package))
         ]
-        self.extended |= len(rest) < len(source.imports) and any(super().imported(source, package))
-        return super().imported(source._replace(imports=tuple(rest)), package) if rest else iter(())
+        self.extended |= len(in_memory) < len(source.imports) and any(super().imported(source, package))
+        return super().imported(source._replace(imports=tuple(in_memory)), package)
 
     def reached(self, source: DefinitionSource, scope: Mapping[str, Any], defaults: Any = None) -> dict[str, Any]:
         found, lookups = super().reached(source, scope), source.lookups

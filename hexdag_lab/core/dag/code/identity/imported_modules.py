@@ -13,17 +13,16 @@ import sys
 from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
 from importlib.machinery import ModuleSpec
-from importlib.util import resolve_name
 from types import FunctionType
 from typing import Any, NamedTuple
 
 from ....base.canon import digest
-from ..lookups import IMPORTED, Import, Lookups, aliases_in, lookups_in, modules_imported
+from ..lookups import IMPORTED, Import, Lookups, absolute, aliases_in, lookups_in, modules_imported
 from ..packages import file_of, installed_release, is_installed, place_of, spec_of_module
+from ..syntax import Function, ImportStatement, compiled, tree_bytes, tree_or_none
 from .class_values import WrittenAttribute, beyond, expression, follows, written_in
-from .definition_source import codes_in, compiled, functions_in, shape_of, tree_bytes
+from .definition_source import codes_in, functions_in, shape_of
 
-_DEFINITIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)
 _HARMLESS = ("cache", "dataclass", "contextmanager", "jit", "node")  #: decorators that affect nothing but their target
 _LONGEST_PATH = 20  #: attributes in a row; imports that refer to each other could make it grow without end
 
@@ -68,14 +67,6 @@ def find_module(name: str, home: str) -> Module | None:
     if data is None:
         return None if spec.submodule_search_locations is None else Module(spec, _Text())
     return Module(spec, _parsed(data))
-
-
-def absolute(target: Import, package: str) -> str:
-    """The full name of an imported module; empty if a relative import leads nowhere."""
-    try:
-        return resolve_name("." * target.level + target.module, package)
-    except ImportError:
-        return ""
 
 
 class ImportWalk:
@@ -149,12 +140,12 @@ class ImportWalk:
 
 @lru_cache(maxsize=100)
 def _parsed(data: bytes) -> _Text:
-    try:
-        tree = ast.parse(data)
-    except (SyntaxError, ValueError, RecursionError, MemoryError):  # also a compiled extension
+    if (tree := tree_or_none(data)) is None:  # also a compiled extension
         return _Text((_Statement((), digest(data), Lookups()),))
     body = [statement for statement in tree.body if not _is_idle(statement)]
-    outer = [part for statement in body if not isinstance(statement, _DEFINITIONS) for part in ast.walk(statement)]
+    outer = [
+        part for statement in body if not isinstance(statement, Function | ast.ClassDef) for part in ast.walk(statement)
+    ]
     code = compiled(tree)
     return _Text(
         statements=tuple(map(_statement, body)),
@@ -178,11 +169,11 @@ def _is_idle(statement: ast.stmt) -> bool:
 
 def _statement(statement: ast.stmt) -> _Statement:
     whole = ast.Module([statement], [])  # with the decorators
-    if isinstance(statement, ast.Import | ast.ImportFrom):
+    if isinstance(statement, ImportStatement):
         names = tuple(name for name, _ in aliases_in([statement]))
         return _Statement(() if "*" in names else names, digest(tree_bytes(whole)), Lookups())
     written = written_in([statement])
-    if isinstance(statement, _DEFINITIONS):  # a decorator may register it somewhere
+    if isinstance(statement, Function | ast.ClassDef):  # a decorator may register it somewhere
         harmless = all(ast.unparse(part).partition("(")[0].endswith(_HARMLESS) for part in statement.decorator_list)
     else:
         assigns = isinstance(statement, ast.Assign | ast.AnnAssign)

@@ -7,8 +7,8 @@ import re
 from collections.abc import Container, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ..source.pieces import Function, assigned
-from .statements import CHANGING_METHODS, Statement, reached, root_of, run_at_once
+from ..syntax import Function, assigned, root_of, run_at_once
+from .statements import CHANGING_METHODS, Statement, reached
 
 #: Functions that configure their package. The second kind has harmless namesakes, whose results are used.
 _SETTING = re.compile(

@@ -15,9 +15,9 @@ from ...dag import Dag
 from ..identity.imported_modules import find_module
 from ..packages import spec_of_module
 from ..source.definitions import Definition, GlobalName, needed
-from ..source.pieces import Function, identity_of
+from ..source.pieces import identity_of
 from ..source.text_nodes import SOURCE, full_source, is_text
-from .parsing import bindings, names_in, only_in_annotations, packages_in, required_imports
+from ..syntax import Function, bindings, names_in, only_in_annotations, packages_in, required_imports
 from .reach import NameGraph
 
 

@@ -10,11 +10,10 @@ from collections.abc import Collection, Container, Iterable, Mapping
 from ....base.errors import SchemaError
 from ...dag import Dag
 from ..source.definitions import Definition, GlobalName
-from ..source.pieces import bound_by
 from ..source.text_nodes import SOURCE, is_text
+from ..syntax import bound_by, names_in
 from .effects import Effects
 from .names import is_same
-from .parsing import names_in
 from .statements import BUILTINS, Statement, names_pulled, names_used, statements_in
 
 

@@ -9,12 +9,9 @@ from functools import lru_cache
 
 from ....base.safe_text import python_lines
 from ...node import NodeSpec
-from ..identity.definition_source import first_line
-from ..identity.imported_modules import absolute
-from ..lookups import IMPORTED, Import, aliases_in, lookups_in
+from ..lookups import IMPORTED, Import, absolute, aliases_in, lookups_in
 from ..source.definitions import Definition, GlobalName, import_of
-from ..source.pieces import Function
-from .parsing import names_in
+from ..syntax import Function, assigned, body_of, bound_by, first_line, has_no_effect, names_in
 
 _Path = tuple[str, tuple[str, ...]]
 """A module, and the attributes that are read from it in a row. Without any, all of it is used."""
@@ -128,15 +125,14 @@ def _paths(text: str, module: str) -> tuple[_Path, ...]:
 
 
 def _only_call(function: str) -> str:
-    """What a function calls, if it only returns that call or a part of it, and all arguments are literals."""
-    try:
-        definition = ast.parse(function).body[0]
-    except (SyntaxError, ValueError, RecursionError, IndexError):
-        return ""
-    match definition:
-        case ast.Expr(ast.Lambda(body=result)):
+    """Return what a function calls, if it only returns that call or a part of it, and all arguments are literals."""
+    match body_of(function):
+        case [ast.Expr(ast.Lambda(body=result)), *_]:
             return _called(result)
-        case ast.FunctionDef(body=[ast.Return(ast.expr() as result)] | [ast.Expr(), ast.Return(ast.expr() as result)]):
+        case [
+            ast.FunctionDef(body=[ast.Return(ast.expr() as result)] | [ast.Expr(), ast.Return(ast.expr() as result)]),
+            *_,
+        ]:
             return _called(result)
     return ""
 
@@ -158,24 +154,20 @@ def _modules_meant(target: Import, module: str) -> list[str]:
 @lru_cache(maxsize=100)
 def _split(file: Definition) -> tuple[tuple[str, range, str], ...]:
     """The statements of a file: the one name that each defines, or "" if it may do more; its lines; and its text."""
-    try:
-        body = ast.parse(file.text).body
-    except (SyntaxError, ValueError, RecursionError):
-        return ()
+    body = body_of(file.text)
     spans = [range(first_line(part) - 1, part.end_lineno or part.lineno) for part in body]
     statements_on = Counter(line for span in spans for line in span)
     return tuple(
         (_defined(part) if all(statements_on[line] == 1 for line in span) else "", span, ast.unparse(part))
         for part, span in zip(body, spans, strict=True)
-        if not (isinstance(part, ast.If) and ast.unparse(part.test) == "__name__ == '__main__'" and not part.orelse)
+        if not has_no_effect(part)
     )
 
 
 def _defined(statement: ast.stmt) -> str:
-    match statement:
-        case ast.Assign(targets=[ast.Name(id=name)]) | ast.AnnAssign(target=ast.Name(id=name)):
-            return name
-    return statement.name if isinstance(statement, Function | ast.ClassDef) else ""
+    """Return the name of a `def`, a `class` or a `name = …`; "" for any other statement."""
+    is_definition = isinstance(statement, Function | ast.ClassDef) or assigned(statement) is not None
+    return bound_by(statement)[0] if is_definition else ""
 
 
 def _statements(file: Definition) -> Iterator[Definition]:

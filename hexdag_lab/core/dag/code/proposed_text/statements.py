@@ -4,14 +4,24 @@ from __future__ import annotations
 
 import ast
 import builtins
-import symtable
-import warnings
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from functools import lru_cache
 from typing import NamedTuple
 
-from ..identity.definition_source import is_node
-from ..source.pieces import Function, bound_by, global_names, has_no_effect, identity_of, parsed
+from ..source.pieces import identity_of
+from ..syntax import (
+    ImportStatement,
+    bound_by,
+    global_names,
+    has_no_effect,
+    is_node,
+    name_nodes,
+    names_in,
+    parsed,
+    root_of,
+    run_at_once,
+)
 
 _OF_SHELLS = frozenset({"copyright", "credits", "display", "exit", "get_ipython", "help", "license", "quit"})
 BUILTINS = frozenset(name for name in vars(builtins) if not name.startswith("_")) - _OF_SHELLS
@@ -58,7 +68,7 @@ class Statement(NamedTuple):
 
     @property
     def is_import(self) -> bool:
-        return isinstance(self.node, ast.Import | ast.ImportFrom)
+        return isinstance(self.node, ImportStatement)
 
     @property
     def is_definition(self) -> bool:
@@ -121,19 +131,6 @@ def statement_of(text: str) -> Statement:
     )
 
 
-def run_at_once(node: ast.AST) -> Iterator[ast.AST]:
-    """Yield the parts of a statement, except the bodies of its functions, and annotations."""
-    stack = [node]
-    while stack:
-        part = stack.pop()
-        yield part
-        for field, value in ast.iter_fields(part):
-            is_later = field == "body" and isinstance(part, Function | ast.Lambda)
-            if not is_later and field not in ("annotation", "returns"):
-                children = value if isinstance(value, list) else [value]
-                stack += [child for child in children if isinstance(child, ast.AST)]
-
-
 def reached(names: Iterable[str], writers: Callable[[str], Iterable[Statement]]) -> list[str]:
     """Return some names, and all that the statements which write them read in turn."""
     found = sorted(names)
@@ -155,31 +152,22 @@ def names_pulled(statements: Sequence[Statement], entry: str) -> list[str]:
 
 
 def _bound(text: str, node: ast.stmt) -> frozenset[str]:
+    """Return all global names that a statement binds, also in a loop or a branch."""
     if isinstance(node, ast.AnnAssign) and node.value is None:
         return frozenset()
-    try:
-        with warnings.catch_warnings(action="ignore"):
-            symbols = symtable.symtable(text, "<text>", "exec").get_symbols()
-    except SyntaxError:  # it parses, but does not compile
-        return frozenset(bound_by(node))
-    names = {symbol.get_name() for symbol in symbols if symbol.is_assigned() or symbol.is_imported()}
-    # From Python 3.12 on, the table also has the variables of comprehensions.
-    loops = (part.target for part in run_at_once(node) if isinstance(part, ast.comprehension))
-    inner = {part.id for target in loops for part in ast.walk(target) if isinstance(part, ast.Name)}
-    return frozenset(names - inner.difference(bound_by(node)))
+    # From Python 3.12 on, the symbol table also has the variables of comprehensions.
+    targets = (part.target for part in run_at_once(node) if isinstance(part, ast.comprehension))
+    in_comprehensions = {name.id for name in name_nodes(*targets)}.difference(bound_by(node))
+    with suppress(SyntaxError):
+        return names_in(text).bound - in_comprehensions
+    return frozenset(bound_by(node))  # it parses, but does not compile
 
 
 def _changed(part: ast.AST) -> str:
-    if isinstance(part, ast.Attribute | ast.Subscript) and not isinstance(part.ctx, ast.Load):
-        return root_of(part)
-    if isinstance(part, ast.Expr) and isinstance(part.value, ast.Call):
-        method = part.value.func
-        return root_of(method) if isinstance(method, ast.Attribute) and method.attr in CHANGING_METHODS else ""
+    """Return "a" for `a.b = …`, `del a[0]` and `a.append(…)`; "" if a part changes no object."""
+    match part:
+        case ast.Attribute(ctx=ast.Store() | ast.Del()) | ast.Subscript(ctx=ast.Store() | ast.Del()):
+            return root_of(part)
+        case ast.Expr(ast.Call(ast.Attribute(value=owner, attr=method))) if method in CHANGING_METHODS:
+            return root_of(owner)
     return ""
-
-
-def root_of(expression: ast.expr) -> str:
-    """Return the name with which `a.b[0].c` begins; "" if it begins with something else."""
-    while isinstance(expression, ast.Attribute | ast.Subscript):
-        expression = expression.value
-    return expression.id if isinstance(expression, ast.Name) else ""

@@ -4,23 +4,29 @@ from __future__ import annotations
 
 import ast
 import operator
-import re
-import symtable
-import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from functools import lru_cache
 from typing import Any, Literal, NamedTuple
 
-from ..identity.definition_source import first_line, is_node, tree_bytes
+from ..syntax import (
+    Function,
+    assigned,
+    bound_by,
+    first_line,
+    global_names,
+    has_no_effect,
+    is_node,
+    last_line,
+    lines_of,
+    parsed,
+    tree_bytes,
+)
 from .definitions import Definition, NodeSource
 from .literals import literal
 
-Function = ast.FunctionDef | ast.AsyncFunctionDef
 Constants = Callable[[str], ast.expr | None]
 """Returns the expression that a global name is assigned, if that is certain."""
 
-_LINE = re.compile(r"[^\r\n]*(?:\r\n?|\n)|[^\r\n]+")
 _OPERATORS: Mapping[type, Callable[[Any, Any], Any]] = {
     ast.Add: operator.add,
     ast.Sub: operator.sub,
@@ -119,13 +125,6 @@ def _pieces(definition: Definition, module: str) -> Iterator[Piece]:
         yield Piece(module, name, kind, text, mark, proposed, by_value, definition.lacks)
 
 
-def has_no_effect(statement: ast.stmt) -> bool:
-    """Return whether a statement of a proposed text does nothing. Such a text is never the main module."""
-    if isinstance(statement, ast.If):
-        return not statement.orelse and ast.unparse(statement.test) == "__name__ == '__main__'"
-    return isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Constant)
-
-
 def _text_of(statement: ast.stmt, lines: Sequence[str], whole: str) -> str:
     """Return a statement with its comments."""
     start, end = first_line(statement) - 1, last_line(statement, lines)
@@ -195,70 +194,3 @@ def value_of(expression: ast.expr, constants: Constants) -> Any:
         return value(expression)
     except (TypeError, ArithmeticError, RecursionError) as error:
         raise ValueError("not a plain value") from error
-
-
-def assigned(statement: ast.AST) -> ast.expr | None:
-    """Return the right side of `name = …`; None for any other statement."""
-    match statement:
-        case ast.Assign(targets=[ast.Name()], value=value) | ast.AnnAssign(target=ast.Name(), value=value):
-            return value
-    return None
-
-
-def bound_by(statement: ast.AST) -> list[str]:
-    """Return the names that a definition, an import or an assignment binds."""
-    if isinstance(statement, Function | ast.ClassDef):
-        return [statement.name]
-    if isinstance(statement, ast.Import | ast.ImportFrom):
-        return [alias.asname or alias.name for alias in statement.names]
-    if isinstance(statement, ast.Assign) or (isinstance(statement, ast.AnnAssign) and statement.value):
-        targets = statement.targets if isinstance(statement, ast.Assign) else [statement.target]
-        names = (node for target in targets for node in ast.walk(target) if isinstance(node, ast.Name))
-        return [node.id for node in names if isinstance(node.ctx, ast.Store)]
-    return []
-
-
-@lru_cache(maxsize=4096)
-def global_names(text: str) -> frozenset[str]:
-    """Return the global names that a text reads."""
-    found: set[str] = set()
-    with suppress(SyntaxError), warnings.catch_warnings(action="ignore"):
-        tables = [symtable.symtable(text, "<text>", "exec")]
-        for table in tables:  # grows during the loop
-            found |= {
-                one.get_name()
-                for one in table.get_symbols()
-                if one.is_referenced() and (table is tables[0] or is_global(one))
-            }
-            tables += table.get_children()
-    return frozenset(found)
-
-
-def is_global(symbol: symtable.Symbol) -> bool:
-    """Whether a name in a function is global. Python 3.11 says so of all names in a function that is called "top"."""
-    return symbol.is_declared_global() or (symbol.is_global() and not symbol.is_local())
-
-
-def parsed(text: str) -> ast.Module:
-    """Parse a text without printing warnings about it. Raises `SyntaxError`."""
-    try:
-        with warnings.catch_warnings(action="ignore"):
-            return ast.parse(text)
-    except (ValueError, RecursionError, MemoryError) as error:
-        raise SyntaxError(str(error) or "it is nested too deeply") from error
-
-
-def lines_of(text: str) -> list[str]:
-    """Return the lines as Python counts them, with their ends."""
-    return _LINE.findall(text)
-
-
-def last_line(statement: ast.stmt, lines: Sequence[str]) -> int:
-    """Return the number of a statement's last line, with the comments that close its body."""
-    end = statement.end_lineno or statement.lineno
-    for number, line in enumerate(lines[end:], end + 1):
-        if line.lstrip().startswith("#") and line.index("#") > statement.col_offset and hasattr(statement, "body"):
-            end = number
-        elif line.strip():
-            break
-    return end

@@ -7,8 +7,9 @@ from typing import Any
 
 from ....base.errors import DagError
 from ...node import NodeSpec
+from ..syntax import global_names
 from .capture import source_of_node
-from .pieces import NodeCode, Piece, code_in, global_names
+from .pieces import NodeCode, Piece, code_in
 from .text_nodes import full_source, is_text, own_params
 
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import ast
-import re
 from collections.abc import Iterator
 from difflib import unified_diff
 from hashlib import sha256
@@ -15,7 +13,7 @@ from ...node import REPLACED as REPLACED
 from ...node import SOURCE as SOURCE
 from ...node import TEXT_MODULE, NodeSpec
 from ...node import TEXT_PARAMS as TEXT_PARAMS
-from ..identity.definition_source import is_node
+from ..syntax import Function, body_of, lines_of, lines_of_node_decorators
 from .definitions import Definition, NodeSource
 
 
@@ -73,13 +71,7 @@ def _replaced_text(new: NodeSpec, old: NodeSpec | None) -> str:
 
 
 def undecorated(source: str) -> str:
-    """The text of a function without `@node`, whose options belong to the node; as it is where it cannot be read."""
-    try:
-        found = [part for part in ast.parse(source).body if isinstance(part, ast.FunctionDef | ast.AsyncFunctionDef)]
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
-        return source
-    out = {
-        line for function in found for decorator in function.decorator_list if is_node(decorator)
-        for line in range(decorator.lineno, (decorator.end_lineno or decorator.lineno) + 1)
-    }  # fmt: skip
-    return "".join(line for number, line in enumerate(re.split(r"(?<=\n)", source), 1) if number not in out)
+    """Return the text of a function without `@node`, whose options belong to the node. Invalid text stays as it is."""
+    functions = [part for part in body_of(source) if isinstance(part, Function)]
+    left_out = {number for function in functions for number in lines_of_node_decorators(function)}
+    return "".join(line for number, line in enumerate(lines_of(source), 1) if number not in left_out)

@@ -9,23 +9,16 @@ from collections import ChainMap
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
+from importlib.util import decode_source
 from types import FunctionType
 from typing import Any
 from weakref import WeakKeyDictionary
 
 from ....base.safe_text import python_lines
 from ..identity.content_digest import cells_of, scope_of_class
-from ..identity.definition_source import (
-    DefinitionSource,
-    class_in,
-    first_line,
-    function_in,
-    is_node,
-    source_of,
-    tree_bytes,
-)
+from ..identity.definition_source import DefinitionSource, class_in, function_in, source_of
 from ..secrets import masked_code
-from .pieces import Function
+from ..syntax import Function, first_line, is_node, lines_of_node_decorators, name_nodes, tree_bytes
 
 _TEXTS: WeakKeyDictionary[ast.AST, tuple[str, bool]] = WeakKeyDictionary()
 _TIMED: WeakKeyDictionary[FunctionType, DefinitionSource | None] = WeakKeyDictionary()
@@ -92,8 +85,8 @@ def _lambda_text(node: ast.Lambda, lines: Sequence[str]) -> str:
 
 
 def _statement_text(node: Any, lines: Sequence[str]) -> str:
-    options = [part for part in node.decorator_list if is_node(part)]
-    left_out = {number for part in options for number in range(part.lineno, part.end_lineno + 1)}
+    """Return a `def` or a `class` at the left margin, without `@node`."""
+    left_out = lines_of_node_decorators(node)
     own = [lines[number - 1] for number in range(first_line(node), node.end_lineno + 1) if number not in left_out]
     margin = lines[node.lineno - 1][: node.col_offset]
     text = "\n".join(line.removeprefix(margin) for line in own)
@@ -134,13 +127,11 @@ def _is_option(part: ast.AST) -> bool:
 
 @lru_cache(maxsize=2048)  # each start of a run looks at all functions of the owner
 def _names(tree: ast.AST) -> tuple[str, ...]:
-    return tuple(node.id for node in ast.walk(tree) if isinstance(node, ast.Name))
+    return tuple(name.id for name in name_nodes(tree))
 
 
 def module_file(data: bytes) -> tuple[str, bool]:
     """Return the text of a module's file, and whether a secret is masked in it. Raises `ValueError`, `SyntaxError`."""
-    from importlib.util import decode_source
-
     text = "\n".join(python_lines(decode_source(data))).rstrip()
     safe = masked_code(text)
     return safe, safe != text

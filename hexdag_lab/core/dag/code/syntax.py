@@ -1,0 +1,366 @@
+"""Reads Python text without running it: its syntax tree, its lines, and the names that it binds and uses.
+
+Python's `symtable` decides which names are global.
+"""
+
+from __future__ import annotations
+
+import ast
+import builtins
+import re
+import symtable
+import warnings
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from functools import lru_cache
+from types import CodeType
+from typing import Any, NamedTuple
+
+from ...base.canon import canonical
+
+ImportStatement = ast.Import | ast.ImportFrom
+Function = ast.FunctionDef | ast.AsyncFunctionDef
+_LINE = re.compile(r"[^\r\n]*(?:\r\n?|\n)|[^\r\n]+")
+QUERIED = re.compile(r"(?<![\w.])@([^\W\d]\w*)")  #: a variable in a query of pandas
+_GIVEN = frozenset({*vars(builtins), "__builtins__", "__annotations__", "__class__", "display"}) - {"_"}
+
+
+class TextNames(NamedTuple):
+    """The global names of a text.
+
+    Attributes:
+        used: Those that it loads and does not bind, also builtins.
+        required: Those of them that somebody else has to define. None are if it has `import *`.
+        mentioned: Those in query strings, such as "age > @LIMIT".
+        assigned: Those that its functions assign with `global`.
+        bound: Those that it binds at its top level.
+        loaded: All that it loads.
+    """
+
+    used: frozenset[str]
+    required: frozenset[str]
+    mentioned: frozenset[str]
+    assigned: frozenset[str]
+    bound: frozenset[str]
+    loaded: frozenset[str]
+
+
+# -- texts
+
+
+def parsed(text: str) -> ast.Module:
+    """Parse a text without printing warnings about it. Raises `SyntaxError`."""
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            return ast.parse(text)
+    except (ValueError, RecursionError, MemoryError) as error:
+        raise SyntaxError(str(error) or "it is nested too deeply") from error
+
+
+def tree_or_none(text: str | bytes) -> ast.Module | None:
+    """Return the syntax tree of a text; None if it is not valid Python."""
+    try:
+        return ast.parse(text)
+    except (SyntaxError, ValueError, RecursionError, MemoryError):
+        return None
+
+
+def body_of(text: str | bytes) -> list[ast.stmt]:
+    """Return the top-level statements of a text; none if it is not valid Python."""
+    tree = tree_or_none(text)
+    return [] if tree is None else tree.body
+
+
+def lines_of(text: str) -> list[str]:
+    """Return the lines as Python counts them, with their ends."""
+    return _LINE.findall(text)
+
+
+def last_line(statement: ast.stmt, lines: Sequence[str]) -> int:
+    """Return the number of a statement's last line, with the comments that close its body."""
+    end = statement.end_lineno or statement.lineno
+    for number, line in enumerate(lines[end:], end + 1):
+        if line.lstrip().startswith("#") and line.index("#") > statement.col_offset and hasattr(statement, "body"):
+            end = number
+        elif line.strip():
+            break
+    return end
+
+
+def compiled(module: ast.Module) -> CodeType | None:
+    """The code of a module; None if it cannot be compiled."""
+    try:
+        code: CodeType = compile(module, "<source>", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, dont_inherit=True)
+    except (SyntaxError, ValueError, RecursionError):
+        return None
+    return code
+
+
+def first_line(node: ast.stmt) -> int:
+    """Return the number of a statement's first line, which may be that of a decorator."""
+    decorators: list[ast.expr] = getattr(node, "decorator_list", [])
+    return min([node.lineno, *(decorator.lineno for decorator in decorators)])
+
+
+def is_node(decorator: ast.expr) -> bool:
+    """Whether a decorator is `@node`, by whatever name the package has."""
+    called = decorator.func if isinstance(decorator, ast.Call) else decorator
+    return getattr(called, "attr", getattr(called, "id", "")) == "node"
+
+
+def lines_of_node_decorators(definition: Function | ast.ClassDef) -> set[int]:
+    """Return the numbers of the lines that a definition's `@node` takes."""
+    decorators = filter(is_node, definition.decorator_list)
+    return {number for part in decorators for number in range(part.lineno, (part.end_lineno or part.lineno) + 1)}
+
+
+# -- statements
+
+
+def has_no_effect(statement: ast.stmt) -> bool:
+    """Return whether a statement does nothing outside the main module: a docstring, or `if __name__ == …`."""
+    if isinstance(statement, ast.If):
+        return not statement.orelse and ast.unparse(statement.test) == "__name__ == '__main__'"
+    return isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Constant)
+
+
+def assigned(statement: ast.AST) -> ast.expr | None:
+    """Return the right side of `name = …`; None for any other statement."""
+    match statement:
+        case ast.Assign(targets=[ast.Name()], value=value) | ast.AnnAssign(target=ast.Name(), value=value):
+            return value
+    return None
+
+
+def bound_by(statement: ast.AST) -> list[str]:
+    """Return the names that a definition, an import or an assignment spells out, in order: "a.b" for `import a.b`."""
+    match statement:
+        case ast.FunctionDef(name) | ast.AsyncFunctionDef(name) | ast.ClassDef(name):
+            return [name]
+        case ast.Import(names=aliases) | ast.ImportFrom(names=aliases):
+            return [alias.asname or alias.name for alias in aliases]
+        case ast.Assign(targets=targets):
+            return [name.id for name in name_nodes(*targets) if isinstance(name.ctx, ast.Store)]
+        case ast.AnnAssign(target=ast.Name(id=name), value=ast.expr()):
+            return [name]
+    return []
+
+
+def single_imports(statement: ImportStatement) -> dict[str, str]:
+    """Split an import into one statement for each name: `import a, b` gives "import a" and "import b"."""
+    fields = dict(ast.iter_fields(statement))
+    return {
+        alias.asname or alias.name: ast.unparse(type(statement)(**fields | {"names": [alias]}))
+        for alias in statement.names
+    }
+
+
+def required_imports(tree: ast.AST) -> Iterator[ImportStatement]:
+    """Yield the absolute imports of a text, except those inside `try`, which it may do without."""
+    stack = [tree]
+    while stack:
+        node = stack.pop()
+        if isinstance(node, ast.Import) or (isinstance(node, ast.ImportFrom) and not node.level):
+            yield node
+        elif not (isinstance(node, ast.Try) and node.handlers):
+            stack += ast.iter_child_nodes(node)
+
+
+def packages_in(tree: ast.AST) -> set[str]:
+    """Return the packages of the `required_imports`."""
+    return {
+        str(node.module if isinstance(node, ast.ImportFrom) else alias.name).partition(".")[0]
+        for node in required_imports(tree)
+        for alias in node.names
+    }
+
+
+def run_at_once(node: ast.AST) -> Iterator[ast.AST]:
+    """Yield the parts of a statement, except the bodies of its functions, and annotations."""
+    stack = [node]
+    while stack:
+        part = stack.pop()
+        yield part
+        for field, value in ast.iter_fields(part):
+            is_later = field == "body" and isinstance(part, Function | ast.Lambda)
+            if not is_later and field not in ("annotation", "returns"):
+                children = value if isinstance(value, list) else [value]
+                stack += [child for child in children if isinstance(child, ast.AST)]
+
+
+# -- expressions
+
+
+def name_nodes(*trees: ast.AST) -> list[ast.Name]:
+    """Return all names in some trees, whether they are read or assigned."""
+    return [part for tree in trees for part in ast.walk(tree) if isinstance(part, ast.Name)]
+
+
+def string_of(node: ast.AST) -> str | None:
+    """Return the value of a string literal; None for anything else."""
+    return node.value if isinstance(node, ast.Constant) and isinstance(node.value, str) else None
+
+
+def attribute_access(node: ast.AST, *, by_getattr: bool) -> tuple[ast.AST, str] | None:
+    """Return the object and the attribute of `a.b`, and with `by_getattr` also those of `getattr(a, "b")`."""
+    match node:
+        case ast.Attribute(value=owner, attr=name):
+            return owner, name
+        case ast.Call(ast.Name("getattr" | "hasattr"), [owner, ast.Constant(str(name)), *_]) if by_getattr:
+            return owner, name
+    return None
+
+
+def attribute_chain(node: ast.AST, *, by_getattr: bool = False) -> tuple[str, ...]:
+    """Return ("a", "b", "c") for `a.b.c`; () if the expression does not begin with a name."""
+    attributes: list[str] = []
+    while access := attribute_access(node, by_getattr=by_getattr):
+        node, name = access
+        attributes.append(name)
+    return (node.id, *reversed(attributes)) if isinstance(node, ast.Name) else ()
+
+
+def root_of(expression: ast.expr) -> str:
+    """Return the name with which `a.b[0].c` begins; "" if it begins with something else."""
+    while isinstance(expression, ast.Attribute | ast.Subscript):
+        expression = expression.value
+    return expression.id if isinstance(expression, ast.Name) else ""
+
+
+# -- scopes
+
+
+@lru_cache(maxsize=4096)
+def names_in(text: str) -> TextNames:
+    """Return the global names of a text. Raises `SyntaxError`."""
+    with warnings.catch_warnings(action="ignore"):
+        tables = [symtable.symtable(text, "<text>", "exec")]
+    for table in tables:  # grows during the loop
+        tables += table.get_children()
+    at_top = tables[0].get_symbols()
+    in_functions = [symbol for table in tables[1:] for symbol in table.get_symbols() if _is_global(symbol)]
+    bound, assigned_by_functions = _assigned_names(at_top), _assigned_names(in_functions)
+    loaded = frozenset(symbol.get_name() for symbol in (*at_top, *in_functions) if symbol.is_referenced())
+
+    parts = list(ast.walk(parsed(text)))
+    imports_all = any(isinstance(part, ast.alias) and part.name == "*" for part in parts)
+    in_queries = frozenset(word for part in parts for word in QUERIED.findall(string_of(part) or ""))
+    return TextNames(
+        used=loaded - bound,
+        required=frozenset() if imports_all else loaded - bound - _GIVEN - assigned_by_functions,
+        mentioned=in_queries - bound,
+        assigned=assigned_by_functions,
+        bound=bound,
+        loaded=loaded,
+    )
+
+
+def _assigned_names(symbols: Iterable[symtable.Symbol]) -> frozenset[str]:
+    return frozenset(symbol.get_name() for symbol in symbols if symbol.is_assigned() or symbol.is_imported())
+
+
+def _is_global(symbol: symtable.Symbol) -> bool:
+    """Return whether a name in a function is global. Python 3.11 says so of all names in a function called "top"."""
+    return symbol.is_declared_global() or (symbol.is_global() and not symbol.is_local())
+
+
+def global_names(text: str) -> frozenset[str]:
+    """Return the global names that a text reads; none if it is not valid Python."""
+    with suppress(SyntaxError):
+        return names_in(text).loaded
+    return frozenset()
+
+
+def is_local(node: ast.AST, around: Iterable[ast.AST]) -> bool:
+    """Return whether a node is a parameter or a variable of a function among the trees `around` it."""
+    for scope in around:
+        if isinstance(node, ast.Name) and isinstance(scope, Function | ast.Lambda):
+            with suppress(SyntaxError, RecursionError):  # with `nonlocal`, only an outer function can be read alone
+                if node.id not in names_in(ast.unparse(scope)).loaded:
+                    return True
+    return False
+
+
+def bindings(text: str) -> dict[str, str]:
+    """Return the names that a text binds at its top level, each with its statement in a normal layout."""
+    statements: dict[str, str] = {}
+    with suppress(SyntaxError, ValueError, RecursionError):
+        for statement in body_of(text):
+            if isinstance(statement, ImportStatement):
+                statements |= single_imports(statement)
+            else:
+                normal = ast.unparse(statement)
+                statements |= dict.fromkeys(sorted(names_in(normal).bound), normal)
+        return statements
+    return {}
+
+
+def only_in_annotations(text: str) -> set[str]:
+    """Return the names that a valid text has in annotations, and nowhere else."""
+    tree = parsed(text)
+    annotations = (getattr(part, field, None) for part in ast.walk(tree) for field in ("annotation", "returns"))
+    inside = set(name_nodes(*filter(None, annotations)))
+    outside = set(name_nodes(tree)) - inside
+    return {name.id for name in inside} - {name.id for name in outside}
+
+
+# -- trees as bytes, for digests
+
+_SKIPPED_FIELDS = frozenset({"ctx", "type_comment", "kind"})
+
+
+class _Mark(bytes):
+    """Punctuation in the output of `tree_bytes`, as opposed to constants of the tree."""
+
+
+def tree_bytes(tree: ast.AST) -> bytes:
+    """A syntax tree as bytes, without recursion. The decorators of the outermost function are left out."""
+    undecorated = None if isinstance(tree, ast.ClassDef) else tree
+    chunks: list[bytes] = []
+    stack: list[Any] = [tree]
+    while stack:
+        item = stack.pop()
+        if type(item) is _Mark:
+            chunks.append(item)
+        elif isinstance(item, ast.AST):
+            stack.append(_Mark(b")"))
+            for name in sorted(item._fields, reverse=True):
+                if name not in _SKIPPED_FIELDS and not (name == "decorator_list" and item is undecorated):
+                    field = _field(item, name)
+                    if field is not None and field != []:
+                        stack += [field, _Mark(name.encode() + b"=")]
+            stack.append(_Mark(type(item).__name__.encode() + b"("))
+        elif isinstance(item, list):
+            stack += [_Mark(b"]"), *reversed(item), _Mark(b"[")]
+        else:
+            chunks.append(b"..." if item is Ellipsis else canonical(item))
+    return b"".join(chunks)
+
+
+def _field(node: ast.AST, name: str) -> Any:
+    """A field of a tree, without docstrings and empty format specs, and with f-strings normalised."""
+    value: Any = getattr(node, name, None)
+    if name == "body" and isinstance(node, Function | ast.ClassDef):
+        has_docstring = ast.get_docstring(node, clean=False) is not None
+        return value[1:] or [ast.Pass()] if has_docstring else value
+    if name == "values" and isinstance(node, ast.JoinedStr):
+        return _joined(value)
+    if name == "format_spec" and isinstance(value, ast.JoinedStr) and not _joined(value.values):
+        return None
+    return value
+
+
+def _joined(values: list[ast.expr]) -> list[ast.expr]:
+    """The parts of an f-string as in Python 3.12: no empty text, and adjacent texts merged."""
+    parts: list[ast.expr] = []
+    text = ""
+    for part in (*values, None):
+        if isinstance(part, ast.Constant):
+            text += str(part.value)
+            continue
+        if text:
+            parts.append(ast.Constant(text))
+        if part is not None:
+            parts.append(part)
+        text = ""
+    return parts
