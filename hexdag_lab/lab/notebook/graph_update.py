@@ -19,11 +19,10 @@ from ...core.dag.dag import Dag, unbound_params
 from ...core.dag.node import NodeSpec, all_current, part_of
 from ...core.dag.structure.entry import Entry
 from ...core.dag.wiring import wire
+from ...core.machine.history import Divergence, divergence_of, rebased, wired_by_cells
 from ...core.machine.state import RunState
 from ...core.runs.inputs import differing
 from ...core.runs.value import Kept
-from .approved import History, history, wired_by_cells
-from .pulled import rebased
 
 
 class GraphUpdate(NamedTuple):
@@ -53,13 +52,13 @@ def graph_update(
     defined: Iterable[NodeSpec],
     *,
     inputs: Mapping[str, Kept],
-    merged: Callable[[History, NodeSpec], NodeSpec | None],
+    merged: Callable[[Divergence, NodeSpec], NodeSpec | None],
     renewed: Mapping[str, NodeSpec],
     agreed: Mapping[str, NodeSpec],
 ) -> GraphUpdate:
     """Return the update of a run to the nodes and inputs that a notebook defines.
 
-    `merged(history, cell)` returns the node for a cell that differs from the graph: see `approved.merged`.
+    `merged(divergence, cell)` returns the node for a cell that differs from the graph: see `approved.merged`.
     `renewed` has new code for nodes that no cell defines. `agreed` is that of earlier updates: if such a node is
     still in the graph, a difference is an edit of its cell."""
     head, cells = state.dag, {spec.name: spec for spec in all_current(defined)}
@@ -75,7 +74,7 @@ def graph_update(
                     new[name] = spec.after(cell.deps, sorted(head.dependencies(name) - cut))
                 continue
             is_edit = spec is not None and agreed.get(name) is spec
-            spec = cell if is_edit else merged(rebased(history(state, name), cell), cell)
+            spec = cell if is_edit else merged(rebased(divergence_of(state, name), cell), cell)
             if spec is None or not same_node(spec, cell):
                 rewritten += [] if part_of(cell) else [name]
             if spec is not None and (cut or name not in head or not same_node(head.nodes[name], spec)):

@@ -22,6 +22,7 @@ from ...core.dag.code.display.text_diff import FunctionText
 from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.followers import FollowingRun, followers
 from ...core.dag.node import NodeSpec, part_of
+from ...core.machine.history import divergence_of
 from ...core.machine.proposals.other_results import rerun_stale
 from ...core.machine.state import RunState
 from ...core.runs.inputs import readers
@@ -35,7 +36,7 @@ from ..proposal import ProposalHandle, submit
 from ..results import STORED_WITHIN, awaited_result, warn_of_outdated
 from ..source_change import stored_functions
 from ..waiting import needed, wait
-from .approved import history, merged
+from .approved import merged
 from .borrowed import borrowed
 from .definitions import Defined, definitions_in
 from .follower import NotebookClaim, notebook_name
@@ -394,7 +395,12 @@ class LiveGraph(FollowingRun):
             name
             for name, spec in sorted(lacking.items())
             if name in self._ever
-            or (saved and spec.code.module == "__main__" and spec.code.name not in saved and history(state, name).given)
+            or (
+                saved
+                and spec.code.module == "__main__"
+                and spec.code.name not in saved
+                and divergence_of(state, name).given
+            )
         )
         proposed = tuple(
             name

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from ...core.dag.code.source.pieces import Piece
 from ...core.dag.code.syntax import Function, parsed, tree_bytes
+from ...core.machine.history import ABSENT, three_way
 from .cells import Position
 from .definitions import check_order, decorated, decorators_of, overwritten, remarks_in, renamed
 from .helpers import Helpers
@@ -27,6 +28,11 @@ def function_changes(history: NodeHistory) -> Iterator[tuple[NodeRevision, Piece
         decorators = own if state.own_code else decorators
         keeps = function.kind == "function" and decorators and not own
         yield state, decorated(function, decorators) if keeps else function
+
+
+def _known_identities(history: NodeHistory) -> set[bytes]:
+    functions = (*history.functions(), *(function for _, function in function_changes(history)))
+    return {function.identity for function in functions}
 
 
 def latest_function(history: NodeHistory) -> tuple[NodeRevision, Piece]:
@@ -70,15 +76,25 @@ class FunctionMerge:
 
     def is_edited(self, history: NodeHistory) -> bool:
         """Whether the file has a function for a node that the run has never had."""
-        known = (*history.functions(), *(function for _, function in function_changes(history)))
-        return self._mine(history.name).isdisjoint(function.identity for function in known)
+        return self._mine(history.name).isdisjoint(_known_identities(history))
+
+    def _winner(self, history: NodeHistory) -> str:
+        """Return whose function counts: see `three_way`."""
+        changes, known = list(function_changes(history)), _known_identities(history)
+        theirs = changes[-1][1].identity
+        mine = self._mine(history.name)  # two identities, if it has a secret that the run has masked
+        if history.last.code.function.identity in mine or theirs in mine:
+            return "same"  # also without the owner's decorators
+        bases = [function.identity for was, function in changes if was.own_code or was.version.number <= self._pulled]
+        return three_way(min(mine & known, default=None), theirs, base=bases[-1] if bases else ABSENT, earlier=known)
 
     def merge(self, history: NodeHistory) -> bool:
         """Bring a node's function up to date. Returns whether the file has the run's function now."""
         space, name = self._space, history.name
         changes, mine = list(function_changes(history)), self._mine(name)
         (state, theirs), places = changes[-1], space.functions(name, space.before)
-        if theirs.identity in mine or history.last.code.function.identity in mine:
+        winner = self._winner(history)
+        if winner == "same":
             if len(places) > 1 and not state.own_code:
                 only(places, name)
             if places and self._has_older_remarks(places[-1], changes):
@@ -86,10 +102,9 @@ class FunctionMerge:
             if history.last.code.function.identity not in mine:
                 self._note_decorators(name, state, theirs)
             return True
-        if self.is_edited(history):
-            bases = [one for was, one in changes if was.own_code or was.version.number <= self._pulled]
+        if winner != "theirs":
             was_pulled = len(changes) > 1 and places and has_change(places[-1].text, changes[-2][1].text, theirs.text)
-            if was_pulled or (bases and bases[-1].identity == theirs.identity):
+            if was_pulled or winner == "mine":
                 space.kept += [name] if places and theirs.name else []
                 return False
             where = only(places, name).where if places else space.before.one(name).place.where

@@ -1,13 +1,13 @@
-"""The history of each node of a run, and which of its revisions came from the owner's own file."""
+"""The revisions of each node (see `core/machine/history.py`) as text, so that they can be compared with a file."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from contextlib import suppress
+from functools import partial
 from pathlib import PurePath
 from typing import Any, NamedTuple
 
-from ...core.dag.changeset import Changeset
 from ...core.dag.code.display.text_diff import FunctionText
 from ...core.dag.code.secrets import masked
 from ...core.dag.code.source.definitions import Definition, NodeSource
@@ -16,9 +16,9 @@ from ...core.dag.code.source.pieces import NodeCode, Piece, code_in, identity_of
 from ...core.dag.code.source.text_nodes import REPLACED, full_source, is_text, own_params, undecorated
 from ...core.dag.code.syntax import bound_by, global_names, parsed
 from ...core.dag.dag import Dag
-from ...core.dag.diff import diff_of
 from ...core.dag.formats.spec_data import PLAIN_FIELDS
 from ...core.dag.node import CALLBACKS, DEFAULTS, MODELS, NodeSpec, part_of
+from ...core.machine.history import RevisionOrigin, revisions_of
 from ...core.machine.state import RunState, Version
 
 PLAIN_OPTIONS = (*(name for name in PLAIN_FIELDS if name != "blob"), "requires", "cost")
@@ -100,33 +100,41 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText) -> dict
         notebook: Whether the file is a notebook, whose cells may have changed the run themselves.
         earlier: Finds the functions of nodes that earlier releases have stored.
     """
-    found: dict[str, NodeHistory] = {}
-    before, owner, modules = Dag.of(), state.versions[0].by, set[str]()
-    for version in state.versions:
-        dag, change = version.dag, diff_of(Changeset.between(before, version.dag))
-        from_cells = version.from_cells
-        in_file = version.number == 1 or (notebook and from_cells)
-        touched = {*change.added, *change.changed, *(down for _, down in (*change.edges_added, *change.edges_removed))}
-        touched |= {part_of(one.nodes[name]) for one in (before, dag) for name in touched if name in one}
-        for name in sorted(name for name in touched if name and name in dag and not part_of(dag.nodes[name])):
-            spec, states = dag.nodes[name], found[name].states if name in found else []
-            modules |= {spec.code.module} if in_file and not is_text(spec) else set()
-            is_new = all(spec.code.digest != one.spec.code.digest for one in states)
-            reloaded = version.by == owner and is_new and spec.code.module in modules and not from_cells
-            source = full_source(spec)
-            code, module = _code(spec, source, earlier), source.module if source else spec.code.module
-            deps = frozenset(wire.up for wire in dag.wires(name) if wire.param != wire.up)
-            own_code = (in_file or reloaded) and not is_text(spec)
-            forked = version.number == 1 and is_text(spec)  # it was proposed in the run that this one is a fork of
-            settings = _settings(spec, source, dag)
-            now = NodeRevision(version, spec, module, code, settings, deps, in_file and not forked, own_code)
-            found[name] = NodeHistory(name, [*states, now])
-        now_parts = (name for name in change.changed if part_of(dag.nodes[name]) and not part_of(before.nodes[name]))
-        found |= {
-            name: found[name]._replace(removed=version) for name in (*change.removed, *now_parts) if name in found
-        }
-        before = dag
-    return found
+    from_file = {RevisionOrigin.START, RevisionOrigin.CELLS} if notebook else {RevisionOrigin.START}
+    names = set[str]().union(*(version.dag.entries for version in state.versions))
+    revisions = [(name, one) for name in sorted(names) for one in revisions_of(state, name, partial(_edges, name))]
+    nodes: dict[str, NodeHistory] = {}
+    own_modules: set[str] = set()
+    for name, (version, spec, origin) in sorted(revisions, key=lambda pair: pair[1].version.number):
+        states = nodes[name].states if name in nodes else []
+        if spec is None or part_of(spec):
+            if states:
+                nodes[name] = NodeHistory(name, states, nodes[name].removed or version)
+            continue
+        in_file = origin in from_file
+        if in_file and not is_text(spec):
+            own_modules.add(spec.code.module)
+        is_reload = origin is RevisionOrigin.RELOAD and spec.code.module in own_modules
+        is_forked = origin is RevisionOrigin.START and is_text(spec)  # it was proposed in the run before the fork
+        source = full_source(spec)
+        revision = NodeRevision(
+            version,
+            spec,
+            module=source.module if source else spec.code.module,
+            code=_code(spec, source, earlier),
+            settings=_settings(spec, source, version.dag),
+            deps=frozenset(wire.up for wire in version.dag.wires(name) if wire.param != wire.up),
+            in_file=in_file and not is_forked,
+            own_code=(in_file or is_reload) and not is_text(spec),
+        )
+        nodes[name] = NodeHistory(name, [*states, revision])
+    return nodes
+
+
+def _edges(name: str, dag: Dag) -> tuple[object, object]:
+    """Return what a file says about a node besides its spec: its wires, and the names of its outputs."""
+    parts = (dag.nodes[down] for down in dag.dependents(name))
+    return dag.wires(name), next((part.params["outputs"] for part in parts if part_of(part) == name), ())
 
 
 def option_value(name: str, value: Any) -> SettingValue | None:
@@ -180,8 +188,7 @@ def expression_value(text: str) -> SettingValue:
 def _settings(spec: NodeSpec, source: NodeSource | None, dag: Dag) -> dict[Setting, SettingValue]:
     found = {Setting(name, True): param_value(name, spec.data[name]) for name in own_params(spec)}
     options = {name: getattr(spec, name) for name in PLAIN_OPTIONS}
-    parts = (dag.nodes[down] for down in dag.dependents(spec.name))
-    options["outputs"] = next((part.params["outputs"] for part in parts if part_of(part) == spec.name), ())
+    _, options["outputs"] = _edges(spec.name, dag)
     found |= {Setting(name, False): value for name in options if (value := option_value(name, options[name]))}
     written = dict(source.options) if source else {}
     for name in (*CALLBACKS, *MODELS):

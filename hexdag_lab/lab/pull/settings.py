@@ -10,6 +10,7 @@ from typing import Any
 from ...core.dag.code.source.literals import literal, quoted
 from ...core.dag.code.source.pieces import is_plain_value, value_identity, value_of
 from ...core.dag.code.syntax import parsed
+from ...core.machine.history import ABSENT, three_way
 from . import syntax
 from .cells import Position
 from .history import OPTIONS, NodeHistory, NodeRevision, Setting, SettingValue, option_value, param_value
@@ -94,17 +95,17 @@ def changes_of(history: NodeHistory, key: Setting) -> tuple[list[NodeRevision], 
 
 
 def _is_behind(space: Workspace, history: NodeHistory, key: Setting, mine: NodeSettings) -> bool:
+    """Return whether the file has to take the run's value of a setting. Raises `MergeConflict`."""
     own, theirs = _identity(mine, key), _identity(history.last.settings, key)
-    if own == theirs:
-        return False
     changes, base = changes_of(history, key)
-    unchanged = base is not None and _identity(base.settings, key) == theirs
+    earlier = {_identity(state.settings, key) for state in changes}
+    winner = three_way(own, theirs, base=_identity(base.settings, key) if base else ABSENT, earlier=earlier)
     computed = not is_plain_value(own) if own else (_COMPUTED if key.is_param else _COMPUTED_OPTIONS) in mine
-    known = own in {_identity(state.settings, key) for state in changes}
-    if unchanged and not known:
-        space.kept += [] if computed else [f"{key.name} of {history.name}"]
+    if winner == "mine" and not computed:
+        space.kept.append(f"{key.name} of {history.name}")
+    if winner in ("same", "mine"):
         return False
-    if not (known or computed or (base is None and own is None)):
+    if winner == "conflict" and not computed and not (base is None and own is None):
         values = (one[key].text if key in one else "no value" for one in (mine, history.last.settings))
         text = "{} of {} is {} in the file and {} in the run".format(key.name, history.name, *values)
         raise MergeConflict(f"{text} (v{changes[-1].version.number}); undo the edit in the file, or change the run")

@@ -11,9 +11,9 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe, safe_line
+from ...core.machine.history import code_from_cells
 from ...core.runs.run import NodeRecord, NodeState
 from ...core.runs.value import Kept
-from ...lab.notebook.approved import own_code
 from ...lab.tracebacks import as_in_jupyter
 from ...runtime.publish.feed import Feed
 from ...runtime.publish.results_shown import missing_metric
@@ -72,7 +72,7 @@ def is_own(view: RunView, name: str, owner: str) -> bool:
     spec = next((v.dag.nodes.get(name) for v in state.versions if v.number == version), None)
     if spec is None or (spec.agent and spec.agent != owner):
         return False
-    return {spec.code.digest.hex(), rec.code} - {""} <= own_code(state, name, owner)
+    return {spec.code.digest.hex(), rec.code} - {""} <= code_from_cells(state, name, owner)
 
 
 def outputs_of(view: RunView, name: str, feed: Feed, read: Read, owner: str) -> list[Bundle]:

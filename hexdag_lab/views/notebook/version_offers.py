@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 from ...core.base.safe_text import python_lines, visible
 from ...core.dag.code_change import same_node
+from ...core.machine.history import divergence_of
 from ...core.machine.state import RunState
-from ...lab.notebook.approved import history
 from ...lab.notebook.live_graph import LiveGraph
 from ..render.module import STATIC
 from .node_outputs import Bundle
@@ -42,7 +42,7 @@ class VersionOffers:
         defined = self._graph.defined.get(name)
         if defined is None or name not in state.dag or same_node(state.dag.nodes[name], defined.spec):
             return False
-        return history(state, name).decided
+        return divergence_of(state, name).decided
 
     def _offer(self, state: RunState, name: str) -> list[Bundle]:
         from ...lab.pull.cell_edits import cell_edits  # libcst is slow to load
