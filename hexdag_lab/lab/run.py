@@ -21,6 +21,7 @@ from ..core.base.errors import DagError, UnknownNode
 from ..core.base.frozen import FrozenDict
 from ..core.base.safe_text import safe
 from ..core.dag.changeset import Changeset, Handling
+from ..core.dag.code.proposed_text.changes import with_params
 from ..core.dag.code.proposed_text.names import new_packages
 from ..core.dag.code.secrets import masked
 from ..core.dag.code.source.literals import literal, whole_value
@@ -71,7 +72,7 @@ from .proposal import ProposalHandle, ProposalOptions, submit
 from .question import QuestionHandle
 from .results import STORED_WITHIN, outcome, remake_lost, results_of, warn_of_outdated
 from .run_changes import changeset_of, state_after
-from .source_change import TextEditor, source_of, stored_functions, with_params
+from .source_change import TextEditor, source_of, stored_functions
 from .study.opening import agents_for, open_study
 from .study.study import Study, studies_of
 from .study.terms import StudyRequest

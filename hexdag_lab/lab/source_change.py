@@ -1,42 +1,45 @@
-"""The change that gives nodes code as text. The text is read, and never run, before a person has approved it."""
+"""Gives nodes code as text: joins the rules in `core/dag/code/proposed_text` with the stored code that it replaces."""
 
 from __future__ import annotations
 
-import ast
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from hashlib import sha256
-from inspect import Parameter
 from textwrap import dedent
 from typing import Any
 
-from ..core.base.errors import DagError, HexdagError, SchemaError, UnboundParameter
+from ..core.base.errors import HexdagError, SchemaError
 from ..core.base.frozen import FrozenDict
 from ..core.base.limits import limited_nesting
-from ..core.dag.changeset import Changeset, Handling
+from ..core.dag.changeset import Changeset
 from ..core.dag.code.display.text_diff import FunctionText
+from ..core.dag.code.proposed_text.changes import (
+    change_to,
+    check_changeable,
+    checked_removals,
+    text_params,
+    texts_by_node,
+    with_params,
+)
 from ..core.dag.code.proposed_text.names import check_bindings, check_classes, check_imports, check_withheld, resolved
-from ..core.dag.code.proposed_text.parsing import checked_tree, without
+from ..core.dag.code.proposed_text.parsing import checked_parameters, entry_function, find_entry
 from ..core.dag.code.proposed_text.pullable import check_pullable, check_takes_effect
 from ..core.dag.code.secrets import masked_code
 from ..core.dag.code.signature.annotations import hints
 from ..core.dag.code.signature.params import objects_in, params_of
 from ..core.dag.code.source.capture import definitions_of
 from ..core.dag.code.source.definitions import Definition, GlobalName, NodeSource, needed
-from ..core.dag.code.source.text_nodes import DIGEST, REPLACED, SOURCE, TEXT_PARAMS, is_text, own_params, undecorated
-from ..core.dag.code.syntax import Function, is_node, names_in
+from ..core.dag.code.source.text_nodes import REPLACED, SOURCE, is_text, own_params, undecorated
+from ..core.dag.code.syntax import Function, names_in, parsed
 from ..core.dag.code_change import reloaded
 from ..core.dag.dag import Dag
-from ..core.dag.node import CALLBACKS, MODELS, NodeSpec, part_of
-from ..core.dag.structure.entry import Entry, unknown_node
-from ..core.dag.wiring import Wire, wire
+from ..core.dag.node import CALLBACKS, MODELS, NodeSpec
 from ..core.machine.state import RunState
 from ..pickling.pickler import Classes
 from ..pickling.ship import source_in
 from ..runtime.artifacts.shipping import Shipping
-from ..worker.source import ENTRY, SourceText, TextParam
+from ..worker.source import SourceText
 from .parameter_values import checked_values, value_classes
 
 
@@ -103,7 +106,7 @@ class TextEditor:
 
         Raises `SchemaError` for a text that cannot be its node's function or a value that does not fit its annotation,
         and other `DagError`s for the graph."""
-        texts = self._by_node(code)
+        texts = texts_by_node(self._dag, code, by_owner=self._by_owner)
         values = {name: self.values(name, given, texts.get(name)) for name, given in params.items()}
         return self._checked(self._edited(texts, values, set(remove), after, rerun), texts)
 
@@ -115,15 +118,14 @@ class TextEditor:
             raise SchemaError(f"the params of {name} must be a dict of values by parameter, not {params!r}")
         old = self._dag.nodes.get(name)
         if source is not None:
-            written = _function_in(source, [name, ENTRY] if old is None else _names_of(old))
+            written = entry_function(source, name, old)
             return checked_values(name, params, written, names=lambda: self._classes(old, source))
         if old is None:
             return dict(params)
         function, text = None, ""
         with suppress(HexdagError, SyntaxError):  # a lambda, or a function without source
-            body = ast.parse(text := dedent(source_of(old, self._shipping))).body
-            found = {part.name: part for part in body if isinstance(part, Function)}
-            function = next((found[entry] for entry in _names_of(old) if entry in found), None)
+            text = dedent(source_of(old, self._shipping))
+            function = find_entry(parsed(text), name, old)
         return checked_values(name, params, function, lambda: self._hints(old), lambda: self._classes(old, text))
 
     def _classes(self, spec: NodeSpec | None, text: str) -> dict[str, type | None]:
@@ -154,37 +156,16 @@ class TextEditor:
         after: Mapping[str, Sequence[str]],
         rerun: bool,
     ) -> Changeset:
-        dag = self._dag
-        for name in sorted({*gone, *params.keys() - texts.keys()} - set(dag)):
-            raise unknown_node(name, dag)
-        gone = gone | {part for name in gone for part in dag.dependents(name) if part_of(dag.nodes[part]) == name}
-        for name in sorted({*texts, *params}.intersection(dag)):
-            check_changeable(dag.nodes[name])
-        for name in sorted(gone & {*texts, *params}):
-            raise DagError(f"{name} is both changed and removed; leave out one of the two")
+        gone = checked_removals(self._dag, gone, texts=texts.keys(), params=params.keys())
         specs = {name: self._node(name, text, params.get(name, {}), texts) for name, text in texts.items()}
-        specs |= {name: with_params(dag.nodes[name], params[name]) for name in params.keys() - texts.keys()}
-        for name in after.keys() & set(dag):
-            if after[name]:
-                text = f"{name} is already in the graph, after {', '.join(dag.dependencies(name)) or 'nothing'}"
-                raise SchemaError(f"{text}; leave out after, and change its edges separately from its code")
-        names = {*dag, *specs} - gone
-        entries = [
-            Entry(spec, _wires(spec, dag.wires(name) if name in dag else (), after.get(name, ()), names))
-            if (spec := specs.get(name)) is not None
-            else Entry(dag.nodes[name], tuple(one for one in dag.wires(name) if one.up not in gone))
-            for name in sorted(names)
-        ]
-        change = Changeset.between(dag, Dag.from_entries(entries, dag.version))
-        finished = "rerun" if rerun else "keep"
-        handling = {name: Handling("finish_old", finished) for name in change.touches if name in dag}
-        return replace(change, handling=FrozenDict(handling | dict.fromkeys(gone, Handling("restart", "keep"))))
+        specs |= {name: with_params(self._dag.nodes[name], params[name]) for name in params.keys() - texts.keys()}
+        return change_to(self._dag, specs, gone, after, rerun=rerun)
 
     def rewrite(
         self, name: str, source: str, *, params: Mapping[str, Any], after: Sequence[str], rerun: bool
     ) -> Changeset:
         """Return the change that gives a node this text, or adds it. A single node keeps its edges."""
-        texts = self._by_node({name: source})
+        texts = texts_by_node(self._dag, {name: source}, by_owner=self._by_owner)
         params = params if self._by_owner else self.values(name, params, source)
         if name in self._dag and not after and len(texts) == 1:
             check_changeable(self._dag.nodes[name])
@@ -196,22 +177,9 @@ class TextEditor:
             check_classes(change.target or self._dag.apply(change), texts)
         return change
 
-    def _by_node(self, code: Mapping[str, str]) -> dict[str, str]:
-        """The text for each node. A text that also defines the function of another node changes that node, too."""
-        found = dict(code)
-        for name, source in code.items():
-            if not isinstance(source, str):
-                raise SchemaError(f"the code of {name} must be text, not {type(source).__name__}")
-            functions = {part.name for part in checked_tree(source).body if isinstance(part, Function)}
-            nodes = {other for other in functions if other in self._dag and other not in code}
-            if name in functions and nodes and not self._by_owner:
-                spare = {*nodes, name} - names_in(source).loaded
-                found |= {other: without(source, spare - {other}) for other in (name, *nodes)}
-        return found
-
     def _node(self, name: str, source: str, params: Mapping[str, Any], texts: Mapping[str, str]) -> NodeSpec:
         old = self._dag.nodes.get(name)
-        function = _function_in(source, [name, ENTRY] if old is None else _names_of(old))
+        function = entry_function(source, name, old)
         values = {**(own_params(old) if old is not None else {}), **params}
         module = self._home if old is None or old.source is None else old.source.module
         code = _code(name, function, values, old, self._shipping)
@@ -234,10 +202,10 @@ class TextEditor:
         check_takes_effect(name, source, function.name, module, known, unaffected=unaffected, nodes=texts)
         code.prelude, code.module = prelude, module
         if old is None:
-            spec = NodeSpec(name, code, params={**values, **_text_params(source, "")})
+            spec = NodeSpec(name, code, params={**values, **text_params(source, "")})
             return spec.but(source=NodeSource(module, function.name, used))
         before = "" if old.source or is_text(old) else masked_code(undecorated(source_of(old, self._shipping)))
-        return _in_place_of(old, code, {**values, **_text_params(source, before)}, module, used, self._shipping)
+        return _in_place_of(old, code, {**values, **text_params(source, before)}, module, used, self._shipping)
 
     def _history(self, name: str) -> list[NodeSpec]:
         """A node since it last had a function that is no text, the earliest first."""
@@ -254,25 +222,11 @@ class TextEditor:
 _NONE = NodeSource("", "")
 
 
-def check_changeable(spec: NodeSpec) -> None:
-    """Raise `SchemaError` for one of a node's `outputs`: no file could hold other code or values for it."""
-    if whole := part_of(spec):
-        raise SchemaError(f"{spec.name} is one of the outputs of {whole}, and has no code of its own; change {whole}")
-
-
-def with_params(spec: NodeSpec, params: Mapping[str, Any]) -> NodeSpec:
-    """Return a node with other values for some parameters. Raises `SchemaError`, `UnboundParameter`."""
-    check_changeable(spec)
-    if is_text(spec) and (text := sorted(TEXT_PARAMS & params.keys())):
-        raise SchemaError(f"{spec.name}: {text[0]} belongs to its code; run.rewrite({spec.name!r}, …) changes that")
-    return spec.but(params={**spec.params, **params})
-
-
 def rescoped(
     old: NodeSpec, source: str, shipping: Shipping, params: Mapping[str, Any], scope: Callable[[], Any]
 ) -> NodeSpec:
     """Return a stored node with this text and these values, and with the current values of the names in `scope`."""
-    function = _function_in(source, _names_of(old))
+    function = entry_function(source, old.name, old)
     code = _code(old.name, function, params, old, shipping)
     code.scope = scope
     module = old.source.module if old.source else "__main__"
@@ -282,20 +236,15 @@ def rescoped(
     used = needed(
         [*(old.source or _NONE).uses, *((module, name) for name in sorted(names.used | names.mentioned))], known
     )
-    text = _text_params(source, str(old.params.get(REPLACED, "")) if is_text(old) else "")
+    text = text_params(source, str(old.params.get(REPLACED, "")) if is_text(old) else "")
     return _in_place_of(old, code, {**params, **text}, module, used, shipping)
-
-
-def _names_of(old: NodeSpec) -> list[str]:
-    return [old.code.name.rpartition(".")[2], old.name, ENTRY]
 
 
 def _code(
     node: str, function: Function, values: Mapping[str, Any], old: NodeSpec | None, shipping: Shipping
 ) -> SourceText:
     """The code for a function that is text, with the names of the code that it replaces."""
-    parameters = _parameters(function)
-    _check_values(node, function.name, parameters, values)
+    parameters = checked_parameters(node, function, values)
     fn = None if old is None else shipping.node_code(old).fn
     if isinstance(fn, SourceText):
         return SourceText(function.name, parameters, fn.replaced, fn.scope, fn.prelude, fn.module)
@@ -318,63 +267,3 @@ def _in_place_of(
     definitions = tuple({part.place: part for part in (*of_options, *used)}.values())
     source = before._replace(module=module, call=code.entry, definitions=definitions)
     return old.but(fn=code, params=params, preview=loaded.preview, sample=loaded.sample, source=source, **live)
-
-
-def _wires(spec: NodeSpec, old: Iterable[Wire], after: Iterable[str], nodes: set[str]) -> tuple[Wire, ...]:
-    """The wires of a node with new code. An upstream goes with the parameter that it filled."""
-    names, _, collector = spec.code.shape
-    free = {None, *(name for name in names if name not in spec.params), *("*" if collector else "")}
-    return wire(spec, after, nodes.__contains__, [one for one in old if one.up in nodes and one.param in free])
-
-
-def _text_params(source: str, replaced: str) -> dict[str, str]:
-    return {SOURCE: source, DIGEST: sha256(source.encode()).hexdigest(), REPLACED: replaced}
-
-
-def _function_in(source: str, names: list[str]) -> Function:
-    """The function of one of these names that a text defines."""
-    found = {part.name: part for part in checked_tree(source).body if isinstance(part, Function)}
-    function = next((found[name] for name in names if name in found), None)
-    if function is None:
-        there = f"only {', '.join(found)}" if found else "no function"
-        raise SchemaError(f"the text must define the function {names[0]}(…), but it defines {there}")
-    for decorator in function.decorator_list:
-        if is_node(decorator):
-            text = f"leave out the decorator @{ast.unparse(decorator)} of {function.name}"
-            raise SchemaError(f"{text}; the node keeps the options that it has")
-    return function
-
-
-def _parameters(function: Function) -> list[TextParam]:
-    args = function.args
-    plain = [(arg, int(Parameter.POSITIONAL_ONLY)) for arg in args.posonlyargs]
-    plain += [(arg, int(Parameter.POSITIONAL_OR_KEYWORD)) for arg in args.args]
-    defaults = [None] * (len(plain) - len(args.defaults)) + args.defaults
-    plain += [(arg, int(Parameter.KEYWORD_ONLY)) for arg in args.kwonlyargs]
-    found = [
-        TextParam(arg.arg, kind, default is not None, _literal(default))
-        for (arg, kind), default in zip(plain, [*defaults, *args.kw_defaults], strict=True)
-    ]
-    found += [TextParam(args.kwarg.arg, int(Parameter.VAR_KEYWORD), False)] if args.kwarg else []
-    if taken := sorted(TEXT_PARAMS & {param.name for param in found}):
-        raise SchemaError(f"{function.name}: a parameter cannot be called {taken[0]} here; give it another name")
-    return found
-
-
-def _check_values(node: str, function: str, parameters: Iterable[TextParam], values: Iterable[str]) -> None:
-    """Each value that the node gives its function needs a parameter."""
-    kinds = {param.name: param.kind for param in parameters}
-    missing = [] if int(Parameter.VAR_KEYWORD) in kinds.values() else sorted(set(values) - kinds.keys())
-    if missing:
-        raise UnboundParameter(
-            f"{node}: the text defines {function}() without the parameter {missing[0]!r}, for which the node has a "
-            "value; add the parameter"
-        )
-
-
-def _literal(default: ast.expr | None) -> Any:
-    """A default value, if it is written out."""
-    try:
-        return None if default is None else ast.literal_eval(default)
-    except (ValueError, TypeError, SyntaxError, RecursionError, MemoryError):
-        return None

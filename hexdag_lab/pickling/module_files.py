@@ -17,7 +17,8 @@ from types import CodeType
 from typing import NamedTuple
 
 from ..core.dag.code.identity.definition_source import codes_in
-from ..core.dag.code.packages import file_of, is_installed, place_of, spec_of_module
+from ..core.dag.code.own_code import is_installed
+from ..core.dag.code.packages import file_of, place_of, spec_of_module
 
 NEVER_OWN = frozenset({"__main__", __package__.partition(".")[0], *sys.stdlib_module_names})
 _IMPORT = dis.opmap["IMPORT_NAME"]

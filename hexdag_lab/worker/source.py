@@ -22,13 +22,12 @@ from typing import Any, NamedTuple
 
 from ..core.base.errors import SchemaError
 from ..core.base.safe_text import python_lines
+from ..core.dag.code.proposed_text.parsing import ENTRY, TextParam
 from ..core.dag.code.source.definitions import Definition
 from ..core.dag.code.source.text_nodes import TEXT_PARAMS
 from ..pickling.pickler import Classes, mark_as_copy
 from ..pickling.ship import Loaded, load
 from .unnamed_code import compile_without_files
-
-ENTRY = "run"  #: the function that the text defines
 
 
 def python_source(source: str, digest: str, **inputs: Any) -> Any:
@@ -39,15 +38,6 @@ def python_source(source: str, digest: str, **inputs: Any) -> Any:
     space: dict[str, Any] = {"__name__": _TEXT.__name__}
     _run(source, f"<python_source {digest[:12]}>", space)
     return space[ENTRY](**inputs)
-
-
-class TextParam(NamedTuple):
-    """A parameter of a function that is text. `kind` is that of `inspect`, as a number; `default`: if it is plain."""
-
-    name: str
-    kind: int
-    has_default: bool
-    default: Any = None
 
 
 class DefinedText(NamedTuple):

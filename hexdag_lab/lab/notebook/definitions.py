@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from ...core.base.errors import DagError
-from ...core.dag.code.syntax import Function, body_of
+from ...core.dag.code.syntax import Function, body_of, root_of
 from ...core.dag.node import Node, NodeSpec, as_defined, variant
 
 if TYPE_CHECKING:
@@ -173,10 +173,8 @@ def _wirings(cell: str) -> Iterator[tuple[str, str]]:
     for statement in _statements(_parsed(cell)):
         match statement:
             case ast.Expr(ast.Call(ast.Attribute(wired, "after")) | ast.BinOp(_, ast.RShift(), wired)):
-                while isinstance(wired, ast.Call | ast.Attribute | ast.Subscript):
-                    wired = wired.func if isinstance(wired, ast.Call) else wired.value
-                if isinstance(wired, ast.Name):
-                    yield ast.unparse(statement), wired.id
+                if variable := root_of(wired, through_calls=True):
+                    yield ast.unparse(statement), variable
 
 
 def _parsed(cell: str) -> list[ast.stmt]:

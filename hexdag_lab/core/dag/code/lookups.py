@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from importlib.util import resolve_name
 from typing import NamedTuple
 
+from .own_code import package_of
 from .syntax import QUERIED, Function, attribute_access, attribute_chain, string_of
 
 ANY_NAME = ".*"  #: the pattern of a name that is computed as a whole
@@ -59,31 +60,33 @@ class Lookups(NamedTuple):
 
 
 def lookups_in(tree: ast.AST) -> Lookups:
-    """The lookups of a syntax tree. The decorators of an outermost function do not run with it, and are left out."""
+    """Return the lookups of a tree. The decorators of an outermost function do not run with it, and are left out."""
     decorators = tree.decorator_list if isinstance(tree, Function) else []
     parts = [part for child in ast.iter_child_nodes(tree) if child not in decorators for part in ast.walk(child)]
     chains = sorted(set(_chains(parts)))
     imports = {*modules_imported(parts), *_imported_by_call(parts)}
-    for name, target in aliases_in(parts):
-        imports |= {target.then(chain[1:]) for chain in chains if chain[0] == name}
+    imports |= {target.then(chain[1:]) for name, target in aliases_in(parts) for chain in chains if chain[0] == name}
 
-    keys, evaluated, queried = list(_keys(parts)), list(_evaluated(parts)), list(_queried(parts))
-    names = {text for key in keys if (text := string_of(key)) is not None}
-    names |= {word for part in evaluated for word in WORD.findall(string_of(part) or "")}
+    keys = list(_keys(parts))  # as in globals()[key]
+    evaluated = [string_of(part) for part in _evaluated(parts)]  # None stands for a computed string
+    names = {name for name in map(string_of, keys) if name is not None}
+    names |= {word for text in evaluated for word in WORD.findall(text or "")}
     patterns = sorted({_pattern(key) for key in keys if string_of(key) is None})
-    evaluates = bool(patterns) or any(string_of(part) is None for part in evaluated)
+    evaluates = bool(patterns) or None in evaluated
 
-    said = {id(part.value) for part in parts if isinstance(part, ast.Expr)}  # docstrings
-    texts = [text for part in parts if id(part) not in said and (text := string_of(part))]
-    guesses = {word for text in texts for word in (WORD if evaluates else QUERIED).findall(text)}
+    docstrings = {part.value for part in parts if isinstance(part, ast.Expr)}
+    strings = [text for part in parts if part not in docstrings and (text := string_of(part))]
+    guesses = {word for text in strings for word in (WORD if evaluates else QUERIED).findall(text)}
     return Lookups(
         chains=tuple(chains),
-        imports=tuple(sorted(part for part in imports if part.level or not _is_pythons(part.module))),
+        imports=tuple(
+            sorted(use for use in imports if use.level or package_of(use.module) not in sys.stdlib_module_names)
+        ),
         names=frozenset(names),
-        guesses=frozenset({*guesses, *_in_other_languages(parts, texts)}),
+        guesses=frozenset({*guesses, *_in_other_languages(parts, strings)}),
         patterns=tuple(patterns),
         evaluates=evaluates,
-        queries=any(string_of(part) is None for part in queried),
+        queries=None in map(string_of, _queried(parts)),
     )
 
 
@@ -93,10 +96,6 @@ def absolute(target: Import, package: str) -> str:
         return resolve_name("." * target.level + target.module, package)
     except ImportError:
         return ""
-
-
-def _is_pythons(module: str) -> bool:
-    return module.partition(".")[0] in sys.stdlib_module_names
 
 
 def aliases_in(parts: list[ast.AST]) -> Iterator[tuple[str, Import]]:
@@ -178,12 +177,12 @@ def _pattern(node: ast.AST) -> str:
         case ast.Constant(value=str(text)):
             return re.escape(text)
         case ast.JoinedStr(values=pieces):
-            found = "".join(map(_pattern, pieces))
+            pattern = "".join(map(_pattern, pieces))
         case ast.BinOp(op=ast.Add(), left=left, right=right):
-            found = _pattern(left) + _pattern(right)
+            pattern = _pattern(left) + _pattern(right)
         case _:
             return ANY_NAME
-    return found if found.replace(ANY_NAME, "") else ANY_NAME
+    return pattern if pattern.replace(ANY_NAME, "") else ANY_NAME
 
 
 def _evaluated(parts: list[ast.AST]) -> Iterator[ast.AST]:
@@ -195,6 +194,7 @@ def _evaluated(parts: list[ast.AST]) -> Iterator[ast.AST]:
 
 
 def _queried(parts: list[ast.AST]) -> Iterator[ast.AST]:
+    """Yield the expressions for the strings that are passed to `query` or `eval` of some object."""
     for part in parts:
         match part:
             case ast.Call(func=ast.Attribute(attr="query" | "eval"), args=given, keywords=keywords):

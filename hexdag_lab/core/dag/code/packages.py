@@ -35,11 +35,6 @@ def not_installed(packages: Iterable[str]) -> list[str]:
     return [name for name in packages if name not in sys.modules and spec_of_module(name) is None]
 
 
-def is_installed(path: str) -> bool:
-    """Whether a file belongs to an installed package."""
-    return not {"site-packages", "dist-packages"}.isdisjoint(path.replace("\\", "/").split("/"))
-
-
 def place_of(spec: ModuleSpec) -> str:
     """The file of a module, or the first folder of a namespace package."""
     return spec.origin or next(iter(spec.submodule_search_locations or ()), "")

@@ -220,10 +220,10 @@ def attribute_chain(node: ast.AST, *, by_getattr: bool = False) -> tuple[str, ..
     return (node.id, *reversed(attributes)) if isinstance(node, ast.Name) else ()
 
 
-def root_of(expression: ast.expr) -> str:
-    """Return the name with which `a.b[0].c` begins; "" if it begins with something else."""
-    while isinstance(expression, ast.Attribute | ast.Subscript):
-        expression = expression.value
+def root_of(expression: ast.expr, *, through_calls: bool = False) -> str:
+    """Return the name with which `a.b[0].c` begins, or with `through_calls` also `a().b`; "" if there is none."""
+    while isinstance(expression, ast.Attribute | ast.Subscript) or (through_calls and isinstance(expression, ast.Call)):
+        expression = expression.func if isinstance(expression, ast.Call) else expression.value
     return expression.id if isinstance(expression, ast.Name) else ""
 
 

@@ -86,15 +86,14 @@ class Differ:
     def graph(self, dag: Dag, change: Changeset) -> None:
         """Add the diffs of all nodes that a change adds, removes, changes or rewires."""
         others = (entry.spec for name, entry in dag.entries.items() if name not in change.nodes)
-        self._still_used = cache(
-            partial(_texts_of, chain(others, filter(None, (one.new for one in change.nodes.values()))))
-        )
+        new_specs = (node.new for node in change.nodes.values() if node.new is not None)
+        self._still_used = cache(partial(_texts_of, chain(others, new_specs)))
         edges: dict[str, dict[str, Wire | None]] = {}
         for (up, down), edge in change.edges.items():
             edges.setdefault(down, {})[up] = edge.new
         for name in sorted({*change.nodes, *edges}, key=natural):
             old = dag.entries.get(name)
-            spec = change.nodes[name].new if name in change.nodes else None if old is None else old.spec
+            spec = change.nodes[name].new if name in change.nodes else old and old.spec
             wires = {**{wire.up: wire for wire in (old.wires if old else ())}, **edges.get(name, {})}
             new = None if spec is None else Entry(spec, tuple(sorted(filter(None, wires.values()))))
             if any(self._hidden.covers(entry.spec) for entry in (old, new) if entry is not None):
@@ -106,42 +105,40 @@ class Differ:
         source = source_or_note(spec, self._earlier)
         return source._replace(definitions=tuple(self._hidden.definitions(source.definitions)))
 
+    def _sources(self, old: Entry | None, new: Entry | None) -> tuple[NodeSource | None, NodeSource | None]:
+        """Return the sources of both sides. Where an earlier release has stored none, the other side fills in."""
+        if old is None or new is None:
+            return old and self._source(old.spec), new and self._source(new.spec)
+        before, after = self._source(old.spec), self._source(new.spec)
+        if old.spec.code.digest == new.spec.code.digest and not is_text(new.spec):
+            return (before, after) if old.spec.source and new.spec.source else (after, after)
+        if _note(before, NO_SOURCE) in before.definitions and is_text(new.spec) and new.spec.params.get(REPLACED):
+            return source_or_note(old.spec, lambda _: new.spec.params[REPLACED]), after
+        return before, after
+
     def _node(self, name: str, old: Entry | None, new: Entry | None) -> None:
         """Add the diff of a node, and of the other modules that it reaches."""
-        one, two = (None if entry is None else self._source(entry.spec) for entry in (old, new))
-        if old and new and old.spec.code.digest == new.spec.code.digest and not is_text(new.spec):
-            one, two = (one, two) if old.spec.source and new.spec.source else (two, two)
-        elif (
-            old
-            and new
-            and one
-            and _note(one, NO_SOURCE) in one.definitions
-            and is_text(new.spec)
-            and new.spec.params.get(REPLACED)
-        ):
-            one = source_or_note(old.spec, lambda _: new.spec.params[REPLACED])
-        before, after = _by_place(one), _by_place(two)
+        old_source, new_source = self._sources(old, new)
+        before, after = _by_place(old_source), _by_place(new_source)
+        old_call, new_call = self._call(old, old_source, None), self._call(new, new_source, old)
         changed = changed_names(old.spec.code, new.spec.code) if old and new else ()
+        if old and new and (note := _unexplained(old.spec, new.spec, before == after, changed)):
+            new_call = f"{note}\n{new_call}"
+
         after = {place: _marked(part, before.get(place), changed) for place, part in after.items()}
-        dropped = [place for place in before if place not in after and one and place[1] != one.call]
-        before = {
-            place: part for place, part in before.items() if place not in dropped or part.text not in self._still_used()
-        }
+        for place in before.keys() - after.keys():  # a helper is not shown as deleted while another node uses it
+            if old_source and place[1] != old_source.call and before[place].text in self._still_used():
+                del before[place]
         self._drop_shown(before, after)
         self._note_unseen(name, [part for place, part in after.items() if part != before.get(place)])
-        calls = self._call(old, one, None), self._call(new, two, old)
-        if old and new and (note := _unexplained(old.spec, new.spec, _by_place(one) == _by_place(two), changed)):
-            calls = calls[0], f"{note}\n{calls[1]}"
-        for module in sorted({module for module, _ in (*before, *after)} | {""}):
-            texts = [
-                file_text(part for (where, _), part in side.items() if where == module) for side in (before, after)
-            ]
-            if module:
-                self.section(f"{module.replace('.', '/')}.py", *texts, whole=False)
-            else:
-                self.section(name, *("\n\n\n".join(filter(None, parts)) for parts in zip(texts, calls, strict=True)))
+
+        self.section(name, _module_text(before, "", old_call), _module_text(after, "", new_call))
+        for module in sorted({module for module, _ in (*before, *after) if module}):
+            path = f"{module.replace('.', '/')}.py"
+            self.section(path, _module_text(before, module), _module_text(after, module), whole=False)
 
     def _drop_shown(self, before: dict[GlobalName, Definition], after: dict[GlobalName, Definition]) -> None:
+        """Remove the differences that the diff of an earlier node has shown."""
         for place in {*before, *after}:
             old, new = (side[place].text if place in side else None for side in (before, after))
             if old != new and (old, new) in self._shown:
@@ -150,6 +147,7 @@ class Differ:
             self._shown.add((old, new))
 
     def _note_unseen(self, node: str, new: Iterable[Definition]) -> None:
+        """Note the new definitions whose text does not show all that they do."""
         for part in new:
             if part.lacks == SECRET and not self._by_owner:
                 self.unseen.append(f"{node} uses a secret that is not shown, in {part.name or part.module}")
@@ -160,6 +158,7 @@ class Differ:
                 )
 
     def _call(self, entry: Entry | None, source: NodeSource | None, old: Entry | None) -> str:
+        """Return the call that makes a node, below comments on changed secrets and on its wires."""
         if entry is None or source is None:
             return ""
         params, notes = {}, []
@@ -218,6 +217,12 @@ def _by_place(source: NodeSource | None) -> dict[GlobalName, Definition]:
     if source is None:
         return {}
     return {("" if part.module == source.module else part.module, part.name): part for part in source.definitions}
+
+
+def _module_text(definitions: dict[GlobalName, Definition], module: str, call: str = "") -> str:
+    """Return the text of those definitions that are in a module, followed by the call that makes a node."""
+    text = file_text(part for (home, _), part in definitions.items() if home == module)
+    return "\n\n\n".join(filter(None, (text, call)))
 
 
 def _marked(new: Definition, old: Definition | None, changed: Iterable[str]) -> Definition:

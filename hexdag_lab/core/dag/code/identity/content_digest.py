@@ -24,7 +24,7 @@ from typing import Any
 from ....base.canon import canonical, digest
 from ....base.moved_modules import released_name
 from ..lookups import absolute
-from ..packages import is_installed
+from ..own_code import THIS, is_own, package_of
 from .class_values import beyond
 from .definition_source import DefinitionSource, codes_in, functions_in, parts_of, source_of
 from .reading import Plain, Reading, is_plain
@@ -241,14 +241,6 @@ def module_of(value: Any) -> str:
     return getattr(value, "__module__", None) or type(value).__module__
 
 
-def package_of(module: str) -> str:
-    """The top-level package of a module."""
-    return module.partition(".")[0]
-
-
-THIS = package_of(__name__)
-
-
 def _home(root: Any) -> str:
     """The package of a node's function if it is hashed by content: it is not installed, or it uses hexdag_lab."""
     module = module_of(root)
@@ -272,16 +264,6 @@ def _uses_this(names: dict[str, Any]) -> bool:
         _SEARCHED.clear()
     _SEARCHED[id(names)] = (names, len(names), found)  # the reference keeps the id from being used twice
     return found
-
-
-def is_own(module: str, home: str) -> bool:
-    """Whether a module is the user's own: the notebook, the package `home`, or a file that is not installed."""
-    package = package_of(module)
-    if package in {"__main__", "__mp_main__", home}:
-        return True
-    if package in sys.stdlib_module_names or package == THIS:
-        return False
-    return not is_installed(getattr(sys.modules.get(module), "__file__", None) or "")
 
 
 def _named(name: str, module: str) -> bytes:

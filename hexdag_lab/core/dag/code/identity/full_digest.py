@@ -20,9 +20,10 @@ from typing import Any, cast
 
 from ....base.canon import canonical
 from ..lookups import ANY_NAME, WORD, Lookups, absolute
+from ..own_code import THIS, is_own, package_of
 from ..packages import installed_release
 from ..syntax import QUERIED
-from .content_digest import THIS, ContentDigest, cells_of, is_own, module_of, package_of, plain_function
+from .content_digest import ContentDigest, cells_of, module_of, plain_function
 from .definition_source import DefinitionSource, source_of
 from .imported_modules import ImportWalk, Module
 from .reading import Plain, Reading, is_plain
@@ -108,12 +109,13 @@ class FullDigest(ContentDigest):
         return {name: member for name, member in held.items() if name not in caches} | metadata
 
     def release(self, module: str) -> bytes:
-        found, package = super().release(module), package_of(module)
-        if not found.endswith(b"==") or package in sys.stdlib_module_names or is_own(module, self.home):
-            return found
+        """Return a module with its release, from the package's metadata if it has no `__version__`."""
+        label, package = super().release(module), package_of(module)
+        if not label.endswith(b"==") or package in sys.stdlib_module_names or is_own(module, self.home):
+            return label
         release = installed_release(package)
         self.extended |= bool(release)
-        return found + release.encode()
+        return label + release.encode()
 
     def is_users(self, module: str) -> bool:
         return package_of(module) != THIS and is_own(module, self.home)
@@ -130,24 +132,27 @@ class FullDigest(ContentDigest):
         return super().imported(source._replace(imports=tuple(in_memory)), package)
 
     def reached(self, source: DefinitionSource, scope: Mapping[str, Any], defaults: Any = None) -> dict[str, Any]:
-        found, lookups = super().reached(source, scope), source.lookups
-        for name, *path in lookups.chains:
-            if path and path[0] == "__doc__" and name in found:  # otherwise docstrings do not count
-                found[f"{name}.__doc__"], self.extended = found[name].__doc__, True
-        if not (lookups.any or any(map(_may_lead_on, found.values()))) or not self.is_users(scope.get("__name__", "")):
-            return found
+        """Return what a definition loads by name, and what it reaches by strings, `getattr` and imports."""
+        loaded = super().reached(source, scope)
+        for name, *path in source.lookups.chains:
+            if path[:1] == ["__doc__"] and name in loaded:  # otherwise docstrings do not count
+                loaded[f"{name}.__doc__"] = loaded[name].__doc__
+                self.extended = True
+        may_reach_more = source.lookups.any or any(map(_may_lead_on, loaded.values()))
+        if not may_reach_more or not self.is_users(scope.get("__name__", "")):
+            return loaded
+
         package = str(scope.get("__package__") or "")
-        hidden = self.hidden(lookups, scope, [defaults, *found.values()])
-        roots = found | dict(self.imported(source, package)) if source.imports else found
-        more = hidden | dict(self.attributes(lookups.chains, roots))
-        more |= self.attributes([(name,) for name in hidden], hidden)
-        if lookups.imports:
-            walk = ImportWalk(self.find_module)
-            walk.follow(lookups.imports, package)
-            more |= {IMPORT + name: value for name, value in walk.digests.items()}
-            more |= {f"{IMPORT}{name} as loaded": value for name, value in walk.objects.items()}
-        self.extended |= not more.keys() <= found.keys()
-        return more | found
+        in_strings = self.named_in_strings(source.lookups, scope, [defaults, *loaded.values()])
+        roots = loaded | dict(self.imported(source, package))
+        looked_up = in_strings | dict(self.attributes(source.lookups.chains, roots))
+        looked_up |= self.attributes([(name,) for name in in_strings], in_strings)
+        walk = ImportWalk(self.find_module)
+        walk.follow(source.lookups.imports, package)
+        looked_up |= {IMPORT + name: value for name, value in walk.digests.items()}
+        looked_up |= {f"{IMPORT}{name} as loaded": value for name, value in walk.objects.items()}
+        self.extended |= not looked_up.keys() <= loaded.keys()
+        return looked_up | loaded
 
     def attributes(self, chains: Iterable[tuple[str, ...]], roots: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
         """What is used of own modules by `getattr`: one member if its name is written out, else all."""
@@ -169,17 +174,17 @@ class FullDigest(ContentDigest):
             self._members[module.__name__] = {
                 name: value
                 for name, value in sorted(vars(module).items())
-                if not name.startswith("__") and not isinstance(value, ModuleType) and self.is_seen(value)
+                if not name.startswith("__") and not isinstance(value, ModuleType) and self.shows_all_content(value)
             }
         return self._members[module.__name__]
 
-    def is_seen(self, value: Any) -> bool:
+    def shows_all_content(self, value: Any) -> bool:
         """Whether all content of a value can be seen. A value that is only guessed must not stop reuse or shipping."""
         walk = ContentDigest(value, self.reading)
         walk.digest()
         return walk.known
 
-    def hidden(self, lookups: Lookups, scope: Mapping[str, Any], values: list[Any]) -> dict[str, Any]:
+    def named_in_strings(self, lookups: Lookups, scope: Mapping[str, Any], values: list[Any]) -> dict[str, Any]:
         """The globals that code names in strings: its own, those among `values`, and those that the node is given."""
         if lookups.evaluates or lookups.queries:
             self.looks_up = True
@@ -188,15 +193,15 @@ class FullDigest(ContentDigest):
             texts = [value for value in values if type(value) is str and len(value) <= _LONGEST_TEXT]
         if not (texts or lookups.names or lookups.guesses or lookups.patterns):
             return {}
-        words = WORD if lookups.evaluates else QUERIED
-        guesses = {*lookups.guesses, *(word for text in texts for word in words.findall(text))}
+        name_pattern = WORD if lookups.evaluates else QUERIED
+        guesses = {*lookups.guesses, *(word for text in texts for word in name_pattern.findall(text))}
         for pattern in lookups.patterns:
-            guesses |= {name for name in list(scope) if self.may_be(pattern, name, scope[name])}
-        found = {name: scope[name] for name in guesses - _OF_THE_SHELL if name in scope and not name.startswith("__")}
-        seen = {name: value for name, value in found.items() if self.is_seen(value)}
-        return seen | {name: scope[name] for name in lookups.names if name in scope}
+            guesses |= {name for name in list(scope) if self.may_be_named(pattern, name, scope[name])}
+        guessed = {name: scope[name] for name in guesses - _OF_THE_SHELL if name in scope and not name.startswith("__")}
+        visible = {name: value for name, value in guessed.items() if self.shows_all_content(value)}
+        return visible | {name: scope[name] for name in lookups.names if name in scope}
 
-    def may_be(self, pattern: str, name: str, value: Any) -> bool:
+    def may_be_named(self, pattern: str, name: str, value: Any) -> bool:
         """Whether a computed name may be that of a global. Any name at all stands for helpers and CONSTANTS."""
         if not name.isidentifier() or not re.fullmatch(pattern, name):
             return False
@@ -228,7 +233,9 @@ def hidden_globals(fn: FunctionType, given: Any = None) -> dict[str, Any]:
     if source is None:
         return {}
     loaded = ContentDigest.reached(walk, source, ChainMap(cells_of(fn), fn.__globals__))
-    return walk.hidden(source.lookups, fn.__globals__, [(fn.__defaults__, fn.__kwdefaults__), *loaded.values()])
+    return walk.named_in_strings(
+        source.lookups, fn.__globals__, [(fn.__defaults__, fn.__kwdefaults__), *loaded.values()]
+    )
 
 
 def _may_lead_on(value: Any) -> bool:

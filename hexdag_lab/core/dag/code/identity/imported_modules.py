@@ -18,7 +18,8 @@ from typing import Any, NamedTuple
 
 from ....base.canon import digest
 from ..lookups import IMPORTED, Import, Lookups, absolute, aliases_in, lookups_in, modules_imported
-from ..packages import file_of, installed_release, is_installed, place_of, spec_of_module
+from ..own_code import is_installed
+from ..packages import file_of, installed_release, place_of, spec_of_module
 from ..syntax import Function, ImportStatement, compiled, tree_bytes, tree_or_none
 from .class_values import WrittenAttribute, beyond, expression, follows, written_in
 from .definition_source import codes_in, functions_in, shape_of

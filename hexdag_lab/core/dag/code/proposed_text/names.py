@@ -6,6 +6,7 @@ import ast
 import re
 import sys
 from collections.abc import Container, Iterable, Iterator, Mapping
+from contextlib import suppress
 from difflib import get_close_matches
 
 from ....base.errors import SchemaError
@@ -13,11 +14,23 @@ from ....base.frozen import FrozenDict
 from ...changeset import Changeset
 from ...dag import Dag
 from ..identity.imported_modules import find_module
+from ..own_code import package_of
 from ..packages import spec_of_module
 from ..source.definitions import Definition, GlobalName, needed
 from ..source.pieces import identity_of
 from ..source.text_nodes import SOURCE, full_source, is_text
-from ..syntax import Function, bindings, names_in, only_in_annotations, packages_in, required_imports
+from ..syntax import (
+    Function,
+    ImportStatement,
+    attribute_chain,
+    bindings,
+    names_in,
+    only_in_annotations,
+    packages_in,
+    parsed,
+    required_imports,
+    root_of,
+)
 from .reach import NameGraph
 
 
@@ -47,40 +60,47 @@ def resolved(
     Raises:
         SchemaError: If it uses a name that is not defined, or that cannot be given to it.
     """
-    names, tree = names_in(source), ast.parse(source)
-    called = {part.func.id for part in ast.walk(tree) if isinstance(part, ast.Call) and isinstance(part.func, ast.Name)}
-    required = names.required - _for_type_checkers(source, module, known, loaded)
-    for name in sorted(required):
-        if name not in loaded and name in nodes and name not in called:
+    required = sorted(names_in(source).required - _for_type_checkers(source, module, known, loaded))
+    called = {attribute_chain(part.func) for part in ast.walk(parsed(source)) if isinstance(part, ast.Call)}
+    for name in (name for name in required if name not in loaded):
+        if name in nodes and (name,) not in called:
             raise SchemaError(f"{node}: {name} is a node; add a parameter named {name} to get its result")
-        if name not in loaded and (module, name) not in known:
+        if (module, name) not in known:
             for other in (other for other, text in others.items() if name in bindings(text)):
                 raise SchemaError(
                     f"{node}: the name {name} is not defined; the text of {other} has it, but each text has its own "
                     "names, so repeat that definition in this text"
                 )
             raise _undefined(node, name, module, known)
-    places = [(module, name) for name in sorted(names.used | names.mentioned)]
-    places += [place for place in classes if not any(part.lacks for part in needed([place], known))]
-    places += [
-        place for place in known if place[0] == module and "." in place[1] and place[1].split(".")[0] in names.used
-    ]
-    imported, aliases = _own_imports(node, tree, module, known)
-    origins = {name: part.origin for name in names.used if (part := known.get((module, name))) is not None}
-    aliases |= {name: origin[0] for name, origin in origins.items() if origin and not origin[1]}
-    places += sorted({*imported, *_members(node, tree, known, aliases)})
+
+    places = _places_used(node, source, module, known, classes)
     to_run = {place: part for place, part in known.items() if place[0] != module or place[1] not in loaded}
     prelude = [part for part in needed(places, to_run) if part.kind != "module"]
-    for part in prelude:
-        if part.lacks:
-            raise SchemaError(
-                f"{node}: the text needs {part.name}, which is not available to it ({part.lacks}); proposed code "
-                "can use the owner's functions, imports and plain constants, and gets data through its parameters"
-            )
+    for part in (part for part in prelude if part.lacks):
+        raise SchemaError(
+            f"{node}: the text needs {part.name}, which is not available to it ({part.lacks}); proposed code "
+            "can use the owner's functions, imports and plain constants, and gets data through its parameters"
+        )
+
     lacks = "its text, which an earlier release did not store"
-    untold = [name for name in sorted(required) if (module, name) not in known]
-    stubs = [Definition(module, name, "data", f"{name} = ...  # as before", lacks=lacks) for name in untold]
+    without_text = [name for name in required if (module, name) not in known]
+    stubs = [Definition(module, name, "data", f"{name} = ...  # as before", lacks=lacks) for name in without_text]
     return (*stubs, *needed(places, known)), tuple(prelude)
+
+
+def _places_used(
+    node: str, source: str, module: str, known: Mapping[GlobalName, Definition], classes: Iterable[GlobalName]
+) -> list[GlobalName]:
+    """Return the owner's names that a text uses directly, in its own module and in her other ones."""
+    names, tree = names_in(source), parsed(source)
+    own = [(module, name) for name in sorted(names.used | names.mentioned)]
+    complete_classes = [place for place in classes if not any(part.lacks for part in needed([place], known))]
+    dotted_imports = [
+        (home, name) for home, name in known if home == module and "." in name and package_of(name) in names.used
+    ]
+    imported, modules = _own_imports(node, tree, module, known)
+    modules |= {name: origin for name in names.used if (origin := _module_behind(known.get((module, name))))}
+    return [*own, *complete_classes, *dotted_imports, *sorted({*imported, *_members(node, tree, known, modules)})]
 
 
 def _for_type_checkers(
@@ -91,8 +111,8 @@ def _for_type_checkers(
     Annotations of a text are never evaluated. Other such names would fail once the text is in her file."""
     missing = {name for name in only_in_annotations(source) if name not in loaded and (module, name) not in known}
     code = (part for part in known.values() if part.module == module and part.kind in ("function", "class"))
-    hers = (only_in_annotations(part.text) for part in code if any(name in part.text for name in missing))
-    return missing & set().union(*hers)
+    in_her_code = (only_in_annotations(part.text) for part in code if any(name in part.text for name in missing))
+    return missing & set().union(*in_her_code)
 
 
 def _undefined(
@@ -104,8 +124,9 @@ def _undefined(
     return SchemaError(f"{node}: the name {prefix}{name} is not defined; {fix}")
 
 
-def _is_module(part: Definition) -> bool:
-    return part.origin is not None and not part.origin[1]
+def _module_behind(part: Definition | None) -> str:
+    """Return the module that a definition imports as a whole, if that is one of the owner's; else ""."""
+    return part.origin[0] if part is not None and part.origin and not part.origin[1] else ""
 
 
 def _own_imports(
@@ -117,32 +138,31 @@ def _own_imports(
     modules, places, aliases = {where for where, name in known if name}, [], dict[str, str]()
     for part in ast.walk(tree):
         if isinstance(part, ast.ImportFrom) and part.module in modules:
-            for one in part.names:
-                if (part.module, one.name) not in known:
-                    raise _undefined(node, one.name, part.module, known, f"{part.module}.")
-                places.append((part.module, one.name))
+            for alias in part.names:
+                if (part.module, alias.name) not in known:
+                    raise _undefined(node, alias.name, part.module, known, f"{part.module}.")
+                places.append((part.module, alias.name))
         elif isinstance(part, ast.Import):
-            aliases |= {one.asname or one.name: one.name for one in part.names if one.name in modules - {home}}
+            aliases |= {
+                alias.asname or alias.name: alias.name for alias in part.names if alias.name in modules - {home}
+            }
     return places, {name: module for name, module in aliases.items() if "." not in module}
 
 
 def _members(
-    node: str, tree: ast.AST, known: Mapping[GlobalName, Definition], aliases: Mapping[str, str]
+    node: str, tree: ast.AST, known: Mapping[GlobalName, Definition], modules: Mapping[str, str]
 ) -> Iterator[GlobalName]:
-    """What a text uses of the owner's other modules, as in `helpers.clean`."""
-    for part in ast.walk(tree):
-        if not isinstance(part, ast.Attribute):
-            continue
-        root, *path = ast.unparse(part).split(".")
-        module = aliases.get(root)
-        for name in path:
-            if module is None or not name.isidentifier():
+    """Yield what a text uses of the owner's other modules, as in `helpers.clean`. `modules` has them by local name."""
+    chains = (attribute_chain(part) for part in ast.walk(tree))
+    for root, *attributes in filter(None, chains):
+        module = modules.get(root)
+        for name in attributes:
+            if not module:
                 break
             if (module, name) not in known:
                 raise _undefined(node, name, module, known, f"{module}.")
             yield module, name
-            found = known[module, name]
-            module = found.origin[0] if found.origin and _is_module(found) else None
+            module = _module_behind(known[module, name])
 
 
 def check_withheld(node: str, source: str, module: str, known: Mapping[GlobalName, Definition]) -> None:
@@ -167,36 +187,36 @@ def check_withheld(node: str, source: str, module: str, known: Mapping[GlobalNam
 
 def check_imports(node: str, source: str, known: Mapping[GlobalName, Definition], *, by_owner: bool) -> None:
     """Raise `SchemaError` for an import that is known to fail, or that would run code which no diff shows."""
-    shown = {where for (where, name), part in known.items() if name and part.kind != "withheld"}
-    tree = ast.parse(source)
+    shown = {module for (module, name), part in known.items() if name and part.kind != "withheld"}
+    tree = parsed(source)
     required = set(required_imports(tree))
-    for part in (part for part in ast.walk(tree) if isinstance(part, ast.Import | ast.ImportFrom)):
-        for one in part.names:
-            module = part.module or "" if isinstance(part, ast.ImportFrom) else one.name
-            found = find_module(module, "")
-            pinned = module in shown and (isinstance(part, ast.ImportFrom) or "." not in module)
-            if found is not None and found.text is not None and not (pinned or by_owner):
+    for statement in (part for part in ast.walk(tree) if isinstance(part, ImportStatement)):
+        is_from = isinstance(statement, ast.ImportFrom)
+        for alias in statement.names:
+            module = (statement.module or "") if isinstance(statement, ast.ImportFrom) else alias.name
+            comes_from_journal = module in shown and (is_from or "." not in module)
+            if _has_own_file(module) and not comes_from_journal and not by_owner:
                 fix = f"write `from {module} import NAME`" if module in shown else "copy what it needs into the text"
                 raise SchemaError(
                     f"{node}: the text imports the project's module {module}, whose code no diff shows; {fix}"
                 )
-            loaded = sys.modules.get(module) if isinstance(part, ast.ImportFrom) and part in required else None
-            loaded = None if module in shown else loaded
-            if (
-                loaded
-                and one.name != "*"
-                and not (_may_have(loaded, one.name) or spec_of_module(f"{module}.{one.name}"))
-            ):
-                close = get_close_matches(one.name, dir(loaded), 1)
+            if is_from and statement in required and module not in shown and _is_missing(module, alias.name):
+                close = get_close_matches(alias.name, dir(sys.modules[module]), 1)
                 fix = f"did you mean {close[0]}?" if close else "check its name"
-                raise SchemaError(f"{node}: the name {module}.{one.name} is not defined; {fix}")
+                raise SchemaError(f"{node}: the name {module}.{alias.name} is not defined; {fix}")
 
 
-def _may_have(module: object, name: str) -> bool:
-    try:
-        return hasattr(module, name)
-    except ImportError:  # the text may enable it first, as with scikit-learn's experimental estimators
-        return True
+def _has_own_file(module: str) -> bool:
+    """Return whether an import would load a file of the project."""
+    return getattr(find_module(module, ""), "text", None) is not None
+
+
+def _is_missing(module: str, name: str) -> bool:
+    """Return whether `from module import name` is sure to fail. That is only known of a module that is loaded."""
+    loaded = sys.modules.get(module)
+    with suppress(ImportError):  # the text may enable it first, as with scikit-learn's experimental estimators
+        return bool(loaded) and name != "*" and not hasattr(loaded, name) and not spec_of_module(f"{module}.{name}")
+    return False
 
 
 def check_bindings(node: str, source: str, hers: Mapping[str, Definition], functions: Container[str]) -> None:
@@ -218,8 +238,8 @@ def check_classes(dag: Dag, changed: Iterable[str]) -> None:
 
     def classes(node: str) -> dict[str, str]:
         spec = dag.nodes[node]
-        found = bindings(str(spec.params.get(SOURCE, ""))) if is_text(spec) else {}
-        return {name: text for name, text in found.items() if isinstance(ast.parse(text).body[0], ast.ClassDef)}
+        statements = bindings(str(spec.params.get(SOURCE, ""))) if is_text(spec) else {}
+        return {name: text for name, text in statements.items() if isinstance(ast.parse(text).body[0], ast.ClassDef)}
 
     for node in sorted(changed):
         own = classes(node)
@@ -232,29 +252,31 @@ def check_classes(dag: Dag, changed: Iterable[str]) -> None:
 
 
 def _modified(source: str, hers: Mapping[str, Definition]) -> Iterator[str]:
-    """The owner's objects that a text changes in place at its top level, and members of her modules that it assigns."""
-    tree, own = ast.parse(source), bindings(source)
-    mine = {name for name in own if name not in hers}
-    top = [part for one in tree.body if not isinstance(one, Function | ast.ClassDef) for part in ast.walk(one)]
-    calls = [part.value.func for part in top if isinstance(part, ast.Expr) and isinstance(part.value, ast.Call)]
-    for part in ast.walk(tree):
-        stored = isinstance(part, ast.Attribute | ast.Subscript) and not isinstance(part.ctx, ast.Load)
-        if stored or (isinstance(part, ast.Attribute) and part in calls):
-            root = re.split(r"[.\[(]", ast.unparse(part))[0]
-            found = None if root in mine else hers.get(root)
-            if found and ((stored and _is_module(found)) or (part in top and (found.kind != "import" or found.origin))):
-                yield ast.unparse(part) if stored else root
+    """Yield the owner's objects that a text changes at its top level, and members of her modules that it assigns."""
+    tree = parsed(source)
+    statements = [part for part in tree.body if not isinstance(part, Function | ast.ClassDef)]
+    at_top = {part for statement in statements for part in ast.walk(statement)}
+    bare_calls = {part.value.func for part in at_top if isinstance(part, ast.Expr) and isinstance(part.value, ast.Call)}
+    for part in (part for part in ast.walk(tree) if isinstance(part, ast.Attribute | ast.Subscript)):
+        is_assigned = not isinstance(part.ctx, ast.Load)
+        is_method_call = isinstance(part, ast.Attribute) and part in bare_calls
+        definition = hers.get(root_of(part, through_calls=True))
+        if definition is None or not (is_assigned or is_method_call):
+            continue
+        is_package = definition.kind == "import" and definition.origin is None
+        if (is_assigned and _module_behind(definition)) or (part in at_top and not is_package):
+            yield ast.unparse(part) if is_assigned else definition.name
 
 
 def new_packages(dag: Dag, change: Changeset) -> set[str]:
     """Return the packages that the texts of a change import, and that workers are not known to have."""
-    new = [full_source(one.new) for one in change.nodes.values() if one.new is not None and is_text(one.new)]
+    new = [full_source(node.new) for node in change.nodes.values() if node.new is not None and is_text(node.new)]
     wanted = {name for source in filter(None, new) for name in _packages(source.definitions)}
     wanted -= sys.stdlib_module_names
     for source in {id(spec.source): spec.source for spec in dag.nodes.values() if spec.source and wanted}.values():
         wanted -= _packages(part for part in source.definitions if part.kind == "import")
         wanted -= {part.module.partition(".")[0] for part in source.definitions}
-    return {name for name in wanted if (found := find_module(name, "")) is None or found.text is None}
+    return {name for name in wanted if not _has_own_file(name)}
 
 
 def _packages(parts: Iterable[Definition]) -> set[str]:
@@ -267,11 +289,11 @@ def is_same(statement: str, hers: Definition) -> bool:
         mine, other = ast.parse(statement).body[0], ast.parse(hers.text).body[0]
     except (SyntaxError, IndexError):
         return False
-    if isinstance(mine, ast.Import | ast.ImportFrom) and isinstance(other, ast.Import | ast.ImportFrom):
+    if isinstance(mine, ImportStatement) and isinstance(other, ImportStatement):
         return _imported(mine) == _imported(other)
     return identity_of(mine, hers.name) == identity_of(other, hers.name)
 
 
-def _imported(statement: ast.Import | ast.ImportFrom) -> tuple[str, str]:
+def _imported(statement: ImportStatement) -> tuple[str, str]:
     path = f"{getattr(statement, 'module', None) or ''}.{statement.names[0].name}".strip(".").split(".")
     return path[0], path[-1]

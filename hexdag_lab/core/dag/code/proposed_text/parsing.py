@@ -1,17 +1,32 @@
-"""Parses proposed text, and refuses what is too long, invalid, or looks different from how it runs."""
+"""Parses proposed text, and finds the node's function in it. Refuses text that is invalid or misleading."""
 
 from __future__ import annotations
 
 import ast
 import re
+from collections.abc import Iterable
+from contextlib import suppress
+from inspect import Parameter
+from typing import Any, NamedTuple
 
-from ....base.errors import SchemaError
+from ....base.errors import SchemaError, UnboundParameter
 from ....base.limits import MOST_SOURCE
 from ....base.safe_text import python_lines
-from ..syntax import Function, first_line
+from ...node import TEXT_PARAMS, NodeSpec
+from ..syntax import Function, first_line, is_node
 
 #: What editors and screens take as a line end while Python does not, and marks that change the order of letters.
 _MISLEADING = re.compile(r"[\x0b\x0c\x1c-\x1e\x85\u2028\u2029\u202a-\u202e\u2066-\u2069]")
+ENTRY = "run"  #: the function that the text defines
+
+
+class TextParam(NamedTuple):
+    """A parameter of a function that is text. `kind` is that of `inspect`, as a number; `default`: if it is plain."""
+
+    name: str
+    kind: int
+    has_default: bool
+    default: Any = None
 
 
 def checked_tree(source: str) -> ast.Module:
@@ -28,8 +43,8 @@ def checked_tree(source: str) -> ast.Module:
 
 def check_characters(source: str) -> None:
     """Raise `SchemaError` for a character which makes code look different from how it runs."""
-    if found := _MISLEADING.search(source):
-        line, code = len(python_lines(source[: found.start()])), ord(found[0])
+    if character := _MISLEADING.search(source):
+        line, code = len(python_lines(source[: character.start()])), ord(character[0])
         raise SchemaError(
             f"line {line} has the invisible character U+{code:04X}, which makes code look different from how it runs; "
             f"remove it, or write \\u{code:04x} inside a string"
@@ -38,7 +53,67 @@ def check_characters(source: str) -> None:
 
 def without(source: str, functions: set[str]) -> str:
     """Return a text without some of its functions."""
-    gone = [part for part in ast.parse(source).body if isinstance(part, Function) and part.name in functions]
-    numbers = {number for part in gone for number in range(first_line(part), (part.end_lineno or 0) + 1)}
+    removed = [part for part in ast.parse(source).body if isinstance(part, Function) and part.name in functions]
+    numbers = {number for part in removed for number in range(first_line(part), (part.end_lineno or 0) + 1)}
     kept = (line for number, line in enumerate(python_lines(source), 1) if number not in numbers)
-    return "\n".join(kept).strip("\n") + "\n" if gone else source
+    return "\n".join(kept).strip("\n") + "\n" if removed else source
+
+
+def _entry_names(node: str, old: NodeSpec | None) -> list[str]:
+    """Return the names that a node's function may have in a text, the best first."""
+    return [node, ENTRY] if old is None else [old.code.name.rpartition(".")[2], node, ENTRY]
+
+
+def find_entry(tree: ast.Module, node: str, old: NodeSpec | None) -> Function | None:
+    """Return the function that a text defines for a node, if any. `old` is the node before the change."""
+    functions = {part.name: part for part in tree.body if isinstance(part, Function)}
+    return next((functions[name] for name in _entry_names(node, old) if name in functions), None)
+
+
+def entry_function(source: str, node: str, old: NodeSpec | None) -> Function:
+    """Return the function that a text defines for a node. Raises `SchemaError` if it is missing or has `@node`."""
+    tree = checked_tree(source)
+    function = find_entry(tree, node, old)
+    if function is None:
+        names = ", ".join(dict.fromkeys(part.name for part in tree.body if isinstance(part, Function)))
+        there = f"only {names}" if names else "no function"
+        raise SchemaError(f"the text must define the function {_entry_names(node, old)[0]}(…), but it defines {there}")
+    for decorator in filter(is_node, function.decorator_list):
+        raise SchemaError(
+            f"leave out the decorator @{ast.unparse(decorator)} of {function.name}; the node keeps the options that it "
+            "has"
+        )
+    return function
+
+
+def checked_parameters(node: str, function: Function, values: Iterable[str]) -> list[TextParam]:
+    """Return the parameters of a function, which must take all `values`. Raises `SchemaError`, `UnboundParameter`."""
+    parameters = _parameters(function.args)
+    names = {parameter.name for parameter in parameters}
+    if reserved := TEXT_PARAMS & names:
+        raise SchemaError(f"{function.name}: a parameter cannot be called {min(reserved)} here; give it another name")
+    if function.args.kwarg is None and (missing := set(values) - names):
+        raise UnboundParameter(
+            f"{node}: the text defines {function.name}() without the parameter {min(missing)!r}, for which the node "
+            "has a value; add the parameter"
+        )
+    return parameters
+
+
+def _parameters(args: ast.arguments) -> list[TextParam]:
+    kinds = [(arg, int(Parameter.POSITIONAL_ONLY)) for arg in args.posonlyargs]
+    kinds += [(arg, int(Parameter.POSITIONAL_OR_KEYWORD)) for arg in args.args]
+    defaults = [None] * (len(kinds) - len(args.defaults)) + args.defaults + args.kw_defaults
+    kinds += [(arg, int(Parameter.KEYWORD_ONLY)) for arg in args.kwonlyargs]
+    named = [
+        TextParam(arg.arg, kind, has_default=default is not None, default=_literal(default))
+        for (arg, kind), default in zip(kinds, defaults, strict=True)
+    ]
+    return [*named, TextParam(args.kwarg.arg, int(Parameter.VAR_KEYWORD), has_default=False)] if args.kwarg else named
+
+
+def _literal(default: ast.expr | None) -> Any:
+    """Return a default value if it is a literal; else None."""
+    with suppress(ValueError, TypeError, SyntaxError, RecursionError, MemoryError):
+        return None if default is None else ast.literal_eval(default)
+    return None

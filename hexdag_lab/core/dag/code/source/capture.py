@@ -6,7 +6,7 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
-from itertools import count
+from itertools import accumulate, chain, count
 from types import FunctionType, MethodType, ModuleType
 from typing import Any
 
@@ -18,6 +18,7 @@ from ..identity.full_digest import IMPORT, FullDigest
 from ..identity.imported_modules import ImportWalk, Module
 from ..identity.reached_names import as_written
 from ..identity.reading import Reading, is_plain
+from ..own_code import is_own, package_of
 from ..packages import file_of
 from ..secrets import masked
 from ..signature.params import objects_in
@@ -46,19 +47,26 @@ def source_of_node(spec: NodeSpec) -> NodeSource:
 
 
 def _source_of(spec: NodeSpec) -> NodeSource:
+    """Capture a node's function, its options that are code, and the classes of its parameters."""
     fn = plain_function(spec.fn)
     written = as_written(fn)
     capture = Capture(written, spec.data)
     module = module_of(written) if capture.is_users(written) else "__main__"
-    call, uses = capture.expression(module, fn)
+    call, used_by_function = capture.expression(module, fn)
+
     live = {name: getattr(getattr(spec, name), "fn", None) for name in CALLBACKS}
     live |= {name: getattr(getattr(spec, name), "cls", None) for name in MODELS}
     live |= {"preview": spec.preview or None, "sample": spec.sample}
     options = {name: capture.expression(module, value) for name, value in live.items() if callable(value)}
     classes = [capture.expression(module, value.cls) for value in objects_in(spec.data) if value.cls is not None]
-    more = tuple(dict.fromkeys(place for _, places in (*options.values(), *classes) for place in places))
-    texts = tuple((name, text) for name, (text, _) in options.items())
-    return NodeSource(module, call, tuple(capture.definitions((*more, *uses))), texts, more)
+    used_by_settings = tuple(dict.fromkeys(place for _, places in (*options.values(), *classes) for place in places))
+    return NodeSource(
+        module,
+        call,
+        definitions=tuple(capture.definitions((*used_by_settings, *used_by_function))),
+        options=tuple((name, text) for name, (text, _) in options.items()),
+        uses=used_by_settings,
+    )
 
 
 def definitions_of(module: str, names: Mapping[str, Any], *, most: int = MOST_ITEMS) -> list[Definition]:
@@ -87,8 +95,8 @@ class Capture:
     def definitions(self, places: Iterable[GlobalName]) -> list[Definition]:
         """Return the definitions at some places and all that they need, each after what it needs."""
         while self._todo:
-            made = self._todo.pop()()
-            self._found[made.place] = made
+            definition = self._todo.pop()()
+            self._found[definition.place] = definition
         return needed(places, self._found)
 
     def is_users(self, value: Any) -> bool:
@@ -111,6 +119,7 @@ class Capture:
         return place[1], [place]
 
     def _expression(self, module: str, value: Any, name: str) -> tuple[str, list[GlobalName], list[str]]:
+        """Return an expression for a value, the definitions that it needs, and what it leaves out."""
         uses: list[GlobalName] = []
         writer = Literals(lambda part: self._reference(module, part, uses, writer), self._most)
         small = not isinstance(value, dict | list | tuple | set | frozenset) or len(value) <= self._most
@@ -150,46 +159,55 @@ class Capture:
         return None
 
     def _free(self, module: str, name: str, value: Any) -> str:
-        """Return a name for a value that means nothing else in a module."""
-        own = vars(sys.modules[module]) if module in sys.modules else {}
-        names = (name if number == 1 else f"{name}_{number}" for number in count(1))
-        return next(one for one in names if _same(self._values.get((module, one), own.get(one, value)), value))
+        """Return a name for a value that means nothing else in a module: `name`, or else `name_2` and so on."""
+        members = vars(sys.modules[module]) if module in sys.modules else {}
+        candidates = chain([name], (f"{name}_{number}" for number in count(2)))
+        return next(
+            free for free in candidates if _same(self._values.get((module, free), members.get(free, value)), value)
+        )
 
     # -- definitions
 
     def _definition(self, module: str, name: str, value: Any) -> Definition:
+        """Return the statement that gives a name its value: an import, a constant, or the user's own code."""
         if isinstance(value, ModuleType):
-            own = import_of(module, name, (value.__name__, ""))
-            return own if self._walk.is_own_module(value) else own._replace(origin=None)
-        own_code = _is_code(value) and self.is_users(as_written(value))
-        if not own_code and not is_plain(value) and (found := _import_of(value, name)):
-            return import_of(module, name, found)._replace(uses=(), origin=None)
+            statement = import_of(module, name, (value.__name__, ""))
+            return statement if self._walk.is_own_module(value) else statement._replace(origin=None)
+        is_own_code = _is_code(value) and self.is_users(as_written(value))
+        if not is_own_code and not is_plain(value) and (origin := _import_of(value, name)):
+            return import_of(module, name, origin)._replace(uses=(), origin=None)
         if not _is_code(value):
             return self._constant(module, name, value)
         if (source := self._source(value)) is None:
-            what = f"{_name(value)} has no source"
-            return Definition(module, name, "unknown", f"{name} = ...  # {what}", lacks="its source")
-        written = as_written(value) if _is_decorated(value) else value
-        own_name, home = _name(written), module_of(written) if self.is_users(written) else module
+            return Definition(
+                module, name, "unknown", f"{name} = ...  # {_name(value)} has no source", lacks="its source"
+            )
+        home = self._define_once(module, name, value, source)
+        if home == (module, name):
+            return self._found[home]
+        if home[0] == module:
+            return Definition(module, name, "constant", f"{name} = {home[1]}", (home,))
+        return import_of(module, name, home)
+
+    def _define_once(self, module: str, name: str, value: Any, source: DefinitionSource) -> GlobalName:
+        """Define a function or class under its own name, unless that was done before, and return where it is."""
+        written = _under_decorators(value)
+        home = module_of(written) if self.is_users(written) else module
         if self._copies.get(module) == home:  # importing it from there would be circular
             home = module
-        if (id(value), home) not in self._homes:
-            scope, needs = self._scope_for(home, written, source)
-            if _is_lambda(written):
-                own_name = name if scope == module else self._free(scope, name, value)
-            elif not _same(self._values.get((scope, own_name), value), value):
-                scope = self._new_scope(home)
-            self._homes[id(value), home] = self._homes[id(value), scope] = scope, own_name
-            self._values[scope, own_name] = value
-            self._found[scope, own_name] = self._code(
-                scope, own_name, written, source, needs, bare=written is value and _is_unwrapped(value)
-            )
-        scope, own_name = place = self._homes[id(value), home]
-        if place == (module, name):
-            return self._found[place]
-        if scope == module:
-            return Definition(module, name, "constant", f"{name} = {own_name}", (place,))
-        return import_of(module, name, place)
+        if (id(value), home) in self._homes:
+            return self._homes[id(value), home]
+        scope, needs = self._scope_for(home, written, source)
+        own_name = _name(written)
+        if _is_lambda(written):
+            own_name = name if scope == module else self._free(scope, name, value)
+        elif not _same(self._values.get((scope, own_name), value), value):
+            scope = self._new_scope(home)
+        place = self._homes[id(value), home] = self._homes[id(value), scope] = scope, own_name
+        self._values[place] = value
+        bare = written is value and _is_unwrapped(value)
+        self._found[place] = self._code(scope, own_name, written, source, needs, bare=bare)
+        return place
 
     def _constant(self, module: str, name: str, value: Any) -> Definition:
         text, uses, lacks = self._expression(module, value, name)
@@ -203,6 +221,7 @@ class Capture:
     def _code(
         self, scope: str, name: str, value: Any, source: DefinitionSource, needs: dict[str, Any], *, bare: bool
     ) -> Definition:
+        """Return the definition of a function or class. `bare` leaves out its decorators."""
         text, has_secret = text_of(source)
         text = without_decorators(text) if bare else text
         uses = tuple(self._bind_all(scope, value, source, needs))
@@ -211,7 +230,7 @@ class Capture:
         return Definition(scope, name, kind, text, uses, SECRET if has_secret else "")
 
     def _source(self, value: Any) -> DefinitionSource | None:
-        written = as_written(value) if _is_decorated(value) else value
+        written = _under_decorators(value)
         return definition_of(written) if isinstance(written, FunctionType | type) else None
 
     def _scope_for(self, module: str, value: Any, source: DefinitionSource) -> tuple[str, dict[str, Any]]:
@@ -223,6 +242,7 @@ class Capture:
         return self._new_scope(module) if any(clashes) else module, needs
 
     def _new_scope(self, module: str) -> str:
+        """Return the name of a new copy of a module, such as "main_2", for names that clash."""
         original = self._copies.get(module, module)
         name = f"{original.strip('_')}_{len(self._copies) + 2}"
         self._copies[name] = original
@@ -232,23 +252,28 @@ class Capture:
         self, scope: str, value: Any, source: DefinitionSource, needs: dict[str, Any]
     ) -> Iterator[GlobalName]:
         """Bind the names that a definition uses, and what it uses of the user's own modules."""
-        names = scope_of(value)
-        inside = {name for name, *_ in source.imports}
+        visible = scope_of(value)
+        imported_inside = {name for name, _ in source.imports}
         for name, item in sorted(needs.items()):
-            root, _, rest = name.partition(".")
-            if not rest and not name.startswith(IMPORT) and name not in inside and not name.startswith("__"):
+            root = package_of(name)
+            if root in imported_inside:
+                continue
+            if root != name:
+                yield from self._member(visible.get(root), name)
+            elif not name.startswith((IMPORT, "__")):
                 yield self.bind(scope, name, item)
-            elif rest and root not in inside:
-                yield from self._member(scope, names.get(root), name)
         for path in source.paths:  # `import sklearn.metrics` loads more than `import sklearn`
-            dotted = (".".join(path[:end]) for end in range(len(path), 1, -1))
-            inner = next((name for name in dotted if getattr(sys.modules.get(name), "__name__", "") == name), None)
-            if inner is not None and names.get(path[0]) is sys.modules.get(path[0]):
-                yield self.bind(scope, inner, sys.modules[inner])
+            prefixes = (".".join(path[:end]) for end in range(len(path), 1, -1))
+            submodule = next(
+                (name for name in prefixes if getattr(sys.modules.get(name), "__name__", "") == name), None
+            )
+            if submodule is not None and visible.get(path[0]) is sys.modules.get(path[0]):
+                yield self.bind(scope, submodule, sys.modules[submodule])
         if source.lookups.imports:
-            yield from self._imported(source, str(names.get("__package__") or ""))
+            yield from self._imported(source, str(visible.get("__package__") or ""))
 
-    def _member(self, scope: str, value: Any, dotted: str) -> Iterator[GlobalName]:
+    def _member(self, value: Any, dotted: str) -> Iterator[GlobalName]:
+        """Bind each step of a path such as `helpers.clean`, as long as it stays in the user's own modules."""
         for name in dotted.split(".")[1:]:
             if not self._walk.is_own_module(value) or name not in vars(value):
                 return
@@ -256,21 +281,21 @@ class Capture:
             value = vars(value)[name]
 
     def _imported(self, source: DefinitionSource, package: str) -> Iterator[GlobalName]:
-        """A worker runs the files that a function imports in its body, so these count as a whole."""
+        """Yield the files that a function imports in its body. A worker runs them, so each counts as a whole."""
         files: dict[str, Module] = {}
 
         def find(name: str) -> Module | None:
-            found = self._walk.find_module(name)
-            if found is not None and found.text is not None:
-                files[name] = found
-            return found
+            module = self._walk.find_module(name)
+            if module is not None and module.text is not None:
+                files[name] = module
+            return module
 
         ImportWalk(find).follow(source.lookups.imports, package)
-        for name, found in sorted(files.items()):
+        for name, module in sorted(files.items()):
             if (name, "") not in self._found:
                 self._found[name, ""] = Definition(name, "", "unknown", f"# {name} has no source", lacks="its source")
                 with suppress(ValueError, SyntaxError):  # a compiled extension
-                    text, has_secret = module_file(file_of(found.spec) or b"")
+                    text, has_secret = module_file(file_of(module.spec) or b"")
                     self._found[name, ""] = Definition(name, "", "module", text, lacks=SECRET if has_secret else "")
             yield name, ""
 
@@ -288,6 +313,10 @@ def _is_decorated(value: Any) -> bool:
         return False
     own_wrapper = isinstance(value, FunctionType) and value.__globals__ is written.__globals__
     return not own_wrapper or value.__code__.co_qualname.partition(".")[0].encode() in source.decorators
+
+
+def _under_decorators(value: Any) -> Any:
+    return as_written(value) if _is_decorated(value) else value
 
 
 def _bound_to(written: FunctionType) -> Any:
@@ -312,29 +341,31 @@ def _is_code(value: Any) -> bool:
 def _name(value: Any) -> str:
     if isinstance(value, ModuleType):
         return value.__name__.rpartition(".")[2]
-    written = as_written(value) if _is_decorated(value) else value
+    written = _under_decorators(value)
     name = written.__code__.co_name if isinstance(written, FunctionType) else str(getattr(written, "__name__", ""))
     return name if name.isidentifier() else "function"
 
 
-def _same(one: Any, two: Any) -> bool:
-    one, two = plain_function(one), plain_function(two)
-    if isinstance(one, type) and isinstance(two, type) and one is not two:  # as after its cell has run again
-        trees = [source and source.tree for source in (definition_of(one), definition_of(two))]
+def _same(first: Any, second: Any) -> bool:
+    """Return whether two values need only one definition."""
+    first, second = plain_function(first), plain_function(second)
+    if isinstance(first, type) and isinstance(second, type) and first is not second:  # as after its cell has run again
+        trees = [source and source.tree for source in (definition_of(first), definition_of(second))]
         return bool(trees[0]) and trees[0] == trees[1]
-    return one is two or (type(one) is type(two) and type(one) in (int, float, str, bytes) and one == two)
+    return first is second or (
+        type(first) is type(second) and type(first) in (int, float, str, bytes) and first == second
+    )
 
 
 def _import_of(value: Any, name: str) -> GlobalName | None:
-    """The shortest module of an installed package that has a value, with the value's name there."""
+    """Return the shortest module of an installed package that has a value, with the value's name there."""
     with suppress(Exception):  # it looks into any object
-        names = [one for one in (name, getattr(value, "__name__", None)) if isinstance(one, str) and one]
-        for module in (getattr(value, "__module__", None), type(value).__module__):
-            parts = str(module).split(".")
-            for path in (".".join(parts[:end]) for end in range(1, len(parts) + 1)):
-                members = vars(sys.modules[path]) if path in sys.modules and path != "__main__" else {}
-                if found := next((one for one in names if one in members and members[one] is value), None):
-                    return None if FullDigest(None, Reading()).is_users(path) else (path, found)
+        names = [text for text in (name, getattr(value, "__name__", None)) if isinstance(text, str) and text]
+        for home in (getattr(value, "__module__", None), type(value).__module__):
+            for module in accumulate(str(home).split("."), "{}.{}".format):  # a, a.b, a.b.c
+                members = vars(sys.modules[module]) if module in sys.modules and module != "__main__" else {}
+                for member in (member for member in names if member in members and members[member] is value):
+                    return None if is_own(module) else (module, member)
     return None
 
 

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import ast
 import operator
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from functools import lru_cache
 from typing import Any, Literal, NamedTuple
 
+from ..own_code import package_of
 from ..syntax import (
     Function,
+    ImportStatement,
     assigned,
     bound_by,
     first_line,
@@ -19,6 +21,7 @@ from ..syntax import (
     last_line,
     lines_of,
     parsed,
+    single_imports,
     tree_bytes,
 )
 from .definitions import Definition, NodeSource
@@ -73,82 +76,86 @@ class NodeCode(NamedTuple):
 @lru_cache(maxsize=1000)
 def code_in(source: NodeSource) -> NodeCode:
     """Split a source into pieces, without those that nothing uses."""
-    found: dict[tuple[str, str | int], Piece] = {}
+    pieces: dict[tuple[str, str | int], Piece] = {}
     for definition in source.definitions:
         for piece in _pieces(definition, "" if definition.module == source.module else definition.module):
-            key = (piece.module, piece.name or len(found))
-            found.pop(key, None)
-            found[key] = piece
-    own = found.get(("", source.call))
-    if own is not None and own.kind == "function":
-        function = found.pop(("", source.call))
+            key = (piece.module, piece.name or len(pieces))
+            pieces.pop(key, None)  # a later definition of a name also takes the later place
+            pieces[key] = piece
+    if ("", source.call) in pieces and pieces["", source.call].kind == "function":
+        function = pieces.pop(("", source.call))
     else:
         function = Piece("", "", "constant", source.call, tree_bytes(parsed(source.call)))
-    used = set(global_names(function.text)).union(*(global_names(text) for _, text in source.options))
-    used |= {name for _, name in source.uses}
-    needed = []
-    for piece in (*reversed(found.values()), *reversed(found.values())):  # twice, for helpers that call each other
-        if piece.module or piece.proposed or piece.name.partition(".")[0] in used:
+
+    used = {name for _, name in source.uses}.union(*map(global_names, (function.text, *dict(source.options).values())))
+    needed = set()
+    for piece in [*reversed(pieces.values())] * 2:  # twice, for helpers that call each other
+        if piece.module or piece.proposed or package_of(piece.name) in used:
             used |= global_names(piece.text)
-            needed.append(piece)
-    return NodeCode(function, tuple(filter(set(needed).__contains__, found.values())))
+            needed.add(piece)
+    return NodeCode(function, tuple(piece for piece in pieces.values() if piece in needed))
 
 
 def _pieces(definition: Definition, module: str) -> Iterator[Piece]:
+    """Yield a piece for each statement of a definition, and for each name of an import."""
     if definition.kind == "module" or not definition.name:
         yield Piece(definition.module, "", "module", definition.text, definition.text.encode(), lacks=definition.lacks)
         return
-    proposed, lines = definition.kind == "proposed", lines_of(definition.text)
-    body, seen = parsed(definition.text).body, set[str]()
-    values = {name: value for one in body for name in bound_by(one) if (value := assigned(one)) is not None}
+    proposed = definition.kind == "proposed"
+    by_value = definition.kind not in ("proposed", "function", "class")
+    origin = definition.origin[0] if definition.origin else ""
+    body = [statement for statement in parsed(definition.text).body if not has_no_effect(statement)]
+    constants = {name: value for statement in body for name in bound_by(statement) if (value := assigned(statement))}
+    bound: set[str] = set()
     for statement in body:
-        if has_no_effect(statement):
+        if isinstance(statement, ImportStatement):
+            for name, text in single_imports(statement).items():
+                identity = identity_of(statement, name)
+                yield Piece(module, name, "import", text, identity, proposed, by_value=not proposed, origin=origin)
             continue
-        names = bound_by(statement)
-        if isinstance(statement, ast.Import | ast.ImportFrom):
-            origin = definition.origin[0] if definition.origin else ""
-            for name, alias in zip(names, statement.names, strict=True):
-                alone = type(statement)(**{**dict(ast.iter_fields(statement)), "names": [alias]})
-                mark = identity_of(statement, name)
-                yield Piece(module, name, "import", ast.unparse(alone), mark, proposed, not proposed, origin=origin)
-            continue
-        text = _text_of(statement, lines, definition.text)
-        if isinstance(statement, Function | ast.ClassDef):
-            kind: Any = "class" if isinstance(statement, ast.ClassDef) else "function"
-        else:
-            kind = "constant" if names and seen.isdisjoint(names) else "statement"
-        name = "" if kind == "statement" else names[0]
-        seen.update(names)
-        by_value = not proposed and definition.kind not in ("function", "class")
-        mark = tree_bytes(statement) if kind == "statement" else identity_of(statement, name, values.get)
-        mark += text.encode() if by_value and definition.kind != "constant" else b""  # the comment describes data
-        yield Piece(module, name, kind, text, mark, proposed, by_value, definition.lacks)
+        kind = _kind_of(statement, bound)
+        bound.update(bound_by(statement))
+        text = _text_of(statement, definition.text)
+        name = "" if kind == "statement" else bound_by(statement)[0]
+        identity = identity_of(statement, name, constants.get) if name else tree_bytes(statement)
+        if by_value and definition.kind != "constant":  # only its comment describes data
+            identity += text.encode()
+        yield Piece(module, name, kind, text, identity, proposed, by_value, definition.lacks)
 
 
-def _text_of(statement: ast.stmt, lines: Sequence[str], whole: str) -> str:
-    """Return a statement with its comments."""
-    start, end = first_line(statement) - 1, last_line(statement, lines)
-    rest = lines[(statement.end_lineno or 0) - 1].encode()[statement.end_col_offset :]
-    if statement.col_offset or rest.lstrip().startswith(b";"):
-        return ast.get_source_segment(whole, statement) or ast.unparse(statement)
+def _kind_of(statement: ast.stmt, bound: set[str]) -> Literal["constant", "function", "class", "statement"]:
+    """Return the kind of a piece. Assigning a name that is `bound` already makes no new constant."""
+    if isinstance(statement, Function | ast.ClassDef):
+        return "class" if isinstance(statement, ast.ClassDef) else "function"
+    names = bound_by(statement)
+    return "constant" if names and bound.isdisjoint(names) else "statement"
+
+
+def _text_of(statement: ast.stmt, text: str) -> str:
+    """Return a statement of a text with the comments above it, unless it shares its line with another."""
+    lines = lines_of(text)
+    rest_of_line = lines[(statement.end_lineno or 0) - 1].encode()[statement.end_col_offset :]
+    if statement.col_offset or rest_of_line.lstrip().startswith(b";"):
+        return ast.get_source_segment(text, statement) or ast.unparse(statement)
+    start = first_line(statement) - 1
     while start and lines[start - 1].startswith("#") and not lines[start - 1].rstrip().endswith(('"""', "'''")):
         start -= 1
-    return "".join(lines[start:end]).rstrip()
+    return "".join(lines[start : last_line(statement, lines)]).rstrip()
 
 
 def identity_of(statement: ast.stmt, name: str, constants: Constants = lambda name: None) -> bytes:
     """Return what a statement binds a name to: an import, a plain value, or a syntax tree.
 
     A function's own name and its `@node` are left out."""
-    if isinstance(statement, ast.Import | ast.ImportFrom):
+    if isinstance(statement, ImportStatement):
         alias = statement.names[bound_by(statement).index(name)]
         parent = f"{'.' * statement.level}{statement.module or ''}." if isinstance(statement, ast.ImportFrom) else ""
         return f"import {parent}{alias.name}".encode()
     if isinstance(statement, Function):
         decorators = [tree_bytes(part) for part in statement.decorator_list if not is_node(part)]
         nameless = type(statement)(**{**dict(ast.iter_fields(statement)), "name": ""})
-        own = tree_bytes(ast.Name(statement.name, ast.Load()))
-        return b"".join([*decorators, tree_bytes(nameless).replace(own, b"itself")])
+        recursive_call = tree_bytes(ast.Name(statement.name, ast.Load()))
+        return b"".join([*decorators, tree_bytes(nameless).replace(recursive_call, b"itself")])
     value = assigned(statement)
     return tree_bytes(statement) if value is None else value_identity(value, constants)
 
@@ -177,15 +184,15 @@ def value_of(expression: ast.expr, constants: Constants) -> Any:
                 return {ast.List: list, ast.Tuple: tuple, ast.Set: set}[type(node)](map(value, items))
             case ast.Dict(keys=keys, values=values):
                 return dict(zip(map(value, keys), map(value, values), strict=True))
-            case ast.Call(func=ast.Name(id="dict"), args=[], keywords=given) if all(one.arg for one in given):
-                return {one.arg: value(one.value) for one in given}
+            case ast.Call(func=ast.Name(id="dict"), args=[], keywords=given) if all(item.arg for item in given):
+                return {item.arg: value(item.value) for item in given}
             case ast.Call(func=ast.Name(id="range"), args=args, keywords=[]):
                 return range(*map(value, args))
             case ast.BinOp(left=left, op=op, right=right) if type(op) in _OPERATORS:
-                one, two = value(left), value(right)
-                small = not isinstance(op, ast.Pow) or (abs(two) <= 64 and abs(one) < 2**64)
-                if small and isinstance(one, int | float) and isinstance(two, int | float):
-                    return _OPERATORS[type(op)](one, two)
+                first, second = value(left), value(right)
+                small = not isinstance(op, ast.Pow) or (abs(second) <= 64 and abs(first) < 2**64)
+                if small and isinstance(first, int | float) and isinstance(second, int | float):
+                    return _OPERATORS[type(op)](first, second)
             case ast.Constant() | ast.UnaryOp():
                 return ast.literal_eval(node)
         raise ValueError("not a plain value")

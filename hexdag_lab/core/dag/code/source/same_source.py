@@ -14,8 +14,9 @@ from .text_nodes import full_source, is_text, own_params
 
 
 def same_source(stored: NodeSpec, live: NodeSpec) -> bool:
-    """Whether a function is a stored node's text, or its function under another name, with the same helpers,
-    constants, parameters and options. In doubt it is not."""
+    """Return whether a function is a stored node's text, or its function under another name.
+
+    Helpers, constants, parameters and options must be the same, too. In doubt it is not."""
     if is_text(live) or not (is_text(stored) or stored.code.name != live.code.name):
         return False
     try:
@@ -26,14 +27,17 @@ def same_source(stored: NodeSpec, live: NodeSpec) -> bool:
     then, now = _code(stored), _code(live)
     if then is None or now is None or not _same_function(then, now):
         return False
-    old, new = ({(one.module, one.name): one for one in code.pieces} for code in (then, now))
-    own = {one.name for one in then.pieces if one.proposed}
-    marks, live_marks = dict(stored.code.reached), dict(live.code.reached)
-    unchanged = (marks.keys() & live_marks.keys()) - own
-    if any(marks[name] != live_marks[name] for name in unchanged):
-        return False  # also a package's release, and data or a secret, which have no text
+    # Digests also cover a package's release, data and secrets, which have no text.
+    old_digests, new_digests = dict(stored.code.reached), dict(live.code.reached)
+    hashed = (old_digests.keys() & new_digests.keys()) - {piece.name for piece in then.pieces if piece.proposed}
+    return all(old_digests[name] == new_digests[name] for name in hashed) and _same_pieces(then, now, hashed)
+
+
+def _same_pieces(then: NodeCode, now: NodeCode, known_same: set[str]) -> bool:
+    """Return whether each new piece was there before, and each old piece that is in use is still there."""
+    old, new = ({(piece.module, piece.name): piece for piece in code.pieces} for code in (then, now))
     for key, piece in new.items():
-        if piece.name not in unchanged and not _same(old.get(key), piece) and not _is_submodule(piece, old):
+        if piece.name not in known_same and not _same(old.get(key), piece) and not _is_submodule(piece, old):
             return False
     used = _in_use(then)
     return all(key in new or _is_submodule(piece, new) for key, piece in old.items() if piece in used)
@@ -50,22 +54,24 @@ def changed_pieces(stored: NodeSpec, live: NodeSpec) -> tuple[str, ...]:
     then, now = _code(stored), _code(live)
     if then is None or now is None or not _same_function(then, now) or own_params(stored) != own_params(live):
         return ()
-    old = {(one.module, one.name): one.identity for one in then.pieces if one.kind != "import"}
+    old = {(piece.module, piece.name): piece.identity for piece in then.pieces if piece.kind != "import"}
     return tuple(
-        sorted(one.name for one in now.pieces if old.get((one.module, one.name), one.identity) != one.identity)
+        sorted(
+            piece.name for piece in now.pieces if old.get((piece.module, piece.name), piece.identity) != piece.identity
+        )
     )
 
 
 def _in_use(code: NodeCode) -> set[Piece]:
     """Return the pieces that a function reaches, and the statements that may act on them."""
-    found = {one for one in code.pieces if one.kind == "statement"}
+    used = {one for one in code.pieces if one.kind == "statement"}
     names = list(global_names(code.function.text))
     for name in names:  # grows during the loop
         for piece in code.pieces:
-            if piece.name.partition(".")[0] == name and not piece.module and piece not in found:
-                found.add(piece)
+            if piece.name.partition(".")[0] == name and not piece.module and piece not in used:
+                used.add(piece)
                 names += global_names(piece.text)
-    return found
+    return used
 
 
 def _same_function(then: NodeCode, now: NodeCode) -> bool:
@@ -73,6 +79,7 @@ def _same_function(then: NodeCode, now: NodeCode) -> bool:
 
 
 def _code(spec: NodeSpec) -> NodeCode | None:
+    """Return the pieces of a stored or a live node; None if it has no valid source."""
     source = full_source(spec) if spec.blob or is_text(spec) or spec.fn is None else source_of_node(spec)
     try:
         return None if source is None else code_in(source)
@@ -81,15 +88,17 @@ def _code(spec: NodeSpec) -> NodeCode | None:
 
 
 def _same(old: Piece | None, new: Piece) -> bool:
+    """Return whether two pieces certainly mean the same."""
     if old is None or old.lacks or new.lacks:
         return False
     if old.kind == new.kind == "import" and old.identity != new.identity:  # two paths to one object
-        found = _imported(old)
-        return found is not None and found is _imported(new)
+        imported = _imported(old)
+        return imported is not None and imported is _imported(new)
     return old.identity == new.identity
 
 
 def _imported(piece: Piece) -> Any:
+    """Return the object that an import piece stands for, if its module is loaded."""
     path = piece.identity.decode().removeprefix("import ")
     module, _, name = path.rpartition(".")
     return getattr(sys.modules.get(module), "__dict__", {}).get(name, sys.modules.get(path))
@@ -98,7 +107,7 @@ def _imported(piece: Piece) -> Any:
 def _is_submodule(piece: Piece, others: dict[tuple[str, str], Piece]) -> bool:
     """Whether a piece is `import a` or `import a.b`, and the other side binds `a` in one of these ways."""
 
-    def package(one: Piece) -> str:
-        return one.name.partition(".")[0] if one.identity == f"import {one.name}".encode() else ""
+    def package(candidate: Piece) -> str:
+        return candidate.name.partition(".")[0] if candidate.identity == f"import {candidate.name}".encode() else ""
 
     return bool(package(piece)) and any(package(other) == package(piece) for other in others.values())
