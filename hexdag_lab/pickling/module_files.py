@@ -4,26 +4,21 @@ from __future__ import annotations
 
 import dis
 import json
-import os
 import sys
-import sysconfig
 import zlib
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import lru_cache
 from importlib.util import decode_source, resolve_name
-from pathlib import Path
 from types import CodeType
 from typing import NamedTuple
 
-from ..core.dag.code.identity.definition_source import codes_in
-from ..core.dag.code.own_code import is_installed
+from ..core.dag.code.own_code import THIS, is_library_file
 from ..core.dag.code.packages import file_of, place_of, spec_of_module
+from ..core.dag.code.references import codes_in
 
-NEVER_OWN = frozenset({"__main__", __package__.partition(".")[0], *sys.stdlib_module_names})
+NEVER_OWN = frozenset({"__main__", THIS, *sys.stdlib_module_names})
 _IMPORT = dis.opmap["IMPORT_NAME"]
-_FOLDERS = (*map(sysconfig.get_path, ("stdlib", "platstdlib", "purelib", "platlib")), Path(__file__).parents[1])
-_LIBRARIES = ("<frozen ", *(f"{folder}{os.sep}" for folder in _FOLDERS))
 
 
 class ModuleFile(NamedTuple):
@@ -32,11 +27,6 @@ class ModuleFile(NamedTuple):
     text: str
     path: str
     folders: list[str] | None
-
-
-def is_library_file(path: str) -> bool:
-    """Whether a file belongs to Python, to an installed package or to this one. All others are the user's code."""
-    return is_installed(path) or path.startswith(_LIBRARIES)
 
 
 def imports_in(code: CodeType, package: str) -> Iterator[str]:

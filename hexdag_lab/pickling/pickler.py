@@ -31,7 +31,8 @@ from uuid import uuid4
 import cloudpickle
 from cloudpickle import cloudpickle as inner
 
-from . import module_files, sent_modules
+from ..core.dag.code.own_code import is_library_file
+from . import sent_modules
 
 Classes = Mapping[tuple[str, str], type]
 """Classes by module and qualified name."""
@@ -214,7 +215,7 @@ def _exported(definition: Any) -> Any:
     name = definition.__module__
     module = sys.modules.get(name) if isinstance(name, str) else None
     members = vars(module) if type(module) is ModuleType else {}
-    if name == "__main__" or not module_files.is_library_file(str(members.get("__file__") or "")):
+    if name == "__main__" or not is_library_file(str(members.get("__file__") or "")):
         return None
     aliases = [alias for alias, member in list(members.items()) if member is definition]
     if not aliases or not inner._should_pickle_by_reference(module):

@@ -29,6 +29,7 @@ from cloudpickle import cloudpickle as inner
 
 from ..core.base.errors import SchemaError
 from ..core.base.typed import Typed
+from ..core.dag.code import own_code
 from ..core.dag.code.identity.full_digest import hidden_globals, is_dispatcher
 from ..core.dag.code.identity.function_code import code_of
 from ..core.dag.code.signature.params import as_given, objects_in
@@ -387,10 +388,10 @@ def _pickled(value: Any, modules: Iterable[str], given: Any) -> bytes:
 
 
 def is_own(name: str, module: Any) -> bool:
-    """Whether a module is the user's own: not installed, and part of neither Python nor hexdag_lab."""
+    """Return whether an imported module is the user's own (see `own_code`), and can be pickled by value."""
     known = _known.get(name)
     if known is None or known[0] is not module:
-        known = _known[name] = (module, _looks_own(name, module))
+        known = _known[name] = (module, _is_sent_by_value(name, module))
     return known[1]
 
 
@@ -409,16 +410,16 @@ _known: dict[str, tuple[Any, bool]] = {}
 _last_look: tuple[dict[str, ModuleType], dict[str, ModuleType]] = {}, {}
 
 
-def _looks_own(name: str, module: Any) -> bool:
+def _is_sent_by_value(name: str, module: Any) -> bool:
     if (
-        name.partition(".")[0] in module_files.NEVER_OWN or type(module) is not ModuleType
-    ):  # a lazy module would be loaded
+        own_code.package_of(name) == "__main__" or type(module) is not ModuleType
+    ):  # looking at a lazy module would load it
         return False
-    has = module.__dict__
-    file = has.get("__file__")
-    if has.get("__name__") != name or (file is None and (has.get("__spec__") or "__path__" in has)):
+    members = module.__dict__
+    file = members.get("__file__")
+    if members.get("__name__") != name or (file is None and (members.get("__spec__") or "__path__" in members)):
         return False  # an alias of a module, a built-in module, or a namespace package
-    return file is None or not module_files.is_library_file(str(file))
+    return own_code.is_own(name) and not own_code.is_library_file(str(file))
 
 
 def has_safe_points(fn: Callable[..., Any]) -> bool:

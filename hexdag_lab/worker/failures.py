@@ -20,10 +20,10 @@ from typing import Any
 
 from ..core.base.errors import HexdagError, NoRetry, SchemaError
 from ..core.base.field_types import encodable
+from ..core.dag.code.own_code import is_library_file
 from ..core.dag.options import name_of_error
 from ..core.machine import messages as ms
 from ..core.runs.run import Failure
-from ..pickling.module_files import is_library_file
 from .results.preview import is_plain
 
 MAX_MESSAGE, MAX_TRACE = 10_000, 20_000  #: characters

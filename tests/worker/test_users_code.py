@@ -10,7 +10,7 @@ import cloudpickle
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.pickling.module_files import is_library_file
+from hexdag_lab.core.dag.code.own_code import is_library_file
 from hexdag_lab.worker.failures import last_own_line
 
 OWN = ["/home/dana/my-packages/job.py", "/srv/site-packages-audit/job.py", "<ipython-input-3>"]

@@ -17,8 +17,8 @@ from types import ModuleType
 from typing import Any
 
 from ...core.base.errors import StoreUnavailable
-from ...core.dag.code.identity.content_digest import module_of
 from ...core.dag.code.identity.reached_names import as_written
+from ...core.dag.code.references import module_of
 from ...core.dag.code.source.capture import definitions_of
 from ...core.dag.code.source.definitions import Definition, GlobalName, NodeSource, SourceTable, sources_in
 from ...core.dag.code.source.literals import Literals, literal

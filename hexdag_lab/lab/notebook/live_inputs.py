@@ -4,19 +4,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from types import FunctionType
 from typing import Any
 
 from ...core.base.canon import digest
 from ...core.base.encoding import composed
 from ...core.base.errors import SchemaError
 from ...core.base.frozen import FrozenDict
-from ...core.dag.code.identity.definition_source import codes_in
 from ...core.dag.code.identity.full_digest import FullDigest
 from ...core.dag.code.identity.reading import Reading
+from ...core.dag.code.references import reachable
 from ...core.runs.value import Kept
 
 LARGE = 2**20  #: bytes; a larger input is only compared after a cell that names it, so that syncs stay fast
+MOST_VALUES = 100_000  #: that are searched for such an input
 
 
 class LiveInputs:
@@ -71,11 +71,9 @@ def _digest(value: Any) -> bytes:
 
 def _named(words: Iterable[str], namespace: dict[str, Any]) -> Iterator[Any]:
     """Yield the values of variables, the values in small dicts, and those that the notebook's functions use."""
-    left, done = set(words), set[str]()
-    while left:
-        done.add(word := left.pop())
-        yield (value := namespace.get(word))
-        if type(value) is dict and len(value) <= 1000:
-            yield from list(value.values())
-        elif type(value) is FunctionType and value.__globals__ is namespace:
-            left |= {name for code in codes_in(value.__code__) for name in code.co_names} - done
+    variables = [namespace[word] for word in words if word in namespace]
+    return (reached.value for reached in reachable(variables, opens=_is_small_dict, most=MOST_VALUES))
+
+
+def _is_small_dict(value: Any) -> bool:
+    return type(value) is dict and len(value) <= 1000

@@ -22,9 +22,9 @@ from weakref import WeakKeyDictionary
 
 import psutil
 
-from ...core.dag.code.identity.content_digest import module_of, plain_function
-from ...core.dag.code.identity.definition_source import codes_in, functions_in, shape_of, source_of
+from ...core.dag.code.identity.definition_source import functions_in, shape_of, source_of
 from ...core.dag.code.identity.reached_names import as_written
+from ...core.dag.code.references import codes_in, module_of, plain_function
 from ...core.dag.code.syntax import compiled, lines_of, name_nodes, tree_bytes, tree_or_none
 from ...core.dag.node import Node, NodeSpec
 from ...pickling.module_files import imports_in

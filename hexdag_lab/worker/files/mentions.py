@@ -7,17 +7,14 @@ existing file counts as a read of it.
 from __future__ import annotations
 
 import re
-import sys
 from collections.abc import Iterable, Mapping
-from functools import partial
-from itertools import islice
 from pathlib import PurePath
-from types import CellType, CodeType, FunctionType, MethodType, ModuleType
+from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from ...core.dag.node import Node
-from ...pickling.module_files import is_library_file
+from ...core.dag.code.own_code import package_of
+from ...core.dag.code.references import ReachedValue, is_own_code, names_in_code, reachable
 
 MOST_VALUES = 20_000  #: that are looked at, for one function or one call
 LONGEST = 20_000  #: characters of a text that may have paths in it
@@ -64,13 +61,11 @@ class Mentions(NamedTuple):
 
 
 def mentions_of(fn: Any, arguments: Mapping[str, Any]) -> Mentions:
-    """What a function mentions when it is called with these arguments."""
-    found = _of_function(fn) if type(fn) is FunctionType else _Search([fn]).mentions()
-    given = [value for value in arguments.values() if found.reads or isinstance(value, PurePath)]
-    if not given:
-        return found
-    more = _Search(given, deep=found.native).mentions(found)
-    return more._replace(texts=found.texts | more.texts, paths=found.paths | more.paths, sources=found.sources)
+    """Return what a function mentions when it is called with these arguments."""
+    mentions = _of_function(fn) if type(fn) is FunctionType else _of_code(fn)
+    given = [value for value in arguments.values() if mentions.reads or isinstance(value, PurePath)]
+    opens = _is_searched if mentions.native else lambda value: False
+    return _with_values(mentions, reachable(given, opens=opens, most=MOST_VALUES)) if given else mentions
 
 
 _known: WeakKeyDictionary[FunctionType, Mentions] = WeakKeyDictionary()
@@ -78,110 +73,51 @@ _known: WeakKeyDictionary[FunctionType, Mentions] = WeakKeyDictionary()
 
 def _of_function(fn: FunctionType) -> Mentions:
     if (found := _known.get(fn)) is None:
-        found = _known[fn] = _Search([fn]).mentions()
+        found = _known[fn] = _of_code(fn)
     return found
 
 
-class _Search:
-    """Walks values, and the own code that they reach. With `deep`, also lists, dicts and objects."""
-
-    def __init__(self, values: Iterable[Any], *, deep: bool = True) -> None:
-        self._direct: list[str | PurePath] = []
-        self._nested: list[str | PurePath] = []
-        self._names: set[str] = set()
-        self._sources: set[str] = set()
-        self._deep = deep
-        self._todo = [(value, False) for value in values]
-        seen = set()
-        for value, nested in islice(self._todo, MOST_VALUES):  # the list grows meanwhile, and keeps its values alive
-            if issubclass(type(value), str | PurePath):
-                (self._nested if nested else self._direct).append(value)
-            elif type(value) not in (int, float, bool) and (key := id(value)) not in seen:
-                seen.add(key)
-                self._visit(value, nested)
-
-    def mentions(self, of: Mentions | None = None) -> Mentions:
-        """What was found. The values are arguments if `of`, the mentions of their function, is given."""
-        if of is None:
-            names = "\n".join(self._names)
-            native, tests = bool(_NATIVE.search(names)), bool(_TESTS.search(names))
-            sql = any(isinstance(text, str) and _CHANGES_ROWS.match(text) for text in self._direct)
-            reads, writes = native or tests or bool(_READS.search(names)), sql or bool(_WRITES.search(names))
-            opens, sources = bool(_OPENS.search(names)), frozenset(self._sources)
-            of = Mentions(sources=sources, native=native, reads=reads, opens=opens, tests=tests, writes=writes)
-            if not reads:
-                return of
-        # A dict of settings names the files of many nodes. Those that this one opens in Python are observed anyway.
-        values = self._direct + self._nested if of.native else self._direct
-        texts = {part for value in values if isinstance(value, str) for part in _parts(value, of.native)}
-        paths = {str(value) for value in values if isinstance(value, PurePath)}
-        return of._replace(texts=frozenset(texts), paths=frozenset(paths))
-
-    def _add(self, values: Iterable[Any], nested: bool) -> None:
-        self._todo += [(value, nested) for value in islice(values, max(0, MOST_VALUES - len(self._todo)) // 2)]
-
-    def _visit(self, value: Any, nested: bool) -> None:
-        kind = type(value)  # not `isinstance`, which can run the code of a proxy
-        if kind is FunctionType:
-            self._function(value)
-        elif kind in (MethodType, staticmethod, classmethod):
-            self._add([value.__func__], nested)
-        elif kind is Node:
-            self._add([value.__hexdag_fn__], nested)
-        elif kind is partial:
-            self._add([value.func, *value.args, *value.keywords.values()], nested)
-        elif issubclass(kind, ModuleType):
-            self._module(value)
-        elif issubclass(kind, type):
-            self._class(value)
-        elif not self._deep:
-            return
-        elif issubclass(kind, dict):
-            self._add(dict.values(value), True)
-        elif kind in (list, set, frozenset) or issubclass(kind, tuple):
-            self._add(value, True)
-        elif _has_own_code(kind):
-            self._add([kind, *getattr(value, "__dict__", {}).values()], True)
-
-    def _function(self, fn: FunctionType) -> None:
-        self._add([vars(fn).get("__wrapped__")], False)
-        if is_library_file(fn.__code__.co_filename):
-            self._names |= {fn.__name__, str(fn.__module__).partition(".")[0]}
-            return
-        self._sources.add(fn.__code__.co_filename)
-        codes, names = [fn.__code__], set[str]()
-        for code in codes:
-            names.update(code.co_names)
-            codes += [const for const in code.co_consts if isinstance(const, CodeType)]
-            self._add(
-                (const for const in code.co_consts if const is not fn.__doc__ and type(const) is not CodeType), False
-            )
-        self._names |= names
-        used = [fn.__globals__[name] for name in sorted(names) if name in fn.__globals__ and name[:2] != "__"]
-        modules = [vars(value) for value in used if type(value) is ModuleType and _is_own(value)]
-        self._add([*used, *(module[name] for module in modules for name in sorted(names & module.keys()))], False)
-        self._add([*(fn.__defaults__ or ()), *(fn.__kwdefaults__ or {}).values()], False)
-        self._add((cell.cell_contents for cell in fn.__closure__ or () if cell != CellType()), False)
-
-    def _module(self, module: ModuleType) -> None:
-        self._names.add(str(vars(module).get("__name__")).partition(".")[0])
-
-    def _class(self, cls: type) -> None:
-        if _has_own_code(cls):
-            self._add((value for name, value in vars(cls).items() if name[:2] != "__" or callable(value)), True)
-        else:
-            self._names |= {cls.__name__, str(cls.__module__).partition(".")[0]}
-
-
-def _is_own(module: ModuleType) -> bool:
-    return vars(module).get("__name__") not in sys.stdlib_module_names and not is_library_file(
-        str(vars(module).get("__file__"))
+def _of_code(fn: Any) -> Mentions:
+    """Return what a callable mentions, with the own code and the values that it reaches."""
+    reached = list(reachable([fn], opens=_is_searched, most=MOST_VALUES))
+    values = {id(value): value for _, value, _ in reached}.values()
+    names = "\n".join({name for value in values for name in _names_of(value)})
+    native, tests = bool(_NATIVE.search(names)), bool(_TESTS.search(names))
+    has_sql = any(type(value) is str and not nested and _CHANGES_ROWS.match(value) for _, value, nested in reached)
+    own_functions = (value for value in values if type(value) is FunctionType and is_own_code(value))
+    mentions = Mentions(
+        sources=frozenset(function.__code__.co_filename for function in own_functions),
+        native=native,
+        reads=native or tests or bool(_READS.search(names)),
+        opens=bool(_OPENS.search(names)),
+        tests=tests,
+        writes=has_sql or bool(_WRITES.search(names)),
     )
+    return _with_values(mentions, reached) if mentions.reads else mentions
 
 
-def _has_own_code(cls: type) -> bool:
-    module = sys.modules.get(cls.__module__)
-    return module is None or cls.__module__ == "__main__" or _is_own(module)
+def _is_searched(value: Any) -> bool:
+    return issubclass(type(value), dict | list | tuple | set | frozenset) or is_own_code(type(value))
+
+
+def _names_of(value: Any) -> Iterable[str]:
+    """Return the names in an own function. A library's function, class or module gives its name and its package."""
+    if issubclass(type(value), ModuleType):
+        return [package_of(str(vars(value).get("__name__")))]
+    if not issubclass(type(value), FunctionType | type):
+        return []
+    if not is_own_code(value):
+        return [value.__name__, package_of(str(value.__module__))]
+    return names_in_code(value) if type(value) is FunctionType else []
+
+
+def _with_values(mentions: Mentions, reached: Iterable[ReachedValue]) -> Mentions:
+    """Add the strings and paths among some values."""
+    # A dict of settings names the files of many nodes. Those that this one opens in Python are observed anyway.
+    values = [value for _, value, nested in reached if mentions.native or not nested]
+    texts = {part for value in values if issubclass(type(value), str) for part in _parts(value, mentions.native)}
+    paths = {str(value) for value in values if issubclass(type(value), PurePath)}
+    return mentions._replace(texts=mentions.texts | texts, paths=mentions.paths | paths)
 
 
 def _parts(text: str, split: bool) -> list[str]:

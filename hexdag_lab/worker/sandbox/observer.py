@@ -21,7 +21,7 @@ from itertools import islice
 from types import FrameType
 from typing import Any, Literal
 
-from ...pickling.module_files import is_library_file
+from ...core.dag.code.own_code import is_library_file
 from ..files.ignored import is_ignored
 from ..files.stamps import is_below
 from .access import Readable

@@ -9,7 +9,7 @@ from importlib.machinery import EXTENSION_SUFFIXES, ModuleSpec, PathFinder
 from importlib.util import spec_from_file_location
 from pathlib import Path
 
-from ...pickling.module_files import is_library_file
+from ...core.dag.code.own_code import is_library_file
 from .access import Readable
 from .observer import RequestLog
 from .stand_in import StandInFolder

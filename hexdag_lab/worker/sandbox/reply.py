@@ -17,10 +17,10 @@ from pydantic import Field, FiniteFloat
 
 from ...core.base.safe_text import safe
 from ...core.base.wording import size
+from ...core.dag.code.own_code import is_library_file
 from ...core.runs.files import StampKind
 from ...core.runs.run import Failure
 from ...core.runs.sandbox import GB, Sandbox
-from ...pickling.module_files import is_library_file
 from ..failures import FRAME, MAX_DETAIL, MAX_DETAILS, MAX_MESSAGE, MAX_TRACE
 from . import limits
 from .confine import PACKAGE

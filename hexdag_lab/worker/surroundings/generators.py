@@ -9,19 +9,21 @@ from __future__ import annotations
 import pickle
 import random
 import sys
-from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from functools import cached_property, partial
-from types import BuiltinMethodType, FunctionType, MethodType, ModuleType
+from types import FunctionType, ModuleType
 from typing import Any
 
-from ...core.dag.code.identity.content_digest import cells_of, plain_function
-from ...core.dag.code.identity.definition_source import codes_in
+from ...core.dag.code.references import (
+    globals_of,
+    is_own_code,
+    names_in_code,
+    reachable,
+)
 from ...core.runs.surroundings import RunNotice
-from ...pickling.ship import is_own
 
-MOST_OBJECTS = 2000  #: that are searched for generators
+MOST_OBJECTS = 5000  #: that are searched for generators
 MOST_ITEMS = 50  #: of a container; a larger one is data
 NUMPY = "numpy.random"
 _RESTORES = frozenset({"setstate", "set_state", "set_bit_generator"})
@@ -45,23 +47,14 @@ class References:
     def of(cls, fn: object) -> References:
         """Search a function, and the user's functions and objects that it refers to."""
         generators, names, modules = dict[str, Any](), set[str](), set[str]()
-        seen, left = dict[int, object](), deque([("", fn)])
-        while left and len(seen) < MOST_OBJECTS:
-            name, value = left.popleft()
-            if id(value) in seen:
-                continue
-            seen[id(value)] = value
-            if _is_generator(value):
+        for name, value, _ in reachable([fn], opens=_is_searched, most=MOST_OBJECTS):
+            if _is_generator(value) and value not in generators.values():
                 generators[name] = value
             elif isinstance(value, ModuleType):
                 modules.add(value.__name__)
-            elif isinstance(value, FunctionType) and _is_users(value):
-                used = {used for code in codes_in(value.__code__) for used in code.co_names}
-                names |= {key for key in used if not isinstance(value.__globals__.get(key), int)}  # as in seed = 7
-                left += [(key, value.__globals__[key]) for key in sorted(used) if key in value.__globals__]
-                left += [*cells_of(value).items(), *_defaults(value)]
-            else:
-                left += _parts(name, value)
+            elif isinstance(value, FunctionType) and is_own_code(value):
+                numbers = {key for key, item in globals_of(value).items() if isinstance(item, int)}  # as in seed = 7
+                names |= names_in_code(value) - numbers
         return cls(generators, frozenset(names), frozenset(modules))
 
     @cached_property
@@ -92,28 +85,10 @@ def _is_generator(value: object) -> bool:
     return isinstance(value, (random.Random, *kinds)) and not isinstance(value, random.SystemRandom)
 
 
-def _is_users(value: Any) -> bool:
-    name = value.__module__ or ""
-    return name == "__main__" or name not in sys.modules or is_own(name, sys.modules[name])
-
-
-def _defaults(fn: FunctionType) -> list[tuple[str, Any]]:
-    names = reversed(fn.__code__.co_varnames[: fn.__code__.co_argcount])
-    return [*zip(names, reversed(fn.__defaults__ or ()), strict=False), *(fn.__kwdefaults__ or {}).items()]
-
-
-def _parts(name: str, value: Any) -> list[tuple[str, Any]]:
-    if isinstance(value, MethodType | BuiltinMethodType):
-        return [(name, value.__self__), (name, getattr(value, "__func__", None))]
-    if isinstance(value, partial):
-        return [(name, value.func), (name, value.args), *value.keywords.items()]
-    if isinstance(value, dict | list | tuple):
-        items = value.items() if isinstance(value, dict) else enumerate(value)
-        return [(f"{name}[{key!r}]", item) for key, item in items] if len(value) <= MOST_ITEMS else []
-    if isinstance(value, type) and not _is_users(value):
-        return []
-    attributes = [(f"{name}.{key}".lstrip("."), item) for key, item in getattr(value, "__dict__", {}).items()]
-    return [(name, plain_function(value)), (name, type(value)), *attributes]
+def _is_searched(value: Any) -> bool:
+    if isinstance(value, dict | list | tuple | set | frozenset):
+        return len(value) <= MOST_ITEMS
+    return not _is_generator(value)
 
 
 class DrawWatch:

@@ -12,9 +12,10 @@ from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from ...core.dag.code.identity.content_digest import ContentDigest, cells_of, module_of
-from ...core.dag.code.identity.definition_source import codes_in, functions_in
+from ...core.dag.code.identity.content_digest import ContentDigest
+from ...core.dag.code.identity.definition_source import functions_in
 from ...core.dag.code.identity.reading import Reading, is_plain
+from ...core.dag.code.references import globals_of, module_of, own_variables
 from ...core.runs.surroundings import RunNotice
 from ...pickling.ship import Loaded, load
 
@@ -112,12 +113,8 @@ def _variables_of(holder: Any, loaded: Loaded) -> Iterator[tuple[object, str, An
         if sys.modules.get(holder.__name__) is not holder:
             yield from _members(holder)
     elif getattr(sys.modules.get(module_of(holder)), "__dict__", None) is not holder.__globals__:
-        names, code = holder.__globals__, holder.__code__
-        used = {name for inner in codes_in(code) for name in inner.co_names}
-        yield from ((names, name, names[name]) for name in used & names.keys())
-        own = zip(reversed(code.co_varnames[: code.co_argcount]), reversed(holder.__defaults__ or ()), strict=False)
-        for name, value in {**cells_of(holder), **dict(own), **(holder.__kwdefaults__ or {})}.items():
-            yield holder, name, value
+        yield from ((holder.__globals__, name, value) for name, value in globals_of(holder).items())
+        yield from ((holder, name, value) for name, value in own_variables(holder).items())
 
 
 def _members(holder: type | ModuleType) -> Iterator[tuple[object, str, Any]]:

@@ -20,7 +20,7 @@ from typing import Any, Literal, get_args, get_origin, get_type_hints
 
 from ...base.errors import SchemaError
 from ...base.typed import OBJECT, Typed
-from ..code.identity.content_digest import cells_of
+from ..code.references import cells_of
 from ..code.signature.annotations import UNKNOWN, bare, hints, is_open, members, shown
 from ..code.signature.params import as_given, is_value
 

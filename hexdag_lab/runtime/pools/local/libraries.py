@@ -13,8 +13,7 @@ from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import NamedTuple
 
-from ....core.dag.code.own_code import is_installed
-from ....pickling.module_files import is_library_file
+from ....core.dag.code.own_code import is_installed, is_library_file
 from ....pickling.ship import is_own
 from .head_start import running_cell
 

@@ -25,8 +25,9 @@ from ....base.canon import canonical, digest
 from ....base.moved_modules import released_name
 from ..lookups import absolute
 from ..own_code import THIS, is_own, package_of
+from ..references import cells_of, globals_of, module_of, plain_function
 from .class_values import beyond
-from .definition_source import DefinitionSource, codes_in, functions_in, parts_of, source_of
+from .definition_source import DefinitionSource, functions_in, parts_of, source_of
 from .reading import Plain, Reading, is_plain
 
 SCHEME = b"hexdag/code/1"  #: part of every code hash; a new scheme only costs re-runs
@@ -41,12 +42,6 @@ if sys.version_info >= (3, 14):  # annotations are evaluated on access and may c
         return inspect.get_annotations(cls, format=Format.FORWARDREF)
 else:
     _annotations = inspect.get_annotations
-
-
-def plain_function(value: Any) -> Any:
-    """The function under a `@node`."""
-    inner = getattr(value, "__hexdag_fn__", None)
-    return value if inner is None else inner
 
 
 class ContentDigest:
@@ -143,9 +138,8 @@ class ContentDigest:
             reached = self.reached(source, ChainMap(cells, fn.__globals__) if cells else fn.__globals__, given)
             return [b"function", source.tree, *defaults, *self.refer_reached(reached, module_of(fn))]
         self.known = False
-        names = {name for code in codes_in(fn.__code__) for name in code.co_names}
-        reached = {name: fn.__globals__[name] for name in names if name in fn.__globals__}
-        return [b"bytecode", self.refer(fn.__code__), *defaults, *self.refer_reached(reached | cells, module_of(fn))]
+        reached = globals_of(fn) | cells
+        return [b"bytecode", self.refer(fn.__code__), *defaults, *self.refer_reached(reached, module_of(fn))]
 
     def class_(self, cls: type) -> list[bytes]:
         if not self.is_own(cls):
@@ -232,15 +226,6 @@ class ContentDigest:
         return is_own(module, self.home) or (value is self.root and package_of(module) == THIS)
 
 
-def module_of(value: Any) -> str:
-    """The module that defines a value. Not `__module__` of a function, which `functools.wraps` changes."""
-    if isinstance(value, FunctionType):
-        return str(value.__globals__.get("__name__", ""))
-    if isinstance(value, ModuleType):
-        return value.__name__
-    return getattr(value, "__module__", None) or type(value).__module__
-
-
 def _home(root: Any) -> str:
     """The package of a node's function if it is hashed by content: it is not installed, or it uses hexdag_lab."""
     module = module_of(root)
@@ -289,17 +274,6 @@ def _label(value: Any) -> bytes:
     if is_plain(value):
         return canonical(value)
     return _named(getattr(value, "__qualname__", type(value).__qualname__), module_of(value))
-
-
-def cells_of(fn: FunctionType) -> dict[str, Any]:
-    """The closure variables of a function that have a value."""
-    found = {}
-    for name, cell in zip(fn.__code__.co_freevars, fn.__closure__ or (), strict=True):
-        try:
-            found[name] = cell.cell_contents
-        except ValueError:  # not yet assigned
-            continue
-    return found
 
 
 def scope_of_class(cls: type) -> dict[str, Any]:

@@ -19,6 +19,7 @@ from typing import Any, NamedTuple
 
 from ....base.safe_text import python_lines
 from ..lookups import Import, Lookups, aliases_in, lookups_in
+from ..references import codes_in
 from ..syntax import (
     Function,
     attribute_chain,
@@ -277,15 +278,6 @@ def _loaded(code: CodeType) -> set[str]:
     for inner in codes_in(code):
         found |= {step.argval for step in dis.get_instructions(inner) if step.opname in _LOADS}
     return found
-
-
-def codes_in(code: CodeType) -> Iterator[CodeType]:
-    """A code object and all code objects in it."""
-    stack = [code]
-    while stack:
-        code = stack.pop()
-        yield code
-        stack += [const for const in reversed(code.co_consts) if isinstance(const, CodeType)]
 
 
 def _class_names(tree: ast.ClassDef) -> set[str]:

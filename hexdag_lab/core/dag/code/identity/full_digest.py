@@ -22,8 +22,9 @@ from ....base.canon import canonical
 from ..lookups import ANY_NAME, WORD, Lookups, absolute
 from ..own_code import THIS, is_own, package_of
 from ..packages import installed_release
+from ..references import cells_of, module_of, plain_function
 from ..syntax import QUERIED
-from .content_digest import ContentDigest, cells_of, module_of, plain_function
+from .content_digest import ContentDigest
 from .definition_source import DefinitionSource, source_of
 from .imported_modules import ImportWalk, Module
 from .reading import Plain, Reading, is_plain

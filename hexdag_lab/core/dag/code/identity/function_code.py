@@ -15,7 +15,8 @@ from typing import Any, NamedTuple
 
 from ....base.canon import digest
 from ....base.errors import SchemaError
-from .content_digest import SCHEME, ContentDigest, plain_function
+from ..references import plain_function
+from .content_digest import SCHEME, ContentDigest
 from .defaults import defaults_text
 from .full_digest import FullDigest
 from .reached_names import OWN_SIZE, decorators_of, own_digest, reached_digests

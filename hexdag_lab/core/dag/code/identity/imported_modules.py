@@ -20,9 +20,10 @@ from ....base.canon import digest
 from ..lookups import IMPORTED, Import, Lookups, absolute, aliases_in, lookups_in, modules_imported
 from ..own_code import is_installed
 from ..packages import file_of, installed_release, place_of, spec_of_module
+from ..references import codes_in
 from ..syntax import Function, ImportStatement, compiled, tree_bytes, tree_or_none
 from .class_values import WrittenAttribute, beyond, expression, follows, written_in
-from .definition_source import codes_in, functions_in, shape_of
+from .definition_source import functions_in, shape_of
 
 _HARMLESS = ("cache", "dataclass", "contextmanager", "jit", "node")  #: decorators that affect nothing but their target
 _LONGEST_PATH = 20  #: attributes in a row; imports that refer to each other could make it grow without end

@@ -13,7 +13,7 @@ from types import FunctionType
 from typing import Any
 
 from ....base.canon import digest
-from .content_digest import cells_of, module_of, plain_function
+from ..references import cells_of, module_of, plain_function
 from .definition_source import source_of
 from .full_digest import IMPORT, SHELL, FullDigest
 

@@ -22,7 +22,7 @@ from numbers import Number
 from typing import Annotated, Any, Literal, NewType, TypeVar, Union, get_args, get_origin, is_typeddict
 from weakref import WeakKeyDictionary
 
-from ..identity.content_digest import cells_of
+from ..references import cells_of
 
 MAX_DEPTH = 20  #: levels of an annotation that are compared
 UNKNOWN = Any  #: stands for a missing annotation

@@ -12,7 +12,6 @@ from typing import Any
 
 from ....base.typed import Typed
 from ...node import CALLBACKS, MODELS, NodeSpec
-from ..identity.content_digest import module_of, plain_function
 from ..identity.definition_source import DefinitionSource
 from ..identity.full_digest import IMPORT, FullDigest
 from ..identity.imported_modules import ImportWalk, Module
@@ -20,6 +19,7 @@ from ..identity.reached_names import as_written
 from ..identity.reading import Reading, is_plain
 from ..own_code import is_own, package_of
 from ..packages import file_of
+from ..references import module_of, plain_function
 from ..secrets import masked
 from ..signature.params import objects_in
 from .definitions import Definition, DefinitionKind, GlobalName, NodeSource, import_of, needed

@@ -15,8 +15,9 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from ....base.safe_text import python_lines
-from ..identity.content_digest import cells_of, scope_of_class
+from ..identity.content_digest import scope_of_class
 from ..identity.definition_source import DefinitionSource, class_in, function_in, source_of
+from ..references import cells_of
 from ..secrets import masked_code
 from ..syntax import Function, first_line, is_node, lines_of_node_decorators, name_nodes, tree_bytes
 

@@ -1,0 +1,143 @@
+"""Follows a live function to the values that it can use: its variables, its helpers, and theirs in turn.
+
+`reachable` reads only bytecode, so it works on a worker, which has no source. It may find more than the code uses.
+Digests need the exact names, and have their own walk in `identity`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from itertools import islice
+from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType
+from typing import Any, NamedTuple
+
+from .own_code import THIS, is_library_file, is_own, package_of
+
+
+class ReachedValue(NamedTuple):
+    """A value, and how code gets to it, as in `CONFIG['rng']`. `nested`: it is inside a container or an object."""
+
+    name: str
+    value: Any
+    nested: bool = False
+
+
+def plain_function(value: Any) -> Any:
+    """The function under a `@node`."""
+    inner = getattr(value, "__hexdag_fn__", None)
+    return value if inner is None else inner
+
+
+def module_of(value: Any) -> str:
+    """The module that defines a value. Not `__module__` of a function, which `functools.wraps` changes."""
+    if isinstance(value, FunctionType):
+        return str(value.__globals__.get("__name__", ""))
+    if isinstance(value, ModuleType):
+        return value.__name__
+    return getattr(value, "__module__", None) or type(value).__module__
+
+
+def cells_of(fn: FunctionType) -> dict[str, Any]:
+    """The closure variables of a function that have a value."""
+    cells = {}
+    for name, cell in zip(fn.__code__.co_freevars, fn.__closure__ or (), strict=True):
+        try:
+            cells[name] = cell.cell_contents
+        except ValueError:  # not yet assigned
+            continue
+    return cells
+
+
+def codes_in(code: CodeType) -> Iterator[CodeType]:
+    """A code object and all code objects in it."""
+    stack = [code]
+    while stack:
+        code = stack.pop()
+        yield code
+        stack += [const for const in reversed(code.co_consts) if isinstance(const, CodeType)]
+
+
+def names_in_code(fn: FunctionType) -> set[str]:
+    """Return the names of all globals and attributes in a function's bytecode."""
+    return {name for code in codes_in(fn.__code__) for name in code.co_names}
+
+
+def globals_of(fn: FunctionType) -> dict[str, Any]:
+    """Return the globals whose names are in a function's bytecode, sorted."""
+    return {name: fn.__globals__[name] for name in sorted(names_in_code(fn)) if name in fn.__globals__}
+
+
+def own_variables(fn: FunctionType) -> dict[str, Any]:
+    """Return the values that a function holds itself, by name: its closure and its defaults."""
+    parameters = fn.__code__.co_varnames[: fn.__code__.co_argcount]
+    defaults = zip(reversed(parameters), reversed(fn.__defaults__ or ()), strict=False)
+    return {**cells_of(fn), **dict(defaults), **(fn.__kwdefaults__ or {})}
+
+
+def is_own_code(code: FunctionType | type) -> bool:
+    """Return whether a function or a class is the user's own."""
+    if isinstance(code, FunctionType):
+        return not is_library_file(code.__code__.co_filename)
+    return is_own(str(code.__module__))
+
+
+def reachable(roots: Iterable[Any], *, opens: Callable[[Any], bool], most: int) -> Iterator[ReachedValue]:
+    """Yield some values and all that they reach, the nearest first. Code is only entered if it is the user's own.
+
+    Args:
+        roots: The values to begin with.
+        opens: Returns whether to look into a container, or into the attributes of an object.
+        most: The limit on values. No single container gets more than half of what is left of it.
+    """
+    todo = [ReachedValue("", value) for value in roots]
+    entered: set[int] = set()
+    for reached in todo:  # grows during the loop, and keeps the values alive, so that no id is used twice
+        yield reached
+        if type(reached.value) not in (str, int, float, bool) and id(reached.value) not in entered:
+            entered.add(id(reached.value))
+            todo += islice(_parts(reached, opens), max(0, most - len(todo)) // 2)
+
+
+def _parts(whole: ReachedValue, opens: Callable[[Any], bool]) -> Iterable[ReachedValue]:
+    """Return what a value refers to directly."""
+    name, value, nested = whole
+    kind = type(value)  # not `isinstance`, which can run the code of a proxy
+    if kind is FunctionType:
+        return (ReachedValue(key, part) for key, part in _used_by(value))
+    if kind in (MethodType, BuiltinMethodType, staticmethod, classmethod):
+        return [ReachedValue(name, getattr(value, key, None), nested) for key in ("__self__", "__func__")]
+    if kind is partial:
+        named = [(name, value.func), *((f"{name}[{i}]", part) for i, part in enumerate(value.args))]
+        return [ReachedValue(key, part, nested) for key, part in (*named, *value.keywords.items())]
+    if package_of(str(kind.__module__)) == THIS and plain_function(value) is not value:
+        return [ReachedValue(name, plain_function(value), nested)]
+    is_open = is_own_code(value) if issubclass(kind, type) else not issubclass(kind, ModuleType) and opens(value)
+    return (ReachedValue(key.lstrip("."), part, nested=True) for key, part in _contents(name, value)) if is_open else ()
+
+
+def _used_by(fn: FunctionType) -> Iterator[tuple[str, Any]]:
+    """Yield the function that a wrapper wraps; for own code also its literals, variables and members of modules."""
+    yield "", vars(fn).get("__wrapped__")
+    if not is_own_code(fn):
+        return
+    literals = (constant for code in codes_in(fn.__code__) for constant in code.co_consts)
+    yield from (("", value) for value in literals if value is not fn.__doc__ and type(value) is not CodeType)
+    variables = [(name, value) for name, value in globals_of(fn).items() if not name.startswith("__")]
+    yield from (*variables, *own_variables(fn).items())
+    for alias, module in variables:
+        if type(module) is ModuleType and is_own(module.__name__):
+            members = sorted(names_in_code(fn) & vars(module).keys())
+            yield from ((f"{alias}.{name}", vars(module)[name]) for name in members)
+
+
+def _contents(name: str, value: Any) -> Iterable[tuple[str, Any]]:
+    """Return the items of a container, or the class and the attributes of an object, each with its expression."""
+    kind = type(value)
+    if issubclass(kind, dict):
+        return ((f"{name}[{key!r}]" if type(key) in (str, int) else name, item) for key, item in dict.items(value))
+    if issubclass(kind, list | tuple | set | frozenset):
+        return ((f"{name}[{index}]", item) for index, item in enumerate(value))
+    attributes = list(getattr(value, "__dict__", {}).items())
+    shown = ((f"{name}.{key}", item) for key, item in attributes if callable(item) or not str(key).startswith("__"))
+    return [(name, kind), *shown]
