@@ -12,8 +12,9 @@ from ..agents.prompt_context import framed, framed_lines
 from ..core.base.safe_text import safe_line
 from ..core.base.wording import listed, span
 from ..core.dag.code.secrets import masked
-from ..core.dag.code.source.text_nodes import SOURCE, own_params
+from ..core.dag.code.source.text_nodes import own_params
 from ..core.dag.dag import Dag
+from ..core.dag.node import SOURCE
 from ..core.machine.explain.diffs import experiment_diff
 from ..core.machine.studies.control import describe_control
 from ..core.machine.studies.evolve_studies import study_of

@@ -13,7 +13,7 @@ from pydantic import BaseModel, ConfigDict, Field, model_validator
 from ..core.base.errors import SchemaError
 from ..core.base.limits import MOST_SOURCE
 from ..core.dag.catalog import HIGH, Operation
-from ..core.dag.code.proposed_text.parsing import checked_tree
+from ..core.dag.code.proposed_text.parsing import ENTRY, checked_tree
 from ..worker import source as worker
 
 
@@ -33,8 +33,8 @@ class Source(BaseModel):
             tree = checked_tree(self.source)
         except SchemaError as error:
             raise ValueError(str(error)) from error
-        if not any(isinstance(node, ast.FunctionDef) and node.name == worker.ENTRY for node in tree.body):
-            raise ValueError(f"the source does not define a function {worker.ENTRY}(…)")
+        if not any(isinstance(node, ast.FunctionDef) and node.name == ENTRY for node in tree.body):
+            raise ValueError(f"the source does not define a function {ENTRY}(…)")
         found = sha256(self.source.encode()).hexdigest()
         if self.digest not in ("", found):
             raise ValueError(f"the SHA-256 of this source is {found}; leave out digest")

@@ -25,11 +25,11 @@ from ..core.dag.code.proposed_text.changes import with_params
 from ..core.dag.code.proposed_text.names import new_packages
 from ..core.dag.code.secrets import masked
 from ..core.dag.code.source.literals import literal, whole_value
-from ..core.dag.code.source.text_nodes import DIGEST, SOURCE, own_data, own_params
+from ..core.dag.code.source.text_nodes import own_data, own_params
 from ..core.dag.code_change import nodes_of, reloaded
 from ..core.dag.dag import Dag
 from ..core.dag.diff import Diff
-from ..core.dag.node import NodeLike, NodeRef, NodeSpec, names_of
+from ..core.dag.node import DIGEST, SOURCE, NodeLike, NodeRef, NodeSpec, names_of
 from ..core.dag.node import name_of as node_name
 from ..core.dag.options import Amount, exact
 from ..core.dag.structure.entry import existing_nodes

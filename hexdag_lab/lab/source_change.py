@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from itertools import takewhile
 from textwrap import dedent
 from typing import Any
 
@@ -30,11 +31,11 @@ from ..core.dag.code.signature.annotations import hints
 from ..core.dag.code.signature.params import objects_in, params_of
 from ..core.dag.code.source.capture import definitions_of
 from ..core.dag.code.source.definitions import Definition, GlobalName, NodeSource, needed
-from ..core.dag.code.source.text_nodes import REPLACED, SOURCE, is_text, own_params, undecorated
+from ..core.dag.code.source.text_nodes import is_text, own_params, undecorated
 from ..core.dag.code.syntax import Function, names_in, parsed
 from ..core.dag.code_change import reloaded
 from ..core.dag.dag import Dag
-from ..core.dag.node import CALLBACKS, MODELS, NodeSpec
+from ..core.dag.node import CALLBACKS, MODELS, REPLACED, SOURCE, NodeSpec
 from ..core.machine.state import RunState
 from ..pickling.pickler import Classes
 from ..pickling.ship import source_in
@@ -208,15 +209,11 @@ class TextEditor:
         return _in_place_of(old, code, {**values, **text_params(source, before)}, module, used, self._shipping)
 
     def _history(self, name: str) -> list[NodeSpec]:
-        """A node since it last had a function that is no text, the earliest first."""
-        found = []
-        for dag in (self._dag, *(version.dag for version in reversed(self._state.versions))):
-            if name not in dag:
-                break
-            found.append(dag.nodes[name])
-            if not is_text(found[-1]):
-                break
-        return found[::-1]
+        """Return a node since it last had a function that is no text, the earliest first."""
+        graphs = (self._dag, *(version.dag for version in reversed(self._state.versions)))
+        specs = [dag.nodes[name] for dag in takewhile(lambda dag: name in dag, graphs)]
+        texts = list(takewhile(is_text, specs))
+        return specs[: len(texts) + 1][::-1]
 
 
 _NONE = NodeSource("", "")

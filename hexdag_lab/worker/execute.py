@@ -16,8 +16,8 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from ..core.base.errors import HexdagError, SchemaError
-from ..core.dag.code.source.text_nodes import DIGEST, SOURCE, TEXT_PARAMS
 from ..core.dag.dag import Dag
+from ..core.dag.node import DIGEST, SOURCE, TEXT_PARAMS
 from ..core.dag.wiring import MANY
 from ..core.machine import messages as ms
 from ..core.runs.attempt import Input, Task

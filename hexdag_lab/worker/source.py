@@ -24,7 +24,7 @@ from ..core.base.errors import SchemaError
 from ..core.base.safe_text import python_lines
 from ..core.dag.code.proposed_text.parsing import ENTRY, TextParam
 from ..core.dag.code.source.definitions import Definition
-from ..core.dag.code.source.text_nodes import TEXT_PARAMS
+from ..core.dag.node import TEXT_PARAMS
 from ..pickling.pickler import Classes, mark_as_copy
 from ..pickling.ship import Loaded, load
 from .unnamed_code import compile_without_files

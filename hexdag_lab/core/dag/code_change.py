@@ -14,7 +14,7 @@ from ..base.frozen import FrozenDict
 from .changeset import Changeset
 from .code.identity.function_code import Code
 from .code.identity.reached_names import MOST_NAMES
-from .code.source.same_source import same_source
+from .code.source.pieces import same_source
 from .code.source.text_nodes import is_text, own_params
 from .dag import Dag
 from .keys import under_first_scheme

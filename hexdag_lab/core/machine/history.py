@@ -7,10 +7,9 @@ both decide by `three_way`.
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterator, Mapping
-from enum import Enum, auto
 from typing import Any, Literal, NamedTuple
 
-from ..dag.code.source.same_source import same_function
+from ..dag.code.source.pieces import same_function
 from ..dag.code.source.text_nodes import is_text, own_params
 from ..dag.code_change import same_node
 from ..dag.dag import Dag
@@ -21,13 +20,8 @@ from .state import RunState, Version
 ABSENT = object()  #: stands for a value that does not exist
 
 
-class RevisionOrigin(Enum):
-    """Who made a revision: the start of the run, a notebook's cells, its owner with new code, or another proposal."""
-
-    START = auto()
-    CELLS = auto()
-    RELOAD = auto()
-    PROPOSAL = auto()
+RevisionOrigin = Literal["start", "cells", "reload", "proposal"]
+"""Who made a revision: the start of the run, a notebook's cells, its owner with new code, or another proposal."""
 
 
 class Revision(NamedTuple):
@@ -56,10 +50,10 @@ def revisions_of(state: RunState, name: str, detail: Callable[[Dag], object] = l
 
 def _origin(version: Version, *, is_reload: bool) -> RevisionOrigin:
     if version.number == 1:
-        return RevisionOrigin.START
+        return "start"
     if version.from_cells:
-        return RevisionOrigin.CELLS
-    return RevisionOrigin.RELOAD if is_reload else RevisionOrigin.PROPOSAL
+        return "cells"
+    return "reload" if is_reload else "proposal"
 
 
 def wired_by_cells(state: RunState, up: str, down: str) -> bool:
@@ -140,7 +134,7 @@ def _divergences(state: RunState, name: str) -> Iterator[tuple[Version, Divergen
     past = Divergence()
     base: NodeSpec | None = None
     for version, spec, origin in revisions_of(state, name):
-        if origin in (RevisionOrigin.RELOAD, RevisionOrigin.PROPOSAL):
+        if origin in ("reload", "proposal"):
             since = past.since if spec is None else (*past.since, spec)
             past = Divergence(base, decided=True, approved=spec, since=since)
         elif not _is_merged(past, spec):

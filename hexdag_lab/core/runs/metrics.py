@@ -14,9 +14,9 @@ from typing import NamedTuple
 from ..base.field_types import Direction as Direction
 from ..base.frozen import FrozenDict
 from ..base.last_answer import last_answer
-from ..dag.code.source.text_nodes import DIGEST, REPLACED, is_text
+from ..dag.code.source.text_nodes import is_text
 from ..dag.dag import Dag
-from ..dag.node import NodeSpec, part_of
+from ..dag.node import DIGEST, REPLACED, NodeSpec, part_of
 from .result_metrics import journaled_direction
 from .run import NodeRecord
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from ...core.base.errors import DagError
-from ...core.dag.code.syntax import Function, body_of, root_of
+from ...core.dag.code.syntax import Function, body_of, global_statements, root_of
 from ...core.dag.node import Node, NodeSpec, as_defined, variant
 
 if TYPE_CHECKING:
@@ -165,30 +165,22 @@ def definitions_in(shell: InteractiveShell) -> Definitions:
 
 def functions_in(cell: str) -> list[str]:
     """Return the functions that a cell defines, each once, in order; none for text that is not Python."""
-    return list(dict.fromkeys(one.name for one in _statements(_parsed(cell)) if isinstance(one, Function)))
+    return list(dict.fromkeys(one.name for one in _statements(cell) if isinstance(one, Function)))
 
 
 def _wirings(cell: str) -> Iterator[tuple[str, str]]:
     """Yield the bare statements like `total.after(a)` and `a >> total`, each with its variable, here "total"."""
-    for statement in _statements(_parsed(cell)):
+    for statement in _statements(cell):
         match statement:
             case ast.Expr(ast.Call(ast.Attribute(wired, "after")) | ast.BinOp(_, ast.RShift(), wired)):
                 if variable := root_of(wired, through_calls=True):
                     yield ast.unparse(statement), variable
 
 
-def _parsed(cell: str) -> list[ast.stmt]:
+def _statements(cell: str) -> Iterator[ast.stmt]:
+    """Return the statements of a cell outside of functions and classes. Magics and shell commands are left out."""
     code = "".join("\n" if line.startswith(("%", "!")) else line for line in cell.splitlines(keepends=True))
-    return body_of(code)
-
-
-def _statements(body: Iterable[ast.AST]) -> Iterator[ast.AST]:
-    """Yield the statements outside of functions and classes, also those inside `if`, `for`, `with` or `try`."""
-    for statement in body:
-        if isinstance(statement, ast.stmt | ast.ExceptHandler):
-            yield statement
-            if not isinstance(statement, Function | ast.ClassDef):
-                yield from _statements(ast.iter_child_nodes(statement))
+    return global_statements(body_of(code), in_loops=True)
 
 
 def _function_name(spec: NodeSpec) -> str:

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from ...core.base.errors import DagError
 from ...core.dag.changeset import Changeset
-from ...core.dag.code.source.same_source import same_function
+from ...core.dag.code.source.pieces import same_function
 from ...core.dag.code.source.text_nodes import is_text, own_params
 from ...core.dag.code_change import same_node
 from ...core.dag.dag import Dag, unbound_params

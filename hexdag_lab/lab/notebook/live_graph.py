@@ -36,8 +36,7 @@ from ..proposal import ProposalHandle, submit
 from ..results import STORED_WITHIN, awaited_result, warn_of_outdated
 from ..source_change import stored_functions
 from ..waiting import needed, wait
-from .approved import merged
-from .borrowed import borrowed
+from .approved import borrowed, merged
 from .definitions import Defined, definitions_in
 from .follower import NotebookClaim, notebook_name
 from .graph_update import GraphUpdate, content, graph_update

@@ -14,6 +14,7 @@ from ...core.dag.code.syntax import (
     Function,
     bound_by,
     first_line,
+    global_statements,
     has_no_effect,
     is_node,
     last_line,
@@ -76,7 +77,7 @@ class SourceCell:
         """The statements that bind each global name, also those in `if`, `try` and `with`."""
         found: dict[str, list[Position]] = {}
         for top in self.tree.body:
-            for statement in _global_statements(top):
+            for statement in global_statements([top], in_loops=False):
                 for name in bound_by(statement):
                     found.setdefault(name, []).append(Position(self, statement, top))
         return found
@@ -171,14 +172,6 @@ class Position(NamedTuple):
         """The indentation of its first line."""
         line = self.cell.lines[self.node.lineno - 1]
         return line[: len(line) - len(line.lstrip(" \t"))]
-
-
-def _global_statements(node: ast.AST) -> Iterator[ast.stmt]:
-    if isinstance(node, ast.If | ast.Try | ast.With | ast.ExceptHandler):
-        for child in ast.iter_child_nodes(node):
-            yield from _global_statements(child)
-    elif isinstance(node, ast.stmt):
-        yield node
 
 
 def _mask_magic(lines: list[str], index: int) -> bool:

@@ -5,11 +5,20 @@ from __future__ import annotations
 import ast
 import io
 import tokenize
-from collections.abc import Iterator
 from contextlib import suppress
 
 from ...core.dag.code.source.pieces import Piece, identity_of
-from ...core.dag.code.syntax import Function, assigned, first_line, is_node, last_line, lines_of, parsed, tree_bytes
+from ...core.dag.code.syntax import (
+    Function,
+    assigned,
+    first_line,
+    is_node,
+    last_line,
+    lines_of,
+    parsed,
+    run_at_once,
+    tree_bytes,
+)
 from .cells import Position, SourceCell
 from .problems import MergeConflict
 from .project import Project
@@ -78,19 +87,10 @@ def check_order(project: Project, place: Position) -> None:
     """Raise `MergeConflict` if a statement needs a name at once that its file only defines further down."""
     cell = place.cell
     future = any("annotations" in one.bindings for one in project.files[cell.file])
-    for name in _needed_at_once(place.node, annotations=not future):
+    parts = run_at_once(place.node, annotations=not future)
+    for name in sorted({part.id for part in parts if isinstance(part, ast.Name) and isinstance(part.ctx, ast.Load)}):
         found = [one for one in project.bound(cell.file, name) if one.node is not place.node]
         here = (project.cells.index(cell), place.node.lineno)
         if found and not project.executed and (project.cells.index(found[0].cell), found[0].node.lineno) > here:
             text = f"the run's code for {place.where} needs {name}, which is only defined in {found[0].where}"
             raise MergeConflict(f"{text}; move {name} up")
-
-
-def _needed_at_once(node: ast.AST, *, annotations: bool) -> Iterator[str]:
-    if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Load):
-        yield node.id
-    for field, value in ast.iter_fields(node):
-        is_later = field == "body" and isinstance(node, Function | ast.Lambda)
-        if not is_later and (annotations or field not in ("annotation", "returns")):
-            for child in value if isinstance(value, list) else [value]:
-                yield from _needed_at_once(child, annotations=annotations) if isinstance(child, ast.AST) else ()

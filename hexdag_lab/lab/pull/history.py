@@ -13,12 +13,12 @@ from ...core.dag.code.secrets import masked
 from ...core.dag.code.source.definitions import Definition, NodeSource
 from ...core.dag.code.source.literals import Literals
 from ...core.dag.code.source.pieces import NodeCode, Piece, code_in, identity_of, value_identity
-from ...core.dag.code.source.text_nodes import REPLACED, full_source, is_text, own_params, undecorated
+from ...core.dag.code.source.text_nodes import full_source, is_text, own_params, undecorated
 from ...core.dag.code.syntax import bound_by, global_names, parsed
 from ...core.dag.dag import Dag
 from ...core.dag.formats.spec_data import PLAIN_FIELDS
-from ...core.dag.node import CALLBACKS, DEFAULTS, MODELS, NodeSpec, part_of
-from ...core.machine.history import RevisionOrigin, revisions_of
+from ...core.dag.node import CALLBACKS, DEFAULTS, MODELS, REPLACED, NodeSpec, part_of
+from ...core.machine.history import revisions_of
 from ...core.machine.state import RunState, Version
 
 PLAIN_OPTIONS = (*(name for name in PLAIN_FIELDS if name != "blob"), "requires", "cost")
@@ -100,9 +100,11 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText) -> dict
         notebook: Whether the file is a notebook, whose cells may have changed the run themselves.
         earlier: Finds the functions of nodes that earlier releases have stored.
     """
-    from_file = {RevisionOrigin.START, RevisionOrigin.CELLS} if notebook else {RevisionOrigin.START}
+    from_file = {"start", "cells"} if notebook else {"start"}
     names = set[str]().union(*(version.dag.entries for version in state.versions))
-    revisions = [(name, one) for name in sorted(names) for one in revisions_of(state, name, partial(_edges, name))]
+    revisions = [
+        (name, change) for name in sorted(names) for change in revisions_of(state, name, partial(_edges, name))
+    ]
     nodes: dict[str, NodeHistory] = {}
     own_modules: set[str] = set()
     for name, (version, spec, origin) in sorted(revisions, key=lambda pair: pair[1].version.number):
@@ -114,8 +116,8 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText) -> dict
         in_file = origin in from_file
         if in_file and not is_text(spec):
             own_modules.add(spec.code.module)
-        is_reload = origin is RevisionOrigin.RELOAD and spec.code.module in own_modules
-        is_forked = origin is RevisionOrigin.START and is_text(spec)  # it was proposed in the run before the fork
+        is_reload = origin == "reload" and spec.code.module in own_modules
+        is_forked = origin == "start" and is_text(spec)  # it was proposed in the run before the fork
         source = full_source(spec)
         revision = NodeRevision(
             version,

@@ -10,10 +10,10 @@ import builtins
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 
-from ...core.dag.code.proposed_text.effects import Effects
 from ...core.dag.code.proposed_text.pullable import shared_effect
 from ...core.dag.code.proposed_text.statements import (
     BUILTINS,
+    Effects,
     Statement,
     names_pulled,
     names_used,
@@ -22,8 +22,9 @@ from ...core.dag.code.proposed_text.statements import (
     statements_in,
 )
 from ...core.dag.code.source.pieces import Piece, is_plain_value
-from ...core.dag.code.source.text_nodes import SOURCE, is_text
+from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.code.syntax import Function, bound_by, global_names
+from ...core.dag.node import SOURCE
 from .cells import Position
 from .functions import functions_in_file, latest_function
 from .helpers import Helpers

@@ -18,7 +18,7 @@ from ...core.dag.code.proposed_text.parsing import checked_tree
 from ...core.dag.code.proposed_text.pullable import check_one_namespace
 from ...core.dag.code.source.definitions import Definition, GlobalName, sources_in
 from ...core.dag.code.source.text_nodes import own_params
-from ...core.dag.code.syntax import Function
+from ...core.dag.code.syntax import Function, written_defaults
 from ...core.dag.dag import Dag
 from ...core.dag.node import part_of
 from ...core.machine.state import RunState
@@ -101,11 +101,7 @@ def _without_dropped_values(dag: Dag, code: Mapping[str, str], shipping: Shippin
 
 def _defaults(function: Function) -> dict[str, str]:
     """The default of each parameter as text; empty for one without."""
-    args = function.args
-    plain = [*args.posonlyargs, *args.args]
-    defaults = [*[None] * (len(plain) - len(args.defaults)), *args.defaults, *args.kw_defaults]
-    pairs = zip([*plain, *args.kwonlyargs], defaults, strict=True)
-    return {arg.arg: "" if default is None else ast.unparse(default) for arg, default in pairs}
+    return {name: ast.unparse(default) if default else "" for name, default in written_defaults(function.args).items()}
 
 
 def look_in(source: str, dag: Dag) -> str:

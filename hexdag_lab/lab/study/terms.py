@@ -15,9 +15,12 @@ from typing import Any, NamedTuple
 from ...core.base.errors import HexdagError, Refused
 from ...core.base.frozen import FrozenDict
 from ...core.base.wording import listed
+from ...core.dag.code.lookups import modules_imported
+from ...core.dag.code.own_code import THIS, package_of
 from ...core.dag.code.source.capture import SECRET
 from ...core.dag.code.source.definitions import Definition, NodeSource, SourceTable
 from ...core.dag.code.source.text_nodes import full_source
+from ...core.dag.code.syntax import body_of
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec, part_of
 from ...core.machine.execution.attempts import capable
@@ -327,17 +330,12 @@ def _definitions(dag: Dag, nodes: Iterable[str]) -> list[Definition]:
 
 
 def _imported(definitions: Iterable[Definition]) -> tuple[str, ...]:
-    """The installed modules that some code imports."""
-    parts, found = list(definitions), set[str]()
-    for part in parts:
-        with suppress(SyntaxError, ValueError):
-            for node in ast.walk(ast.parse(part.text)) if part.origin is None else ():
-                if isinstance(node, ast.Import):
-                    found.update(alias.name for alias in node.names)
-                elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
-                    found.add(node.module)
-    own = {part.module.partition(".")[0] for part in parts} | {"hexdag_lab"}
-    return tuple(sorted(name for name in found if name.partition(".")[0] not in own))
+    """Return the installed modules that some code imports."""
+    parts = list(definitions)
+    statements = [statement for part in parts if part.origin is None for statement in body_of(part.text)]
+    imports = modules_imported([node for statement in statements for node in ast.walk(statement)])
+    own = {package_of(part.module) for part in parts} | {THIS}
+    return tuple(sorted({use.module for use in imports if not use.level and package_of(use.module) not in own}))
 
 
 def _modules(definitions: Iterable[Definition]) -> dict[str, str]:

@@ -10,8 +10,9 @@ from ...core.base.errors import SchemaError
 from ...core.base.field_types import full_repr
 from ...core.base.natural_order import natural
 from ...core.base.safe_text import safe
-from ...core.dag.code.source.text_nodes import TEXT_PARAMS, is_text
+from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.diff import Diff, diff
+from ...core.dag.node import TEXT_PARAMS
 from ...core.runs.run import NodeState
 from ...worker.metrics import as_json, as_number
 from ...worker.results.preview import NONE, Preview

@@ -9,7 +9,7 @@ from typing import Any
 
 from ...core.base.errors import HexdagError
 from ...core.base.typed import OBJECT, Typed
-from ...core.dag.code.identity.defaults import defaults_in
+from ...core.dag.code.identity.function_code import defaults_in
 from ...core.dag.code.secrets import masked
 from ...core.dag.code.signature.params import as_given
 from ...core.dag.code.source.text_nodes import is_text

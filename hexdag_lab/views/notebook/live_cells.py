@@ -9,8 +9,8 @@ from IPython.display import display
 
 from ...core.base.safe_text import safe
 from ...core.dag.code.source.literals import literal
-from ...core.dag.code.source.text_nodes import SOURCE, own_params
-from ...core.dag.node import NodeSpec
+from ...core.dag.code.source.text_nodes import own_params
+from ...core.dag.node import SOURCE, NodeSpec
 from ...lab.kernel import in_kernel
 from ...lab.notebook.live_graph import LiveGraph
 from ...lab.results import listed

@@ -28,6 +28,7 @@ from IPython.display import display
 from ...agents.model_config import EXAMPLE
 from ...core.base.errors import HexdagError
 from ...core.dag.changeset import Changeset
+from ...core.dag.code.syntax import tree_or_none
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.diff import diff
@@ -265,9 +266,7 @@ class _Words(argparse.ArgumentParser):
 
 def _keeping_last(cell: str) -> str:
     """The cell, with its last expression stored under a name, so that it is not displayed twice."""
-    try:
-        tree = ast.parse(cell)
-    except SyntaxError:
+    if (tree := tree_or_none(cell)) is None:
         return cell  # IPython shows the position of the error
     if tree.body and isinstance(tree.body[-1], ast.Expr):
         last = tree.body[-1]
@@ -280,11 +279,7 @@ _CODE = re.compile(r"\w\(|^\s*([\w.]+\s*=|[%!])", re.MULTILINE)  #: found in cod
 
 def _in_words(cell: str) -> bool:
     """Whether a cell is no Python, nor meant to be."""
-    try:
-        ast.parse(cell)
-    except SyntaxError:
-        return _CODE.search(cell) is None
-    return False
+    return tree_or_none(cell) is None and _CODE.search(cell) is None
 
 
 def _who_suggests(lab: Lab, wanted: str | None) -> LLMAgent:

@@ -12,11 +12,11 @@ from html import escape
 from typing import Any
 
 from ...core.base.wording import first_few
-from ...core.dag.code.source.text_nodes import SOURCE, is_text, own_params
+from ...core.dag.code.source.text_nodes import is_text, own_params
 from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff
 from ...core.dag.keys import outdated
-from ...core.dag.node import NodeSpec
+from ...core.dag.node import SOURCE, NodeSpec
 from ..model import wording
 from ..model.graph import ADDED, CHANGED, REMOVED
 from ..model.layout import Places, layout

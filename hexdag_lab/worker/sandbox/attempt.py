@@ -18,7 +18,7 @@ from pydantic_core import from_json
 
 from ...core.base.errors import HexdagError, SchemaError
 from ...core.base.safe_text import safe
-from ...core.dag.code.source.text_nodes import SOURCE
+from ...core.dag.node import SOURCE
 from ...core.machine import messages as ms
 from ...core.runs.attempt import Task
 from ...core.runs.files import NO_FILES, Files, Stamp

@@ -91,7 +91,7 @@ def lookups_in(tree: ast.AST) -> Lookups:
 
 
 def absolute(target: Import, package: str) -> str:
-    """The full name of an imported module; empty if a relative import leads nowhere."""
+    """Return the full name of an imported module; empty if a relative import leads nowhere."""
     try:
         return resolve_name("." * target.level + target.module, package)
     except ImportError:
@@ -99,7 +99,7 @@ def absolute(target: Import, package: str) -> str:
 
 
 def aliases_in(parts: list[ast.AST]) -> Iterator[tuple[str, Import]]:
-    """The names that import statements bind, with what each stands for; "*" for an import of all names."""
+    """Yield the names that import statements bind, with what each stands for; "*" for an import of all names."""
     for part in parts:
         if isinstance(part, ast.Import):
             for alias in part.names:
@@ -112,7 +112,7 @@ def aliases_in(parts: list[ast.AST]) -> Iterator[tuple[str, Import]]:
 
 
 def modules_imported(parts: list[ast.AST]) -> Iterator[Import]:
-    """The modules that import statements run."""
+    """Yield the modules that import statements run."""
     for part in parts:
         if isinstance(part, ast.Import):
             yield from (Import(alias.name, 0, IMPORTED) for alias in part.names)
@@ -141,7 +141,7 @@ def _chains(parts: list[ast.AST]) -> Iterator[tuple[str, ...]]:
 
 
 def _is_globals(node: ast.AST) -> bool:
-    """Whether an expression is `globals()` or `sys.modules[__name__]`."""
+    """Return whether an expression is `globals()` or `sys.modules[__name__]`."""
     match node:
         case ast.Call(func=ast.Name(id="globals")):
             return True
@@ -151,7 +151,7 @@ def _is_globals(node: ast.AST) -> bool:
 
 
 def _keys(parts: list[ast.AST]) -> Iterator[ast.AST]:
-    """The expressions for names that are read from the globals. Where there is none, `globals()` stands for it."""
+    """Yield each `key` of `globals()[key]` and the like, and `globals()` itself where it is used as a whole."""
     handled = set()
     for part in parts:  # parents come before their children
         match part:
@@ -172,7 +172,7 @@ def _keys(parts: list[ast.AST]) -> Iterator[ast.AST]:
 
 
 def _pattern(node: ast.AST) -> str:
-    """A regular expression for the values of an expression: `clean_.*` for `f"clean_{kind}"`."""
+    """Return a regular expression for the values of an expression: `clean_.*` for `f"clean_{kind}"`."""
     match node:
         case ast.Constant(value=str(text)):
             return re.escape(text)
@@ -186,7 +186,7 @@ def _pattern(node: ast.AST) -> str:
 
 
 def _evaluated(parts: list[ast.AST]) -> Iterator[ast.AST]:
-    """The expressions for strings that are evaluated with the globals of the code."""
+    """Yield the expressions for strings that are evaluated with the globals of the code."""
     for call in _calls(parts):
         called = attribute_chain(call.func, by_getattr=True)
         if called in _EVALUATORS or (called in (("eval",), ("exec",)) and all(map(_is_globals, call.args[1:2]))):
@@ -202,7 +202,7 @@ def _queried(parts: list[ast.AST]) -> Iterator[ast.AST]:
 
 
 def _in_other_languages(parts: list[ast.AST], texts: list[str]) -> Iterator[str]:
-    """The variables that SQL for DuckDB and formulas of models may name."""
+    """Yield the variables that SQL for DuckDB and formulas of models may name."""
     sql = any(getattr(part, "id", "") == "duckdb" or getattr(part, "attr", "") == "sql" for part in parts)
     for text in texts:
         yield from _TABLE.findall(text) if sql else ()

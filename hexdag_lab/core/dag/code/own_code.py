@@ -31,7 +31,7 @@ def is_own(module: str, home: str = "") -> bool:
 
 
 def is_installed(path: str) -> bool:
-    """Whether a file belongs to an installed package."""
+    """Return whether a file belongs to an installed package."""
     return not {"site-packages", "dist-packages"}.isdisjoint(path.replace("\\", "/").split("/"))
 
 

@@ -14,10 +14,10 @@ from ...base.canon import digest
 
 
 def spec_of_module(name: str) -> ModuleSpec | None:
-    """Where an import would find a module; None if there is none, or if it was made without an import."""
+    """Return where an import would find a module; None if there is none, or if it was made without an import."""
     if name in sys.modules:
-        found = getattr(sys.modules[name], "__spec__", None)
-        return found if isinstance(found, ModuleSpec) else None
+        loaded = getattr(sys.modules[name], "__spec__", None)
+        return loaded if isinstance(loaded, ModuleSpec) else None
     parent = name.rpartition(".")[0]
     if not parent:
         try:
@@ -30,18 +30,18 @@ def spec_of_module(name: str) -> ModuleSpec | None:
 
 
 def not_installed(packages: Iterable[str]) -> list[str]:
-    """The packages that this process cannot import."""
+    """Return the packages that this process cannot import."""
     invalidate_caches()  # one may have been installed a moment ago
     return [name for name in packages if name not in sys.modules and spec_of_module(name) is None]
 
 
 def place_of(spec: ModuleSpec) -> str:
-    """The file of a module, or the first folder of a namespace package."""
+    """Return the file of a module, or the first folder of a namespace package."""
     return spec.origin or next(iter(spec.submodule_search_locations or ()), "")
 
 
 def file_of(spec: ModuleSpec) -> bytes | None:
-    """The content of a module's file; None if it has none that can be read."""
+    """Return the content of a module's file; None if it has none that can be read."""
     read = getattr(spec.loader, "get_data", None)
     try:
         return read(spec.origin) if read and spec.has_location else None
@@ -51,7 +51,7 @@ def file_of(spec: ModuleSpec) -> bytes | None:
 
 @lru_cache(maxsize=1000)  # a process keeps running the release that it has loaded
 def installed_release(package: str) -> str:
-    """The release of an installed package, whether or not it is loaded. Without metadata, the hash of its file."""
+    """Return the release of an installed package without loading it; the hash of its file if it has no metadata."""
     from importlib import metadata  # slow to load
 
     try:
@@ -60,10 +60,10 @@ def installed_release(package: str) -> str:
         pass
     starts = (f"\n{package}/", f"\n{package}.", f"\n{package}\n")
     releases = set()
-    for found in metadata.distributions():
-        listed = f"\n{found.read_text('top_level.txt') or found.read_text('RECORD') or ''}\n"
+    for distribution in metadata.distributions():
+        listed = f"\n{distribution.read_text('top_level.txt') or distribution.read_text('RECORD') or ''}\n"
         if any(start in listed for start in starts):
-            releases.add(found.version or "")
+            releases.add(distribution.version or "")
     spec = None if releases else spec_of_module(package)
     file = spec and file_of(spec)
     return digest(file).hex() if file else " ".join(sorted(releases))

@@ -6,13 +6,21 @@ Digests need the exact names, and have their own walk in `identity`.
 
 from __future__ import annotations
 
+import inspect
+import sys
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
+from importlib import import_module
 from itertools import islice
 from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
 from .own_code import THIS, is_library_file, is_own, package_of
+
+#: Options for `inspect`. Since Python 3.14, annotations are evaluated on access, and may have undefined names.
+_LAZY: dict[str, Any] = (
+    {"format": import_module("annotationlib").Format.FORWARDREF} if sys.version_info >= (3, 14) else {}
+)
 
 
 class ReachedValue(NamedTuple):
@@ -24,13 +32,13 @@ class ReachedValue(NamedTuple):
 
 
 def plain_function(value: Any) -> Any:
-    """The function under a `@node`."""
+    """Return the function under a `@node`."""
     inner = getattr(value, "__hexdag_fn__", None)
     return value if inner is None else inner
 
 
 def module_of(value: Any) -> str:
-    """The module that defines a value. Not `__module__` of a function, which `functools.wraps` changes."""
+    """Return the module that defines a value. Not `__module__` of a function, which `functools.wraps` changes."""
     if isinstance(value, FunctionType):
         return str(value.__globals__.get("__name__", ""))
     if isinstance(value, ModuleType):
@@ -39,7 +47,7 @@ def module_of(value: Any) -> str:
 
 
 def cells_of(fn: FunctionType) -> dict[str, Any]:
-    """The closure variables of a function that have a value."""
+    """Return the closure variables of a function that have a value."""
     cells = {}
     for name, cell in zip(fn.__code__.co_freevars, fn.__closure__ or (), strict=True):
         try:
@@ -49,8 +57,18 @@ def cells_of(fn: FunctionType) -> dict[str, Any]:
     return cells
 
 
+def annotations_of(value: FunctionType | type) -> dict[str, Any]:
+    """Return the annotations of a function or class, also those with names that are not defined."""
+    return inspect.get_annotations(value, **_LAZY)
+
+
+def signature_of(fn: Callable[..., Any]) -> inspect.Signature:
+    """Return the signature of a callable, whatever its annotations name. Raises `ValueError`, `TypeError`."""
+    return inspect.signature(fn, **{f"annotation_{key}": value for key, value in _LAZY.items()})
+
+
 def codes_in(code: CodeType) -> Iterator[CodeType]:
-    """A code object and all code objects in it."""
+    """Yield a code object and all code objects in it."""
     stack = [code]
     while stack:
         code = stack.pop()

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from ...base.safe_text import python_lines
-from .syntax import tree_or_none
+from .syntax import tree_or_none, written_defaults
 
 HIDDEN = "<hidden>"
 _NAMED = re.compile(
@@ -24,7 +24,7 @@ _MAY_HAVE = re.compile(r"key|auth|credential|passw|pwd|secret|token", re.IGNOREC
 
 
 def is_secret(name: str, value: Any) -> bool:
-    """Whether a value is a text that is named like a secret, a URL with a password, or a well-known kind of key."""
+    """Return whether a value is a text named like a secret, a URL with a password, or a well-known kind of key."""
     return isinstance(value, str | bytes) and bool(value) and bool(_NAMED.search(name) or _LOOKS.search(str(value)))
 
 
@@ -69,9 +69,7 @@ def _named_values(tree: ast.AST) -> Iterator[tuple[str, ast.AST | None]]:
             case ast.Dict(keys=keys, values=values):
                 yield from ((str(getattr(key, "value", "")), item) for key, item in zip(keys, values, strict=True))
             case ast.arguments():
-                names = [arg.arg for arg in (*node.posonlyargs, *node.args)]
-                yield from zip(reversed(names), reversed(node.defaults), strict=False)
-                yield from zip([arg.arg for arg in node.kwonlyargs], node.kw_defaults, strict=True)
+                yield from written_defaults(node).items()
             case ast.Call(func=ast.Attribute(attr="get" | "getenv"), args=[ast.Constant(value=str(name)), value]):
                 yield name, value  # the fallback for an environment variable
             case ast.Constant():

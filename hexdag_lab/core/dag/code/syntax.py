@@ -88,7 +88,7 @@ def last_line(statement: ast.stmt, lines: Sequence[str]) -> int:
 
 
 def compiled(module: ast.Module) -> CodeType | None:
-    """The code of a module; None if it cannot be compiled."""
+    """Return the code of a module; None if it cannot be compiled."""
     try:
         code: CodeType = compile(module, "<source>", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, dont_inherit=True)
     except (SyntaxError, ValueError, RecursionError):
@@ -103,7 +103,7 @@ def first_line(node: ast.stmt) -> int:
 
 
 def is_node(decorator: ast.expr) -> bool:
-    """Whether a decorator is `@node`, by whatever name the package has."""
+    """Return whether a decorator is `@node`, by whatever name the package has."""
     called = decorator.func if isinstance(decorator, ast.Call) else decorator
     return getattr(called, "attr", getattr(called, "id", "")) == "node"
 
@@ -146,6 +146,13 @@ def bound_by(statement: ast.AST) -> list[str]:
     return []
 
 
+def written_defaults(args: ast.arguments) -> dict[str, ast.expr | None]:
+    """Return the named parameters of a function in order, each with the expression for its default, if any."""
+    positional = [*args.posonlyargs, *args.args]
+    defaults = [None] * (len(positional) - len(args.defaults)) + args.defaults + args.kw_defaults
+    return {arg.arg: default for arg, default in zip([*positional, *args.kwonlyargs], defaults, strict=True)}
+
+
 def single_imports(statement: ImportStatement) -> dict[str, str]:
     """Split an import into one statement for each name: `import a, b` gives "import a" and "import b"."""
     fields = dict(ast.iter_fields(statement))
@@ -175,15 +182,25 @@ def packages_in(tree: ast.AST) -> set[str]:
     }
 
 
-def run_at_once(node: ast.AST) -> Iterator[ast.AST]:
-    """Yield the parts of a statement, except the bodies of its functions, and annotations."""
+def global_statements(body: Iterable[ast.AST], *, in_loops: bool) -> Iterator[ast.stmt]:
+    """Yield the statements of a module, with those inside `if`, `try` and `with` in place of these blocks."""
+    for node in body:
+        is_block = isinstance(node, ast.If | ast.Try | ast.TryStar | ast.ExceptHandler | ast.With | ast.AsyncWith)
+        if is_block or (in_loops and isinstance(node, ast.For | ast.AsyncFor | ast.While)):
+            yield from global_statements(ast.iter_child_nodes(node), in_loops=in_loops)
+        elif isinstance(node, ast.stmt):
+            yield node
+
+
+def run_at_once(node: ast.AST, *, annotations: bool = False) -> Iterator[ast.AST]:
+    """Yield the parts of a statement, except the bodies of its functions. Annotations are optional."""
     stack = [node]
     while stack:
         part = stack.pop()
         yield part
         for field, value in ast.iter_fields(part):
             is_later = field == "body" and isinstance(part, Function | ast.Lambda)
-            if not is_later and field not in ("annotation", "returns"):
+            if not is_later and (annotations or field not in ("annotation", "returns")):
                 children = value if isinstance(value, list) else [value]
                 stack += [child for child in children if isinstance(child, ast.AST)]
 
@@ -314,7 +331,7 @@ class _Mark(bytes):
 
 
 def tree_bytes(tree: ast.AST) -> bytes:
-    """A syntax tree as bytes, without recursion. The decorators of the outermost function are left out."""
+    """Return a syntax tree as bytes, without recursion. The decorators of the outermost function are left out."""
     undecorated = None if isinstance(tree, ast.ClassDef) else tree
     chunks: list[bytes] = []
     stack: list[Any] = [tree]
@@ -338,7 +355,7 @@ def tree_bytes(tree: ast.AST) -> bytes:
 
 
 def _field(node: ast.AST, name: str) -> Any:
-    """A field of a tree, without docstrings and empty format specs, and with f-strings normalised."""
+    """Return a field of a tree, without docstrings and empty format specs, and with f-strings normalised."""
     value: Any = getattr(node, name, None)
     if name == "body" and isinstance(node, Function | ast.ClassDef):
         has_docstring = ast.get_docstring(node, clean=False) is not None
@@ -351,7 +368,7 @@ def _field(node: ast.AST, name: str) -> Any:
 
 
 def _joined(values: list[ast.expr]) -> list[ast.expr]:
-    """The parts of an f-string as in Python 3.12: no empty text, and adjacent texts merged."""
+    """Return the parts of an f-string as in Python 3.12: no empty text, and adjacent texts merged."""
     parts: list[ast.expr] = []
     text = ""
     for part in (*values, None):

@@ -9,10 +9,10 @@ from ...base.last_answer import last_answer
 from ...base.wording import first_few
 from ...dag.catalog import LOW, operation_of
 from ...dag.changeset import Changeset
-from ...dag.code.source.text_nodes import SOURCE, is_text
+from ...dag.code.source.text_nodes import is_text
 from ...dag.conflict import Conflict
 from ...dag.dag import Dag
-from ...dag.node import NodeSpec, part_of
+from ...dag.node import SOURCE, NodeSpec, part_of
 from ...runs.inputs import readers
 from ...runs.metrics import Ranking, directed_objective, objective_of
 from ...votes.proposal import Proposal

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from ...base.frozen import FrozenDict
 from ...base.wording import first_few
-from ...dag.code.source.same_source import changed_pieces
+from ...dag.code.source.pieces import changed_pieces
 from ...dag.code.source.text_nodes import changed_definitions, is_text
 from ...dag.code_change import changed_names
 from ...dag.dag import Dag

@@ -10,7 +10,7 @@ from statistics import mean, stdev
 from typing import NamedTuple
 
 from ...base.canon import hash_of
-from ...dag.code.source.text_nodes import SOURCE
+from ...dag.node import SOURCE
 from ...runs.experiment import BASELINE, Evaluation, ExperimentRecord
 from ...runs.fingerprint import EXACT
 from ...runs.run import NodeState

@@ -14,10 +14,10 @@ from typing import Any, NamedTuple
 
 from ...base.typed import Typed
 from ...dag.changeset import Changeset
-from ...dag.code.source.text_nodes import SOURCE, is_text, own_data
+from ...dag.code.source.text_nodes import is_text, own_data
 from ...dag.code.syntax import Function
 from ...dag.dag import Dag
-from ...dag.node import NodeSpec
+from ...dag.node import SOURCE, NodeSpec
 
 _SEED = re.compile(
     r"(?i:(?:^|[_.-])(?:(?:random|pythonhash)?seed|random[_-]?state|rng|prngkey)(?:_?(?:\d+|all|everything|value))?)$"

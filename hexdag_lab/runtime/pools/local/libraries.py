@@ -14,6 +14,7 @@ from types import FunctionType, ModuleType
 from typing import NamedTuple
 
 from ....core.dag.code.own_code import is_installed, is_library_file
+from ....core.dag.code.syntax import body_of
 from ....pickling.ship import is_own
 from .head_start import running_cell
 
@@ -86,14 +87,13 @@ def libraries_of(main: ModuleType) -> dict[str, str]:
 def libraries_in(cell: str) -> dict[str, str]:
     """Return the installed modules of the imports that a cell starts with. Later ones may depend on its other code."""
     names: list[str] = []
-    with suppress(SyntaxError, ValueError, RecursionError):
-        for statement in ast.parse(cell).body:
-            if isinstance(statement, ast.Import):
-                names += [alias.name for alias in statement.names]
-            elif isinstance(statement, ast.ImportFrom) and statement.module and not statement.level:
-                names += [statement.module, *(f"{statement.module}.{alias.name}" for alias in statement.names)]
-            else:
-                break
+    for statement in body_of(cell):
+        if isinstance(statement, ast.Import):
+            names += [alias.name for alias in statement.names]
+        elif isinstance(statement, ast.ImportFrom) and statement.module and not statement.level:
+            names += [statement.module, *(f"{statement.module}.{alias.name}" for alias in statement.names)]
+        else:
+            break
     specs = {name: PathFinder.find_spec(top) for name in names if (top := name.partition(".")[0]) not in _SKIPPED}
     return {name: spec.origin for name, spec in specs.items() if spec and spec.origin and is_library_file(spec.origin)}
 

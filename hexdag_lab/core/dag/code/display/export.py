@@ -25,10 +25,9 @@ from ...structure.entry import Entry
 from ...wiring import wire
 from ..secrets import masked
 from ..source.definitions import Definition, NodeSource, file_text, import_of, needed
-from ..source.literals import Literals, bracketed, quoted
+from ..source.literals import Literals, bracketed, node_call, quoted
 from ..source.text_nodes import own_data
 from ..syntax import bindings, body_of, compiled, packages_in
-from .node_call import node_call
 from .text_diff import NO_SOURCE, ONLY_FUNCTION, FunctionText, source_or_note
 
 _FUTURE = re.compile(r"^from __future__ import .*\n?", re.MULTILINE)
@@ -205,7 +204,7 @@ class _Project:
         return sorted(imported - own - sys.stdlib_module_names)
 
     def blocks(self) -> Iterator[str]:
-        """The other modules as texts that the file unpacks, and then its own definitions."""
+        """Yield the other modules as texts that the file unpacks, and then its own definitions."""
         others = {
             module: list(parts.values()) for module, parts in sorted(self._modules.items()) if module != self._top
         }
@@ -222,7 +221,7 @@ class _Project:
 
 
 def _text(parts: Iterable[Definition]) -> str:
-    """The text of a module. Its whole file has all but the constants, which may have been changed since its import."""
+    """Return the text of a module. Constants follow its whole file, since they may have changed since its import."""
     listed = list(parts)
     whole = [part for part in listed if part.kind == "module"]
     shown = whole + [part for part in listed if part.kind == "constant"] if whole else _with_registries(listed)

@@ -33,7 +33,7 @@ class Hidden(NamedTuple):
         return Hidden(self.nodes | other.nodes, {**self.names, **other.names})
 
     def covers(self, spec: NodeSpec) -> bool:
-        """Whether a node is hidden, or has a hidden definition in its code."""
+        """Return whether a node is hidden, or has a hidden definition in its code."""
         parts = spec.source.definitions if spec.source and self.names else ()
         return spec.name in self.nodes or any(part.place in self.names for part in parts)
 

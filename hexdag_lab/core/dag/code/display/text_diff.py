@@ -14,17 +14,16 @@ from ....base.safe_text import python_lines, visible
 from ...changeset import Changeset
 from ...code_change import changed_names
 from ...dag import Dag
-from ...node import NodeSpec
+from ...node import REPLACED, NodeSpec
 from ...structure.entry import Entry
 from ...wiring import MANY, Wire
 from ..secrets import masked, masked_code
 from ..source.capture import SECRET, source_of_node
 from ..source.definitions import Definition, GlobalName, NodeSource, file_text
-from ..source.literals import Literals
-from ..source.text_nodes import REPLACED, full_source, is_text, own_data, undecorated
+from ..source.literals import Literals, node_call
+from ..source.text_nodes import full_source, is_text, own_data, undecorated
 from ..syntax import body_of
 from .hidden import HIDDEN, NOTHING_HIDDEN, Hidden
-from .node_call import node_call
 
 FunctionText = Callable[[NodeSpec], str]
 """Returns the text of the function of a node that was stored without a source; empty if there is none."""
@@ -213,7 +212,7 @@ def _texts_of(specs: Iterable[NodeSpec]) -> set[str]:
 
 
 def _by_place(source: NodeSource | None) -> dict[GlobalName, Definition]:
-    """A node's definitions. Its own module has no name here, so that a function can move between modules."""
+    """Return a node's definitions. Its own module has no name here, so that a function can move between modules."""
     if source is None:
         return {}
     return {("" if part.module == source.module else part.module, part.name): part for part in source.definitions}
@@ -233,7 +232,7 @@ def _marked(new: Definition, old: Definition | None, changed: Iterable[str]) -> 
 
 
 def _unexplained(old: NodeSpec, new: NodeSpec, same_text: bool, changed: Iterable[str]) -> str:
-    """A comment on code that differs in a way that no text shows, such as the release of a package."""
+    """Return a comment on code that differs in a way that no text shows, such as the release of a package."""
     if not same_text or old.code.digest == new.code.digest or old.version != new.version:
         return ""
     marked = {part.name for part in (new.source.definitions if new.source else ()) if part.lacks}

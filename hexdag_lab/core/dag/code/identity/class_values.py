@@ -75,7 +75,7 @@ def _written(statement: ast.stmt) -> Iterator[tuple[str, WrittenAttribute]]:
 
 
 def expression(value: ast.expr) -> WrittenAttribute:
-    """An attribute that is defined by an expression."""
+    """Return an attribute that is defined by an expression."""
     calls = []
     for part in ast.walk(value):
         if isinstance(part, ast.Lambda):
@@ -96,21 +96,21 @@ def _called(function: ast.expr) -> tuple[str, ...]:
 
 
 def beyond(cls: type, written: Mapping[str, WrittenAttribute], scope: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
-    """The attributes of a class whose values do not follow from its source."""
+    """Yield the attributes of a class whose values do not follow from its source."""
     members = {name: member for name, member in vars(cls).items() if name != "model_config"}  # pydantic adds to it
     names = {**vars(builtins), **scope}
-    for name, said in written.items():
+    for name, attribute in written.items():
         if name not in members:
             continue
         member = members[name]
-        if said.bound:
-            same = said.decorated or _is_at_home(cls, name, member)
+        if attribute.bound:
+            as_written = attribute.decorated or _is_at_home(cls, name, member)
         else:
-            same = _is_descriptor(member) or _is_inside(cls, member) or follows(said, member, names)
-        if not same:
+            as_written = _is_descriptor(member) or _is_inside(cls, member) or follows(attribute, member, names)
+        if not as_written:
             yield name, member._value_ if isinstance(member, Enum) else member
-        elif isinstance(member, type) and said.inner:
-            yield from ((f"{name}.{key}", value) for key, value in beyond(member, said.inner, scope))
+        elif isinstance(member, type) and attribute.inner:
+            yield from ((f"{name}.{key}", value) for key, value in beyond(member, attribute.inner, scope))
         names[name] = member  # later expressions in the body can use it
     for name in members.keys() - written.keys():
         if not name.startswith("_") and not _is_descriptor(members[name]):
@@ -118,17 +118,17 @@ def beyond(cls: type, written: Mapping[str, WrittenAttribute], scope: Mapping[st
 
 
 def _is_descriptor(member: Any) -> bool:
-    """Whether a member is a descriptor that a framework made, such as a slot or a table column."""
+    """Return whether a member is a descriptor that a framework made, such as a slot or a table column."""
     return hasattr(type(member), "__get__") and not isinstance(member, FunctionType | staticmethod | classmethod)
 
 
 def _is_inside(cls: type, member: Any) -> bool:
-    """Whether a function is written inside a class, so that its source is already in the digest."""
+    """Return whether a function is written inside a class, so that its source is already in the digest."""
     return isinstance(member, FunctionType) and member.__code__.co_qualname.startswith(f"{cls.__qualname__}.")
 
 
 def _is_at_home(cls: type, name: str, member: Any) -> bool:
-    """Whether a function or class is the one that the source defines under this name."""
+    """Return whether a function or class is the one that the source defines under this name."""
     if isinstance(member, FunctionType):
         home, _, last = member.__code__.co_qualname.rpartition(".")
         replaced_by_enum = name == "__new__" and issubclass(cls, Enum)
@@ -140,31 +140,31 @@ def _is_at_home(cls: type, name: str, member: Any) -> bool:
 
 
 def mangled(cls: str, name: str) -> str:
-    """The mangled name of an attribute: `__name` becomes `_Class__name`."""
+    """Return the mangled name of an attribute: `__name` becomes `_Class__name`."""
     private = name.startswith("__") and not name.endswith("__")
     return f"_{cls.lstrip('_')}{name}" if private else name
 
 
-def follows(said: WrittenAttribute, member: Any, names: Mapping[str, Any]) -> bool:
-    """Whether an attribute still has the value of its expression."""
-    if said.code is None or not all(_has_no_effect(path, names) for path in said.calls):
+def follows(attribute: WrittenAttribute, member: Any, names: Mapping[str, Any]) -> bool:
+    """Return whether an attribute still has the value of its expression."""
+    if attribute.code is None or not all(_has_no_effect(path, names) for path in attribute.calls):
         return False
     if isinstance(member, Enum):  # cannot be changed after the class was made
         return True
     try:
-        expected = eval(said.code, dict(names))
+        expected = eval(attribute.code, dict(names))
         return _alike(member, expected.default if isinstance(expected, Field) else expected)
     except Exception:  # a name has been deleted since the class was made, or an array compares item by item
         return False
 
 
-def _alike(one: Any, two: Any) -> bool:
-    if one is two or type(one) is not type(two):
-        return one is two
+def _alike(first: Any, second: Any) -> bool:
+    if first is second or type(first) is not type(second):
+        return first is second
     try:
-        return canonical(one) == canonical(two) and order_of(one) == order_of(two)
+        return canonical(first) == canonical(second) and order_of(first) == order_of(second)
     except SchemaError:  # not plain data
-        return bool(one == two) and repr(one) == repr(two)
+        return bool(first == second) and repr(first) == repr(second)
 
 
 def _has_no_effect(path: tuple[str, ...], names: Mapping[str, Any]) -> bool:

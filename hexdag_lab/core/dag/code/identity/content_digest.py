@@ -11,7 +11,6 @@ because they change between releases of Python.
 
 from __future__ import annotations
 
-import inspect
 import sys
 from collections import ChainMap
 from collections.abc import Iterable, Iterator, Mapping
@@ -25,7 +24,7 @@ from ....base.canon import canonical, digest
 from ....base.moved_modules import released_name
 from ..lookups import absolute
 from ..own_code import THIS, is_own, package_of
-from ..references import cells_of, globals_of, module_of, plain_function
+from ..references import annotations_of, cells_of, globals_of, module_of, plain_function
 from .class_values import beyond
 from .definition_source import DefinitionSource, functions_in, parts_of, source_of
 from .reading import Plain, Reading, is_plain
@@ -34,14 +33,6 @@ SCHEME = b"hexdag/code/1"  #: part of every code hash; a new scheme only costs r
 LIMIT = 20_000  #: objects that one digest describes; beyond that `known` is False
 OWN_RELEASE = "0.1.0"  #: stands for every release of hexdag_lab, so that an upgrade repeats no work
 _NONE = b"=" + canonical(None)
-
-if sys.version_info >= (3, 14):  # annotations are evaluated on access and may contain names that do not exist
-    from annotationlib import Format
-
-    def _annotations(cls: type) -> dict[str, Any]:
-        return inspect.get_annotations(cls, format=Format.FORWARDREF)
-else:
-    _annotations = inspect.get_annotations
 
 
 class ContentDigest:
@@ -59,7 +50,7 @@ class ContentDigest:
         return digest(SCHEME, *self.described())
 
     def described(self) -> Iterator[bytes]:
-        """The digests of the objects that were referred to, and of those that these refer to."""
+        """Yield the digests of the objects that were referred to, and of those that these refer to."""
         for place, value in enumerate(self.met):  # grows during the loop
             if place >= LIMIT:
                 self.known = False
@@ -70,7 +61,7 @@ class ContentDigest:
                 yield self.reading.digest(self.describe(value))
 
     def refer(self, value: Any) -> bytes:
-        """Plain data by value, anything else by its index in the walk."""
+        """Return plain data by value, anything else by its index in the walk."""
         if value is None:  # the defaults of most functions
             return _NONE
         value = plain_function(value)
@@ -90,18 +81,18 @@ class ContentDigest:
             yield self.refer(named[name])
 
     def refer_reached(self, reached: Mapping[str, Any], module: str) -> Iterable[bytes]:
-        """References to what a definition in a module uses by name."""
+        """Return references to what a definition in a module uses by name."""
         return self.refer_all(reached)
 
     def release(self, module: str) -> bytes:
-        """The name of a module with the release of its package."""
+        """Return the name of a module with the release of its package."""
         return _release(module)
 
     def named(self, name: str, module: str) -> bytes:
         return name.encode() + b"@" + self.release(released_name(module))
 
     def describe(self, value: Any) -> list[bytes]:
-        """The content of an object, with references to its parts."""
+        """Return the content of an object, with references to its parts."""
         match value:
             case FunctionType():
                 return self.function(value)
@@ -128,6 +119,7 @@ class ContentDigest:
         return self.instance(value)
 
     def function(self, fn: FunctionType) -> list[bytes]:
+        """Describe an own function by its tree, defaults and names, and a library's by its name and release."""
         name, cells = fn.__code__.co_qualname, cells_of(fn)
         if not self.is_own(fn) and "<" not in name:  # lambdas and nested functions have no unique name
             return [b"named", self.named(name, module_of(fn)), *self.refer_all(cells)]
@@ -147,27 +139,27 @@ class ContentDigest:
         source = source_of(cls)
         if source is None:
             return self.members(cls)
-        more = dict(self.beyond(cls, source))
+        set_later = dict(self.beyond(cls, source))
         parts: list[bytes] = [b"class", source.tree]
         parts += self.refer_reached(self.reached(source, scope_of_class(cls)), cls.__module__)
-        return [*parts, b"beyond", *self.refer_all(more)] if more else parts
+        return [*parts, b"beyond", *self.refer_all(set_later)] if set_later else parts
 
     def beyond(self, cls: type, source: DefinitionSource) -> Iterator[tuple[str, Any]]:
-        """The attributes of a class that do not follow from its source, as far as they show their content."""
+        """Yield the attributes of a class that do not follow from its source, as far as they show their content."""
         for name, member in beyond(cls, source.written, scope_of_class(cls)):
             own = isinstance(member, FunctionType | type) and self.is_own(member)
-            said = name.partition(".")[0] in source.written
-            if own or is_plain(member) or (said and self.reading.reduced(member) is not None):
+            is_in_body = name.partition(".")[0] in source.written
+            if own or is_plain(member) or (is_in_body and self.reading.reduced(member) is not None):
                 yield name, member
 
     def members(self, cls: type) -> list[bytes]:
-        """A class without source, such as one in a notebook without methods: its bases and attributes."""
-        types = {f"type of {name}": kind for name, kind in _annotations(cls).items()}
+        """Describe a class without source, such as one in a notebook without methods, by bases and attributes."""
+        types = {f"type of {name}": kind for name, kind in annotations_of(cls).items()}
         bases = [self.refer(base) for base in (type(cls), *cls.__bases__)]
         return [b"members", cls.__qualname__.encode(), *bases, *self.refer_all(types | self.held_by(cls))]
 
     def held_by(self, cls: type) -> dict[str, Any]:
-        """The attributes of a class, and the defaults of its fields."""
+        """Return the attributes of a class, and the defaults of its fields."""
         held = {
             name: member
             for name, member in vars(cls).items()
@@ -180,35 +172,35 @@ class ContentDigest:
         return held
 
     def instance(self, value: Any) -> list[bytes]:
-        """Any other object, by its `__reduce_ex__`. An object that pickles as a global name is hashed by that name."""
-        kind, made = type(value), self.reading.reduced(value)
-        if made is None:
+        """Describe any other object by its `__reduce_ex__`, or by its name if it pickles as a global."""
+        kind, reduced = type(value), self.reading.reduced(value)
+        if reduced is None:
             self.known = False
             return [b"opaque", self.named(kind.__qualname__, kind.__module__)]
-        if isinstance(made, str):
+        if isinstance(reduced, str):
             inner = getattr(value, "__wrapped__", None)
-            return [b"global", self.named(made, module_of(value)), self.refer(inner)]
-        return [b"instance", *map(self.refer, made)]
+            return [b"global", self.named(reduced, module_of(value)), self.refer(inner)]
+        return [b"instance", *map(self.refer, reduced)]
 
     def bytecode(self, code: CodeType) -> list[bytes]:
         head = (sys.version_info[:2], code.co_code, code.co_names, code.co_varnames, code.co_flags)
         return [b"code", canonical(head), *map(self.refer, code.co_consts)]
 
     def reached(self, source: DefinitionSource, scope: Mapping[str, Any], defaults: Any = None) -> dict[str, Any]:
-        """What a definition refers to: names, attributes of the user's own modules, and imports inside functions."""
-        found = {name: scope[name] for name in source.names if name in scope}
-        imported = dict(self.imported(source, str(scope.get("__package__") or ""))) if source.imports else {}
-        found |= {name: value for name, value in imported.items() if not isinstance(value, ModuleType)}
-        roots = found | imported
-        for path in source.paths:
-            value, end = roots.get(path[0]), 1
-            while end < len(path) and self.is_own_module(value) and hasattr(value, path[end]):
-                value, end = getattr(value, path[end]), end + 1
-            if isinstance(value, FunctionType) and path[end : end + 1] and path[end] in vars(value):
-                value, end = vars(value)[path[end]], end + 1
-            if end > 1:
-                found[".".join(path[:end])] = value
-        return found
+        """Return what a definition uses: names, attributes of own modules and functions, and what it imports."""
+        values = {name: scope[name] for name in source.names if name in scope}
+        imported = dict(self.imported(source, str(scope.get("__package__") or "")))
+        values |= {name: value for name, value in imported.items() if not isinstance(value, ModuleType)}
+        roots = values | imported
+        for name, *attributes in source.paths:
+            value = roots.get(name)
+            while attributes and self.is_own_module(value) and hasattr(value, attributes[0]):
+                value, name = getattr(value, attributes[0]), f"{name}.{attributes.pop(0)}"
+            if attributes and isinstance(value, FunctionType) and attributes[0] in vars(value):
+                value, name = vars(value)[attributes[0]], f"{name}.{attributes[0]}"
+            if "." in name:
+                values[name] = value
+        return values
 
     def imported(self, source: DefinitionSource, package: str) -> Iterator[tuple[str, Any]]:
         """Yield what a definition imports from the user's own modules when it runs, if those are loaded already."""
@@ -221,13 +213,13 @@ class ContentDigest:
         return isinstance(value, ModuleType) and is_own(value.__name__, self.home)
 
     def is_own(self, value: Any) -> bool:
-        """Whether a value is hashed by its content, and not by name and release."""
+        """Return whether a value is hashed by its content, and not by name and release."""
         module = module_of(value)
         return is_own(module, self.home) or (value is self.root and package_of(module) == THIS)
 
 
 def _home(root: Any) -> str:
-    """The package of a node's function if it is hashed by content: it is not installed, or it uses hexdag_lab."""
+    """Return the package of a node's function if it is not installed or uses hexdag_lab, and so counts as own."""
     module = module_of(root)
     return package_of(module) if is_own(module, "") or _uses_this(getattr(root, "__globals__", {})) else ""
 
@@ -240,19 +232,15 @@ _MAX_SEARCHED = 100
 
 
 def _uses_this(names: dict[str, Any]) -> bool:
-    known = _SEARCHED.get(id(names))
-    if known is not None and known[0] is names and known[1] == len(names):
-        return known[2]
-    users = (v for v in list(names.values()) if isinstance(v, ModuleType | FunctionType | type))
-    found = any(package_of(module_of(v)) == THIS for v in users)
+    cached = _SEARCHED.get(id(names))
+    if cached is not None and cached[0] is names and cached[1] == len(names):
+        return cached[2]
+    users = (value for value in list(names.values()) if isinstance(value, ModuleType | FunctionType | type))
+    uses_this = any(package_of(module_of(value)) == THIS for value in users)
     if len(_SEARCHED) >= _MAX_SEARCHED:
         _SEARCHED.clear()
-    _SEARCHED[id(names)] = (names, len(names), found)  # the reference keeps the id from being used twice
-    return found
-
-
-def _named(name: str, module: str) -> bytes:
-    return name.encode() + b"@" + _release(released_name(module))
+    _SEARCHED[id(names)] = (names, len(names), uses_this)  # the reference keeps the id from being used twice
+    return uses_this
 
 
 @lru_cache(maxsize=1000)
@@ -270,14 +258,15 @@ def _release(module: str) -> bytes:
 
 
 def _label(value: Any) -> bytes:
-    """A sort key for the items of a set."""
+    """Return a sort key for the items of a set."""
     if is_plain(value):
         return canonical(value)
-    return _named(getattr(value, "__qualname__", type(value).__qualname__), module_of(value))
+    name: str = getattr(value, "__qualname__", type(value).__qualname__)
+    return name.encode() + b"@" + _release(released_name(module_of(value)))
 
 
 def scope_of_class(cls: type) -> dict[str, Any]:
-    """The names that the code of a class can use: those of its module, and the closure variables of its methods."""
+    """Return the names that a class can use: those of its module, and the closure variables of its methods."""
     methods = list(functions_in(cls))
     scope = dict(methods[0].__globals__ if methods else vars(sys.modules.get(cls.__module__, ModuleType("none"))))
     for fn in methods:
@@ -285,8 +274,13 @@ def scope_of_class(cls: type) -> dict[str, Any]:
     return scope
 
 
+def scope_of(value: FunctionType | type) -> Mapping[str, Any]:
+    """Return the names that the body of a function or class can use."""
+    return ChainMap(cells_of(value), value.__globals__) if isinstance(value, FunctionType) else scope_of_class(value)
+
+
 def _is_generated(cls: type, name: str, member: Any) -> bool:
-    """Whether `dataclass` generated a method. Its fields are hashed anyway."""
+    """Return whether `dataclass` generated a method. Its fields are hashed anyway."""
     special = "__dataclass_params__" in vars(cls) and name.startswith("__") and isinstance(member, FunctionType)
     return special and not member.__code__.co_qualname.startswith(f"{cls.__qualname__}.")
 

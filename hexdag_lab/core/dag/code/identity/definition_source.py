@@ -82,7 +82,7 @@ _MAX_KEPT, _MAX_FILES = 10_000, 16
 
 
 def source_of(value: FunctionType | type) -> DefinitionSource | None:
-    """The source of a function or class; None if it is not certain."""
+    """Return the source of a function or class; None if it is not certain."""
     if isinstance(value, FunctionType):
         return _kept(value.__code__, None, lambda: _function_source(value))
     methods = tuple(functions_in(value))
@@ -90,7 +90,7 @@ def source_of(value: FunctionType | type) -> DefinitionSource | None:
 
 
 def functions_in(cls: type) -> Iterator[FunctionType]:
-    """The functions that are defined in a class, with properties, class methods and static methods."""
+    """Yield the functions that are defined in a class, with properties, class methods and static methods."""
     for member in vars(cls).values():
         for inner in parts_of(member):
             if isinstance(inner, FunctionType) and inner.__code__.co_qualname.startswith(f"{cls.__qualname__}."):
@@ -98,7 +98,7 @@ def functions_in(cls: type) -> Iterator[FunctionType]:
 
 
 def parts_of(member: Any) -> tuple[Any, ...]:
-    """The functions of a property, class method or static method; else the member itself."""
+    """Return the functions of a property, class method or static method; else the member itself."""
     if isinstance(member, property):
         return member.fget, member.fset, member.fdel
     return (member.__func__,) if isinstance(member, staticmethod | classmethod) else (member,)
@@ -108,11 +108,11 @@ def _kept(owner: Any, state: Hashable, read: Callable[[], DefinitionSource | Non
     kept = _KEPT.get(id(owner))
     if kept is not None and kept[0] is owner and kept[1] == state:
         return kept[2]
-    found = read()
+    source = read()
     if len(_KEPT) >= _MAX_KEPT:
         _KEPT.clear()
-    _KEPT[id(owner)] = (owner, state, found)  # the reference keeps the owner alive, so its id is not reused
-    return found
+    _KEPT[id(owner)] = (owner, state, source)  # the reference keeps the owner alive, so its id is not reused
+    return source
 
 
 # -- finding the tree
@@ -124,11 +124,11 @@ def _function_source(fn: FunctionType) -> DefinitionSource | None:
 
 
 def function_in(text: str, code: CodeType) -> DefinitionSource | None:
-    """The source of a function whose file has no name, if this text compiles to it; else None."""
+    """Return the source of a function whose file has no name, if this text compiles to it; else None."""
     if (module := tree_or_none(text)) is None:
         return None
     whole = compiled(module)
-    on_its_line = [one for one in codes_in(whole) if one.co_firstlineno == code.co_firstlineno] if whole else []
+    on_its_line = [inner for inner in codes_in(whole) if inner.co_firstlineno == code.co_firstlineno] if whole else []
     if shape_of(code) not in map(shape_of, on_its_line):
         return None
     return _read_function(_indexed(text.splitlines(keepends=True), module), code)
@@ -147,23 +147,24 @@ def _read_function(file: _File, code: CodeType) -> DefinitionSource | None:
 
 
 def _class_source(cls: type, methods: tuple[FunctionType, ...]) -> DefinitionSource | None:
+    """Return the source of the only class of this name in its file that contains all its methods."""
     module = sys.modules.get(cls.__module__)
     name = methods[0].__code__.co_filename if methods else getattr(module, "__file__", None)
     scope = methods[0].__globals__ if methods else vars(module) if module else {}
     file = _file(name, scope) if name else None
     if file is None:
         return None
-    lines = [fn.__code__.co_firstlineno for fn in methods]
+    method_lines = [fn.__code__.co_firstlineno for fn in methods]
     first = vars(cls).get("__firstlineno__")  # Python 3.13
-    found = [
+    candidates = [
         tree
         for tree in file.classes.get(cls.__qualname__, [])
         if (first is None or first_line(tree) == first)
-        and all(first_line(tree) <= line <= (tree.end_lineno or 0) for line in lines)
+        and all(first_line(tree) <= line <= (tree.end_lineno or 0) for line in method_lines)
     ]
-    if len(found) != 1:
+    if len(candidates) != 1:
         return None
-    (tree,) = found
+    (tree,) = candidates
     return _read_class(tree, file.numbered)
 
 
@@ -188,8 +189,8 @@ def _file(name: str, scope: dict[str, Any]) -> _File | None:
         return None
     if len(_FILES) >= _MAX_FILES:
         _FILES.clear()
-    made = _FILES[name] = _indexed(lines, module)
-    return made
+    file = _FILES[name] = _indexed(lines, module)
+    return file
 
 
 def _indexed(lines: list[str], module: ast.Module) -> _File:
@@ -211,7 +212,7 @@ def _indexed(lines: list[str], module: ast.Module) -> _File:
 
 
 def _takes_the_same(tree: Any, code: CodeType) -> bool:
-    """Whether a definition has the parameters of a code object. If not, the file was edited after the import."""
+    """Return whether a definition has the parameters of a code object. If not, the file was edited after the import."""
     args = tree.args
     names = [arg.arg for arg in (*args.posonlyargs, *args.args, *args.kwonlyargs)]
     taken = list(code.co_varnames[: code.co_argcount + code.co_kwonlyargcount])
@@ -219,19 +220,23 @@ def _takes_the_same(tree: Any, code: CodeType) -> bool:
 
 
 def _lambda(file: _File, code: CodeType) -> ast.AST | None:
-    """The lambda that a code object was made from. Several that start on one line are compiled and compared."""
-    here = file.lambdas.get(code.co_firstlineno, [])
-    if len(here) > 1:
+    """Return the lambda that a code object was made from. Several that start on one line are compiled and compared."""
+    on_line = file.lambdas.get(code.co_firstlineno, [])
+    if len(on_line) > 1:
         codes = file.compiled.get(code.co_firstlineno)
         if codes is None:
             codes = file.compiled[code.co_firstlineno] = list(_compiled_lambdas(file, code.co_firstlineno))
-        here = [tree for tree, made in zip(here, codes, strict=True) if made and shape_of(made) == shape_of(code)]
-    trees = {tree_bytes(tree): tree for tree in here}
+        on_line = [
+            tree
+            for tree, candidate in zip(on_line, codes, strict=True)
+            if candidate and shape_of(candidate) == shape_of(code)
+        ]
+    trees = {tree_bytes(tree): tree for tree in on_line}
     return next(iter(trees.values())) if len(trees) == 1 else None
 
 
 def _compiled_lambdas(file: _File, line: int) -> Iterator[CodeType | None]:
-    """The code of each lambda that starts on a line.
+    """Yield the code of each lambda that starts on a line.
 
     To tell them apart, each one in turn is given a line number beyond the end of the file before compiling."""
     copy = _indexed(file.lines, ast.parse("".join(file.lines)))  # a copy, because the cached trees are shared
@@ -245,7 +250,7 @@ def _compiled_lambdas(file: _File, line: int) -> Iterator[CodeType | None]:
 
 
 def shape_of(code: CodeType) -> list[Any]:
-    """The content of a code object without its position."""
+    """Return the content of a code object without its position."""
     return [
         (c.co_code, c.co_names, c.co_varnames, c.co_freevars, c.co_cellvars, c.co_flags & 0xFFF, c.co_kwonlyargcount,
          [repr(const) for const in c.co_consts if not isinstance(const, CodeType)])
@@ -273,11 +278,11 @@ _LOADS = frozenset({"LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS"})
 
 
 def _loaded(code: CodeType) -> set[str]:
-    """The globals and closure variables that a code object loads, including nested functions and classes."""
-    found = set(code.co_freevars)
+    """Return the globals and closure variables that a code object loads, including nested functions and classes."""
+    names = set(code.co_freevars)
     for inner in codes_in(code):
-        found |= {step.argval for step in dis.get_instructions(inner) if step.opname in _LOADS}
-    return found
+        names |= {step.argval for step in dis.get_instructions(inner) if step.opname in _LOADS}
+    return names
 
 
 def _class_names(tree: ast.ClassDef) -> set[str]:

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import re
 import sys
-from collections import ChainMap
 from collections.abc import Iterable, Iterator, Mapping
 from enum import Flag
 from functools import singledispatch
@@ -22,9 +21,9 @@ from ....base.canon import canonical
 from ..lookups import ANY_NAME, WORD, Lookups, absolute
 from ..own_code import THIS, is_own, package_of
 from ..packages import installed_release
-from ..references import cells_of, module_of, plain_function
+from ..references import module_of, plain_function
 from ..syntax import QUERIED
-from .content_digest import ContentDigest
+from .content_digest import ContentDigest, scope_of
 from .definition_source import DefinitionSource, source_of
 from .imported_modules import ImportWalk, Module
 from .reading import Plain, Reading, is_plain
@@ -63,7 +62,7 @@ class FullDigest(ContentDigest):
         return self.refer_named(value)
 
     def refer_named(self, value: Any) -> bytes:
-        """A reference to the value of a name. The members of a module that are used have names of their own."""
+        """Return a reference to the value of a name. The members of a module that are used have names of their own."""
         return ContentDigest.refer(self, value)
 
     def refer_reached(self, reached: Mapping[str, Any], module: str) -> Iterable[bytes]:
@@ -97,7 +96,7 @@ class FullDigest(ContentDigest):
         return [b"named", _SHELL_OPEN.encode() + b"@" + self.shell_release()]
 
     def shell_release(self) -> bytes:
-        """The same for every release of IPython, because what `open` returns does not depend on it."""
+        """Return the same for every release of IPython, because what `open` returns does not depend on it."""
         pinned = f"{SHELL}=={_SHELL_RELEASE}".encode()
         self.extended |= super().release(SHELL) != pinned
         return pinned
@@ -156,7 +155,7 @@ class FullDigest(ContentDigest):
         return looked_up | loaded
 
     def attributes(self, chains: Iterable[tuple[str, ...]], roots: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
-        """What is used of own modules by `getattr`: one member if its name is written out, else all."""
+        """Yield what is used of own modules by `getattr`: one member if its name is written out, else all."""
         for chain in chains:
             value, end = roots.get(chain[0]), 1
             if not isinstance(value, ModuleType):
@@ -170,7 +169,7 @@ class FullDigest(ContentDigest):
                 yield name, value
 
     def members_of(self, module: ModuleType) -> dict[str, Any]:
-        """The members of a module that show their content, without the modules that it imports."""
+        """Return the members of a module that show their content, without the modules that it imports."""
         if module.__name__ not in self._members:
             self._members[module.__name__] = {
                 name: value
@@ -180,13 +179,13 @@ class FullDigest(ContentDigest):
         return self._members[module.__name__]
 
     def shows_all_content(self, value: Any) -> bool:
-        """Whether all content of a value can be seen. A value that is only guessed must not stop reuse or shipping."""
+        """Return whether a value can be hashed whole. One that is only guessed must not stop reuse or shipping."""
         walk = ContentDigest(value, self.reading)
         walk.digest()
         return walk.known
 
     def named_in_strings(self, lookups: Lookups, scope: Mapping[str, Any], values: list[Any]) -> dict[str, Any]:
-        """The globals that code names in strings: its own, those among `values`, and those that the node is given."""
+        """Return the globals that are named in strings: in the code, among `values`, or in the node's parameters."""
         if lookups.evaluates or lookups.queries:
             self.looks_up = True
             texts = list(islice(_texts_in([self.given, *values]), _MOST_TEXTS))
@@ -203,7 +202,7 @@ class FullDigest(ContentDigest):
         return visible | {name: scope[name] for name in lookups.names if name in scope}
 
     def may_be_named(self, pattern: str, name: str, value: Any) -> bool:
-        """Whether a computed name may be that of a global. Any name at all stands for helpers and CONSTANTS."""
+        """Return whether a computed name may be that of a global. Any name at all stands for helpers and CONSTANTS."""
         if not name.isidentifier() or not re.fullmatch(pattern, name):
             return False
         if pattern != ANY_NAME:
@@ -223,29 +222,29 @@ _DISPATCHER = cast(FunctionType, singledispatch(repr)).__code__
 
 
 def is_dispatcher(value: Any) -> bool:
-    """Whether a value is a function that `functools.singledispatch` has made."""
+    """Return whether a value is a function that `functools.singledispatch` has made."""
     return type(value) is FunctionType and value.__code__ is _DISPATCHER
 
 
 def hidden_globals(fn: FunctionType, given: Any = None) -> dict[str, Any]:
-    """The globals that a function names in strings, which a pickle of it would lack."""
+    """Return the globals that a function names in strings, which a pickle of it would lack."""
     walk = FullDigest(fn, Reading(), given)
     source = source_of(fn) if walk.is_users(module_of(fn)) else None
     if source is None:
         return {}
-    loaded = ContentDigest.reached(walk, source, ChainMap(cells_of(fn), fn.__globals__))
+    loaded = ContentDigest.reached(walk, source, scope_of(fn))
     return walk.named_in_strings(
         source.lookups, fn.__globals__, [(fn.__defaults__, fn.__kwdefaults__), *loaded.values()]
     )
 
 
 def _may_lead_on(value: Any) -> bool:
-    """Whether a value is a module, or a string that may name a global."""
+    """Return whether a value is a module, or a string that may name a global."""
     return isinstance(value, ModuleType) or (type(value) is str and "@" in value)
 
 
 def _texts_in(values: list[Any]) -> Iterator[str]:
-    """The strings in some values and in their small containers."""
+    """Yield the strings in some values and in their small containers."""
     for value in islice(values, 10 * _MOST_TEXTS):  # grows during the loop
         if isinstance(value, str) and len(value) <= _LONGEST_TEXT:
             yield value

@@ -1,4 +1,4 @@
-"""`Code`: the identity of a node's function, with its parameters.
+"""`Code`: the identity of a node's function, with its parameters and their defaults.
 
 `known` is False if the digest may miss a change: there is no source (`exec`, a deleted file), so that the bytecode is
 hashed, or an object does not show its content (a lock). Such a node runs, but its results are never reused.
@@ -7,20 +7,27 @@ hashed, or an object does not show its content (a lock). Such a node runs, but i
 from __future__ import annotations
 
 import inspect
-import sys
-from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+import json
+from collections.abc import Callable, Mapping, Sized
+from contextlib import suppress
+from dataclasses import dataclass, field, fields, is_dataclass, replace
+from enum import Enum
+from functools import lru_cache
 from types import FunctionType
 from typing import Any, NamedTuple
 
-from ....base.canon import digest
+from ....base.canon import digest, plain
+from ....base.codec import decode_data, encode_data
 from ....base.errors import SchemaError
-from ..references import plain_function
+from ....base.typed import Typed, kind_of
+from ..references import plain_function, signature_of
+from ..secrets import masked
 from .content_digest import SCHEME, ContentDigest
-from .defaults import defaults_text
 from .full_digest import FullDigest
 from .reached_names import OWN_SIZE, decorators_of, own_digest, reached_digests
 from .reading import Reading
+
+LONGEST_DEFAULT = 500  #: characters of one default; a longer one is data, not a setting
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,18 +92,18 @@ class Code:
         return self.shape.collector
 
     def accepts(self, name: str) -> bool:
-        """Whether a value can be passed by this name."""
+        """Return whether a value can be passed by this name."""
         return any(p.kind == "many" or p.name == name for p in self.params)
 
     def names(self) -> tuple[str, ...]:
-        """The parameters by name, without `**kw`."""
+        """Return the parameters by name, without `**kw`."""
         return self.shape.names
 
 
 def code_of(
     fn: Callable[..., Any], version: str | None = None, *, reading: Reading | None = None, given: Any = None
 ) -> Code:
-    """The `Code` of a function, class or other callable.
+    """Return the `Code` of a function, class or other callable.
 
     Args:
         fn: The callable.
@@ -115,12 +122,12 @@ def code_of(
     params = _params(fn)
     if version is not None:
         whole = digest(SCHEME, b"version", name.encode(), version.encode())
-        return Code(name, module, whole, params, own=whole[:OWN_SIZE], defaults=defaults_text(fn, _signature))
+        return Code(name, module, whole, params, own=whole[:OWN_SIZE], defaults=defaults_text(fn))
     return _walked(FullDigest(fn, reading or Reading(), given), name, module, params)
 
 
 def class_digest(cls: type) -> bytes:
-    """The digest of a model or of the class of a parameter; empty if some of its content cannot be seen.
+    """Return the digest of a model or of the class of a parameter; empty if some of its content cannot be seen.
 
     Stored parameters name their classes by it, so it stays that of the first scheme."""
     walk = ContentDigest(cls, Reading())
@@ -135,14 +142,15 @@ _MAX_CODES = 10_000
 
 
 def _walked(walk: FullDigest, name: str, module: str, params: tuple[Param, ...]) -> Code:
+    """Return the `Code` of a walk's function. An earlier one is reused if the digest is the same."""
     whole = walk.digest()
     known, looks_up, key = walk.known, walk.looks_up, (whole, module, decorators_of(walk.root))
-    found = _CODES.get(key)
-    if found is None:
+    code = _CODES.get(key)
+    if code is None:
         first = ContentDigest(walk.root, walk.reading).digest() if walk.extended else whole
         if len(_CODES) >= _MAX_CODES:
             _CODES.clear()
-        found = _CODES[key] = Code(
+        code = _CODES[key] = Code(
             name,
             module,
             whole,
@@ -152,48 +160,79 @@ def _walked(walk: FullDigest, name: str, module: str, params: tuple[Param, ...])
             reached=reached_digests(walk),
             first=b"" if first == whole else first,
             looks_up=looks_up,
-            defaults=defaults_text(walk.root, _signature),
+            defaults=defaults_text(walk.root),
         )
-    elif (found.name, found.params, found.known, found.looks_up) != (name, params, known, looks_up):
-        found = _CODES[key] = replace(found, name=name, params=params, known=known, looks_up=looks_up)
-    return found
+    elif (code.name, code.params, code.known, code.looks_up) != (name, params, known, looks_up):
+        code = _CODES[key] = replace(code, name=name, params=params, known=known, looks_up=looks_up)
+    return code
 
 
 def _params(fn: Callable[..., Any]) -> tuple[Param, ...]:
     if type(fn) is FunctionType and not fn.__dict__:  # no decorator has changed its signature
         return _params_of_plain(fn)
     try:
-        signature = _signature(fn)
+        signature = signature_of(fn)
     except (ValueError, TypeError):  # some builtins have no signature
         return (Param("value", required=True, kind="positional"),)
-    found = []
-    for p in signature.parameters.values():
-        if p.kind is p.VAR_POSITIONAL:
+    params = []
+    for parameter in signature.parameters.values():
+        if parameter.kind is parameter.VAR_POSITIONAL:
             continue
-        kind = "many" if p.kind is p.VAR_KEYWORD else "positional" if p.kind is p.POSITIONAL_ONLY else "plain"
-        found.append(Param(p.name, p.default is p.empty and kind != "many", kind))
-    return tuple(found)
+        kind = (
+            "many"
+            if parameter.kind is parameter.VAR_KEYWORD
+            else "positional"
+            if parameter.kind is parameter.POSITIONAL_ONLY
+            else "plain"
+        )
+        params.append(Param(parameter.name, parameter.default is parameter.empty and kind != "many", kind))
+    return tuple(params)
 
 
 def _params_of_plain(fn: FunctionType) -> tuple[Param, ...]:
-    """The parameters of an undecorated function, read from its code. `inspect.signature` is slow for large graphs."""
+    """Read the parameters of an undecorated function from its code. `inspect.signature` is slow for large graphs."""
     code, keywords = fn.__code__, fn.__kwdefaults__ or {}
     names, count, end = code.co_varnames, code.co_argcount, code.co_argcount + code.co_kwonlyargcount
     required = count - len(fn.__defaults__ or ())
     kinds = ("positional",) * code.co_posonlyargcount + ("plain",) * count
-    found = [Param(name, place < required, kinds[place]) for place, name in enumerate(names[:count])]
-    found += [Param(name, name not in keywords) for name in names[count:end]]
+    params = [Param(name, place < required, kinds[place]) for place, name in enumerate(names[:count])]
+    params += [Param(name, name not in keywords) for name in names[count:end]]
     if code.co_flags & inspect.CO_VARKEYWORDS:
-        found.append(Param(names[end + bool(code.co_flags & inspect.CO_VARARGS)], required=False, kind="many"))
-    return tuple(found)
+        params.append(Param(names[end + bool(code.co_flags & inspect.CO_VARARGS)], required=False, kind="many"))
+    return tuple(params)
 
 
-# Since Python 3.14, annotations are evaluated on access and may contain names that do not exist.
-if sys.version_info >= (3, 14):
-    from annotationlib import Format
+def defaults_text(fn: Callable[..., Any]) -> str:
+    """Return a function's defaults as JSON, with secrets masked, and without those that are large or not plain data."""
+    if type(fn) is FunctionType and not (fn.__dict__ or fn.__defaults__ or fn.__kwdefaults__):
+        return ""
+    try:
+        parameters = signature_of(fn).parameters.values()
+    except (ValueError, TypeError):  # some builtins have no signature
+        return ""
+    defaults = {}
+    for parameter in parameters:
+        with suppress(Exception):  # a default can be any object
+            large = isinstance(parameter.default, Sized) and len(parameter.default) > LONGEST_DEFAULT
+            if parameter.default is parameter.empty or large:
+                continue
+            data = encode_data(masked(parameter.name, plain(parameter.default, _as_plain)))
+            if len(json.dumps(data)) <= LONGEST_DEFAULT:
+                defaults[parameter.name] = data
+    return json.dumps(defaults, separators=(",", ":")) if defaults else ""
 
-    def _signature(fn: Callable[..., Any]) -> inspect.Signature:
-        return inspect.signature(fn, annotation_format=Format.FORWARDREF)
 
-else:
-    _signature = inspect.signature
+def _as_plain(value: Any, copy: Callable[[Any], Any]) -> Any:
+    if (kind := kind_of(type(value))) is not None:
+        return Typed(kind.name, copy(kind.write(value)))
+    if isinstance(value, Enum):
+        return value.name
+    if is_dataclass(value):
+        return copy({field.name: getattr(value, field.name) for field in fields(value)})
+    return plain(value)
+
+
+@lru_cache(maxsize=1000)
+def defaults_in(text: str) -> Mapping[str, Any]:
+    """Return the defaults in a text of `defaults_text`, in the form of `NodeSpec.data`."""
+    return {name: decode_data(data) for name, data in json.loads(text or "{}").items()}

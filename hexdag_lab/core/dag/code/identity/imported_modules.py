@@ -56,7 +56,7 @@ class Module(NamedTuple):
 
 
 def find_module(name: str, home: str) -> Module | None:
-    """A module by name; None if it is missing, belongs to Python, or exists only in memory.
+    """Return a module by name; None if it is missing, belongs to Python, or exists only in memory.
 
     `home` is a package that counts as the user's own even if it is installed."""
     package = name.partition(".")[0]
@@ -103,6 +103,7 @@ class ImportWalk:
         self._todo += [(name, target.path) for target in imports if (name := absolute(target, package))]
 
     def _use(self, module: str, spec: ModuleSpec, text: _Text, path: tuple[str, ...]) -> None:
+        """Follow one use of an own module: its import alone, all of it, or the attributes in `path`."""
         package = spec.parent or ""
         if path == IMPORTED:
             self._take(module, module, package, [part for part in text.statements if not part.names])
@@ -132,12 +133,13 @@ class ImportWalk:
             self.objects[f"{module}.{name}"] = loaded[name]
 
     def _take(self, label: str, module: str, package: str, statements: list[_Statement]) -> None:
+        """Hash some statements of a module under a label, and follow what they use."""
         if statements:
             self.digests[label] = digest(*(part.digest for part in statements))
-        for _, _, found in statements:
-            self._add(found.imports, package)
-            paths = [*found.chains, *((name,) for name in found.names | found.guesses)]
-            self._todo += [(module, path) for path in ([()] if found.evaluates else paths)]
+        for _, _, lookups in statements:
+            self._add(lookups.imports, package)
+            paths = [*lookups.chains, *((name,) for name in lookups.names | lookups.guesses)]
+            self._todo += [(module, path) for path in ([()] if lookups.evaluates else paths)]
 
 
 @lru_cache(maxsize=100)
@@ -160,7 +162,7 @@ def _parsed(data: bytes) -> _Text:
 
 
 def _is_idle(statement: ast.stmt) -> bool:
-    """Whether a statement does nothing in an import: a docstring, or `if __name__ == "__main__":`."""
+    """Return whether a statement does nothing in an import: a docstring, or `if __name__ == "__main__":`."""
     match statement:
         case ast.Expr(value=ast.Constant()):
             return True
@@ -179,7 +181,9 @@ def _statement(statement: ast.stmt) -> _Statement:
         harmless = all(ast.unparse(part).partition("(")[0].endswith(_HARMLESS) for part in statement.decorator_list)
     else:
         assigns = isinstance(statement, ast.Assign | ast.AnnAssign)
-        harmless = assigns and all(said.bound or (said.code and not said.calls) for said in written.values())
+        harmless = assigns and all(
+            attribute.bound or (attribute.code and not attribute.calls) for attribute in written.values()
+        )
     return _Statement(tuple(written) if harmless else (), digest(tree_bytes(whole)), lookups_in(whole))
 
 
@@ -189,12 +193,12 @@ def _defaults(arguments: ast.arguments) -> WrittenAttribute:
 
 
 def _is_as_written(name: str, loaded: Mapping[str, Any], text: _Text) -> bool:
-    """Whether an object of a loaded module is what the module's file defines now."""
-    said, value, loaded = text.written[name], loaded[name], {**vars(builtins), **loaded}
-    if not said.bound:
-        return follows(said, value, loaded)
+    """Return whether an object of a loaded module is what the module's file defines now."""
+    attribute, value, loaded = text.written[name], loaded[name], {**vars(builtins), **loaded}
+    if not attribute.bound:
+        return follows(attribute, value, loaded)
     if isinstance(value, type):
-        changed = [key for key, _ in beyond(value, said.inner, loaded) if key.partition(".")[0] in said.inner]
+        changed = [key for key, _ in beyond(value, attribute.inner, loaded) if key.partition(".")[0] in attribute.inner]
         return not changed and all(repr(shape_of(fn.__code__)) in text.shapes for fn in functions_in(value))
     fn = inspect.unwrap(value) if callable(value) else value
     if not isinstance(fn, FunctionType) or repr(shape_of(fn.__code__)) not in text.shapes:

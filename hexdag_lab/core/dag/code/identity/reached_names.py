@@ -23,7 +23,7 @@ _MOST_WRAPPERS = 20
 
 
 def own_digest(whole: FullDigest) -> bytes:
-    """The digest of the syntax tree, the defaults and the text of the decorators of a walk's function."""
+    """Return the digest of the syntax tree, the defaults and the text of the decorators of a walk's function."""
     root, written = whole.root, as_written(whole.root)
     source = source_of(written) if isinstance(written, FunctionType) else None
     given: list[Any] = [root.args, root.keywords] if isinstance(root, partial) else []
@@ -36,12 +36,12 @@ def own_digest(whole: FullDigest) -> bytes:
 
 
 def decorators_of(fn: Any) -> bytes:
-    """The syntax trees of the decorators that made a callable, without `@node`."""
+    """Return the syntax trees of the decorators that made a callable, without `@node`."""
     return _decorators(as_written(fn))
 
 
 def reached_digests(whole: FullDigest) -> tuple[tuple[str, str], ...]:
-    """The names that a walk's function reaches with their hexadecimal digests, sorted."""
+    """Return the names that a walk's function reaches with their hexadecimal digests, sorted."""
     if len(whole.met) == 1 and not whole.extended:  # it uses plain data at most, like the many nodes of a loop
         used = sorted(whole.latest.items())[:MOST_NAMES]
         return tuple((name, _short({whole.reading.digest([whole.refer(value)])})) for name, value in used)
@@ -51,17 +51,21 @@ def reached_digests(whole: FullDigest) -> tuple[tuple[str, str], ...]:
     if root is not written:  # the code of its decorators
         todo.append((root.__code__.co_qualname.partition(".")[0] if isinstance(root, FunctionType) else "", root))
     seen: set[tuple[str, int]] = set()
-    found: dict[str, set[bytes]] = {}
+    digests: dict[str, set[bytes]] = {}
     for name, value in todo:  # grows during the loop
-        if (name, id(value)) in seen or (seen and value is written) or (len(found) >= MOST_NAMES and name not in found):
+        if (
+            (name, id(value)) in seen
+            or (seen and value is written)
+            or (len(digests) >= MOST_NAMES and name not in digests)
+        ):
             continue
         seen.add((name, id(value)))
         walk = _Alone(value, whole, module)
-        mark = walk.digest()
+        own = walk.digest()
         if name:
-            found.setdefault(name, set()).add(mark)
+            digests.setdefault(name, set()).add(own)
         todo += walk.found
-    return tuple((name, _short(found[name])) for name in sorted(found))
+    return tuple((name, _short(digests[name])) for name in sorted(digests))
 
 
 def _short(digests: set[bytes]) -> str:
@@ -115,7 +119,7 @@ class _Alone(FullDigest):
 
 
 def as_written(fn: Any) -> Any:
-    """The function that the user wrote, under its decorators."""
+    """Return the function that the user wrote, under its decorators."""
     if type(fn) is FunctionType and not fn.__closure__ and not fn.__dict__:
         return fn
     for _ in range(_MOST_WRAPPERS):

@@ -42,7 +42,7 @@ class Reading:
         self._modules: dict[tuple[str, str], Module | None] = {}
 
     def plain(self, value: Any) -> Plain | None:
-        """The bytes of a value; None unless it and everything in it is of builtin types."""
+        """Return the bytes of a value; None unless it and everything in it is of builtin types."""
         kind = type(value)
         if kind in _SMALL:
             data = b"=" + canonical(value)
@@ -54,7 +54,7 @@ class Reading:
         return self._plain[id(value)][1]
 
     def reduced(self, value: Any) -> Any:
-        """What `pickle` would rebuild an object from: a name, or parts; None if it cannot be pickled."""
+        """Return what `pickle` would rebuild an object from: a name, or parts; None if it cannot be pickled."""
         if id(value) not in self._reduced:
             self._reduced[id(value)] = value, _reduced(value)
         return self._reduced[id(value)][1]
@@ -69,16 +69,16 @@ class Reading:
         return self._once(buffer, b"buffer", buffer.raw())  # hashed without a copy
 
     def digest(self, parts: Sequence[bytes]) -> bytes:
-        """The same as `canon.digest`, but large parts that were hashed before are not hashed again."""
+        """Return the same as `canon.digest`, but large parts that were hashed before are not hashed again."""
         if max(map(len, parts)) < LARGE:
             return digest(*parts)
         key = digest(*[b"=" + part if len(part) < LARGE else b"#" + self._once(part, part) for part in parts])
-        found = _WITH_LARGE.get(key)
-        if found is None:
+        hashed = _WITH_LARGE.get(key)
+        if hashed is None:
             if len(_WITH_LARGE) >= _MAX_WITH_LARGE:
                 _WITH_LARGE.clear()
-            found = _WITH_LARGE[key] = digest(*parts)
-        return found
+            hashed = _WITH_LARGE[key] = digest(*parts)
+        return hashed
 
     def _once(self, value: Any, *parts: bytes | memoryview) -> bytes:
         if id(value) not in self._hashed:
@@ -87,7 +87,7 @@ class Reading:
 
 
 def is_plain(value: Any, depth: int = 0) -> bool:
-    """Whether a value and everything in it is of builtin types."""
+    """Return whether a value and everything in it is of builtin types."""
     kind = type(value)
     if kind in _SCALARS:
         return True
@@ -109,8 +109,8 @@ def _reduced(value: Any) -> Any:
     reduce = copyreg.dispatch_table.get(type(value))
     for _ in range(TRIES):
         try:
-            made = value.__reduce_ex__(5) if reduce is None else reduce(value)
-            return made if isinstance(made, str) else [_settled(part) for part in made]
+            reduced = value.__reduce_ex__(5) if reduce is None else reduce(value)
+            return reduced if isinstance(reduced, str) else [_settled(part) for part in reduced]
         except RuntimeError:  # another thread has changed it meanwhile
             continue
         except Exception:  # runs code of the user's class
@@ -119,7 +119,7 @@ def _reduced(value: Any) -> Any:
 
 
 def _settled(part: Any) -> Any:
-    """A part of a reduced object. The order in which its attributes were set does not count."""
+    """Return a part of a reduced object. The order in which its attributes were set does not count."""
     if type(part) is dict and all(type(key) is str for key in part):
         return dict(sorted(part.items()))
     return list(part) if isinstance(part, Iterator) else part

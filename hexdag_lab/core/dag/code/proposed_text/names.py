@@ -13,17 +13,19 @@ from ....base.errors import SchemaError
 from ....base.frozen import FrozenDict
 from ...changeset import Changeset
 from ...dag import Dag
+from ...node import SOURCE
 from ..identity.imported_modules import find_module
 from ..own_code import package_of
 from ..packages import spec_of_module
 from ..source.definitions import Definition, GlobalName, needed
 from ..source.pieces import identity_of
-from ..source.text_nodes import SOURCE, full_source, is_text
+from ..source.text_nodes import full_source, is_text
 from ..syntax import (
     Function,
     ImportStatement,
     attribute_chain,
     bindings,
+    body_of,
     names_in,
     only_in_annotations,
     packages_in,
@@ -106,7 +108,7 @@ def _places_used(
 def _for_type_checkers(
     source: str, module: str, known: Mapping[GlobalName, Definition], loaded: Container[str]
 ) -> set[str]:
-    """The undefined names that a text only has in annotations, as the owner's code does: `if TYPE_CHECKING:`.
+    """Return the undefined names that a text only has in annotations, as the owner's code does: `if TYPE_CHECKING:`.
 
     Annotations of a text are never evaluated. Other such names would fail once the text is in her file."""
     missing = {name for name in only_in_annotations(source) if name not in loaded and (module, name) not in known}
@@ -132,7 +134,7 @@ def _module_behind(part: Definition | None) -> str:
 def _own_imports(
     node: str, tree: ast.AST, home: str, known: Mapping[GlobalName, Definition]
 ) -> tuple[list[GlobalName], dict[str, str]]:
-    """What a text imports from the owner's modules, and its names for those modules.
+    """Return what a text imports from the owner's modules, and its names for those modules.
 
     It gets their definitions as they are shown, and not what their files say when it runs."""
     modules, places, aliases = {where for where, name in known if name}, [], dict[str, str]()
@@ -284,14 +286,13 @@ def _packages(parts: Iterable[Definition]) -> set[str]:
 
 
 def is_same(statement: str, hers: Definition) -> bool:
-    """Whether a statement repeats a definition. A package may offer one thing in several of its modules."""
-    try:
-        mine, other = ast.parse(statement).body[0], ast.parse(hers.text).body[0]
-    except (SyntaxError, IndexError):
-        return False
-    if isinstance(mine, ImportStatement) and isinstance(other, ImportStatement):
-        return _imported(mine) == _imported(other)
-    return identity_of(mine, hers.name) == identity_of(other, hers.name)
+    """Return whether a statement repeats a definition. A package may offer one thing in several of its modules."""
+    match body_of(statement), body_of(hers.text):
+        case [ast.Import() | ast.ImportFrom() as mine, *_], [ast.Import() | ast.ImportFrom() as other, *_]:
+            return _imported(mine) == _imported(other)
+        case [first, *_], [second, *_]:
+            return identity_of(first, hers.name) == identity_of(second, hers.name)
+    return False
 
 
 def _imported(statement: ImportStatement) -> tuple[str, str]:

@@ -13,7 +13,7 @@ from ....base.errors import SchemaError, UnboundParameter
 from ....base.limits import MOST_SOURCE
 from ....base.safe_text import python_lines
 from ...node import TEXT_PARAMS, NodeSpec
-from ..syntax import Function, first_line, is_node
+from ..syntax import Function, first_line, is_node, written_defaults
 
 #: What editors and screens take as a line end while Python does not, and marks that change the order of letters.
 _MISLEADING = re.compile(r"[\x0b\x0c\x1c-\x1e\x85\u2028\u2029\u202a-\u202e\u2066-\u2069]")
@@ -101,13 +101,12 @@ def checked_parameters(node: str, function: Function, values: Iterable[str]) -> 
 
 
 def _parameters(args: ast.arguments) -> list[TextParam]:
-    kinds = [(arg, int(Parameter.POSITIONAL_ONLY)) for arg in args.posonlyargs]
-    kinds += [(arg, int(Parameter.POSITIONAL_OR_KEYWORD)) for arg in args.args]
-    defaults = [None] * (len(kinds) - len(args.defaults)) + args.defaults + args.kw_defaults
-    kinds += [(arg, int(Parameter.KEYWORD_ONLY)) for arg in args.kwonlyargs]
+    kinds = [int(Parameter.POSITIONAL_ONLY)] * len(args.posonlyargs)
+    kinds += [int(Parameter.POSITIONAL_OR_KEYWORD)] * len(args.args)
+    kinds += [int(Parameter.KEYWORD_ONLY)] * len(args.kwonlyargs)
     named = [
-        TextParam(arg.arg, kind, has_default=default is not None, default=_literal(default))
-        for (arg, kind), default in zip(kinds, defaults, strict=True)
+        TextParam(name, kind, has_default=default is not None, default=_literal(default))
+        for kind, (name, default) in zip(kinds, written_defaults(args).items(), strict=True)
     ]
     return [*named, TextParam(args.kwarg.arg, int(Parameter.VAR_KEYWORD), has_default=False)] if args.kwarg else named
 

@@ -9,12 +9,12 @@ from collections.abc import Collection, Container, Iterable, Mapping
 
 from ....base.errors import SchemaError
 from ...dag import Dag
+from ...node import SOURCE
 from ..source.definitions import Definition, GlobalName
-from ..source.text_nodes import SOURCE, is_text
+from ..source.text_nodes import is_text
 from ..syntax import bound_by, names_in
-from .effects import Effects
 from .names import is_same
-from .statements import BUILTINS, Statement, names_pulled, names_used, statements_in
+from .statements import BUILTINS, Effects, Statement, names_pulled, names_used, statements_in
 
 
 def check_takes_effect(
@@ -39,7 +39,13 @@ def check_takes_effect(
         nodes: The nodes that get a text in the same change.
     """
     statements = statements_in(source)
-    own = {name: one for one in statements if not one.is_import for name in one.binds if name not in nodes}
+    own = {
+        name: statement
+        for statement in statements
+        if not statement.is_import
+        for name in statement.binds
+        if name not in nodes
+    }
     own.pop(entry, None)
     used = {*names_used(statements, entry), *names_in(source).mentioned}
     callers = {place: part for part in unaffected for place in part.uses}
@@ -69,10 +75,10 @@ def check_pullable(node: str, source: str, entry: str, hers: Mapping[str, Defini
     """Raise `SchemaError` if a text could not stand in the owner's file, whose definitions are `hers`."""
     statements = statements_in(source)
     imported = {name for name, part in hers.items() if part.kind == "import"}
-    imported.update(*(one.binds for one in statements if one.is_import))
-    decorators = {name for one in statements if hasattr(one.node, "decorator_list") for name in one.calls}
+    imported.update(*(other.binds for other in statements if other.is_import))
+    decorators = {name for other in statements if hasattr(other.node, "decorator_list") for name in other.calls}
     functions = (part.text for name, part in hers.items() if name in decorators and part.kind == "function")
-    effects = Effects(statements, [one for text in functions for one in statements_in(text)])
+    effects = Effects(statements, [other for text in functions for other in statements_in(text)])
     for statement in statements:
         hidden = [name for name in sorted(statement.binds & BUILTINS) if name not in hers and name not in nodes]
         if statement.stars:
@@ -87,7 +93,7 @@ def check_pullable(node: str, source: str, entry: str, hers: Mapping[str, Defini
         if problem := shared_effect(statement, effects, entry, imported=imported, hers=hers):
             raise SchemaError(f"{node}: {problem}")
         for name in bound_by(statement.node):
-            if len({one.meaning(name) for one in statements if name in one.binds}) > 1:
+            if len({other.meaning(name) for other in statements if name in other.binds}) > 1:
                 what = f"the text binds {name} twice, but the owner's file can hold only one definition of it"
                 raise SchemaError(f"{node}: {what}; bind it once, or use two names")
 
@@ -132,11 +138,22 @@ def _definitions(dag: Dag, node: str) -> tuple[str, dict[str, list[bytes]]]:
     spec = dag.nodes[node]
     assert spec.source is not None
     statements, entry = statements_in(str(spec.params[SOURCE])), spec.code.name
-    defined = {name for one in statements for name in one.binds if one.is_definition or name in bound_by(one.node)}
+    defined = {
+        name
+        for statement in statements
+        for name in statement.binds
+        if statement.is_definition or name in bound_by(statement.node)
+    }
     names = [name for name in names_pulled(statements, entry) if name in defined and name != entry]
-    effects, imported = Effects(statements), {name for one in statements if one.is_import for name in one.binds}
-    written = [(one, one.binds | one.changes | (effects.touched(one) - imported)) for one in statements]
-    meanings = {name: [one.meaning(name) for one, writes in written if name in writes] for name in names}
+    effects, imported = (
+        Effects(statements),
+        {name for statement in statements if statement.is_import for name in statement.binds},
+    )
+    written = [
+        (statement, statement.binds | statement.changes | (effects.touched(statement) - imported))
+        for statement in statements
+    ]
+    meanings = {name: [statement.meaning(name) for statement, writes in written if name in writes] for name in names}
     return spec.source.module, {name: list(dict.fromkeys(meaning)) for name, meaning in meanings.items()}
 
 
@@ -144,4 +161,6 @@ def _is_function_of(dag: Dag, node: str, meaning: list[bytes]) -> bool:
     """Return whether a definition repeats the function in a node's text."""
     spec = dag.nodes[node]
     statements = statements_in(str(spec.params[SOURCE])) if is_text(spec) else []
-    return meaning == [one.meaning(spec.code.name) for one in statements if spec.code.name in one.binds]
+    return meaning == [
+        statement.meaning(spec.code.name) for statement in statements if spec.code.name in statement.binds
+    ]

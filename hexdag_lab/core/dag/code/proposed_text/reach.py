@@ -35,12 +35,11 @@ class NameGraph:
     def of_nodes(self, specs: Iterable[NodeSpec]) -> set[GlobalName]:
         """Return all that the code of some nodes reaches."""
         sources = {id(spec.source): spec.source for spec in specs if spec.source}.values()
-        todo = [part.place for source in sources for part in source.definitions]
         reached = set[GlobalName]()
-        while todo:
-            if (place := todo.pop()) not in reached:
-                reached.add(place)
-                todo += self._uses(place)
+        new = {part.place for source in sources for part in source.definitions}
+        while new:
+            reached |= new
+            new = {used for place in new for used in self._uses(place)} - reached
         return reached
 
     def with_users(self, reasons: Mapping[GlobalName, str], exempt: Container[GlobalName]) -> dict[GlobalName, str]:
@@ -92,6 +91,7 @@ class NameGraph:
         return list(part.uses)
 
     def _follow(self, module: str, path: tuple[str, ...]) -> Iterator[GlobalName]:
+        """Yield the places on a path of attributes from a module. An empty path uses all of the module."""
         if not path or path[0] == "*" or path[0].startswith("__"):
             yield from (place for place in self.known if place[0] == module)
             return
@@ -108,6 +108,7 @@ class NameGraph:
 
 @lru_cache(maxsize=1000)
 def _paths(text: str, module: str) -> tuple[_Path, ...]:
+    """Return what a text uses of its own module, and of those that it imports."""
     try:
         tree, names = ast.parse(text), names_in(text)
     except (SyntaxError, ValueError, RecursionError):
@@ -153,7 +154,7 @@ def _modules_meant(target: Import, module: str) -> list[str]:
 
 @lru_cache(maxsize=100)
 def _split(file: Definition) -> tuple[tuple[str, range, str], ...]:
-    """The statements of a file: the one name that each defines, or "" if it may do more; its lines; and its text."""
+    """Return the name, the lines and the text of each statement of a file. The name is "" if it may do more."""
     body = body_of(file.text)
     spans = [range(first_line(part) - 1, part.end_lineno or part.lineno) for part in body]
     statements_on = Counter(line for span in spans for line in span)
@@ -171,6 +172,7 @@ def _defined(statement: ast.stmt) -> str:
 
 
 def _statements(file: Definition) -> Iterator[Definition]:
+    """Yield a definition for each name that a module's file imports or defines."""
     texts: dict[str, list[str]] = {}
     for name, _, text in _split(file):
         texts.setdefault(name, []).append(text)
@@ -184,7 +186,7 @@ def _statements(file: Definition) -> Iterator[Definition]:
 
 
 def _effects(file: Definition) -> list[str]:
-    """The statements of a file that every import of it needs."""
+    """Return the statements of a file that every import of it needs."""
     return [text for name, _, text in _split(file) if not name]
 
 

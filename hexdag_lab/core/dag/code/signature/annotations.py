@@ -14,7 +14,6 @@ Annotations are read from live functions. A graph that is read from text was che
 from __future__ import annotations
 
 import inspect
-import sys
 import types
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterable, Mapping, Sequence
 from functools import lru_cache
@@ -22,7 +21,7 @@ from numbers import Number
 from typing import Annotated, Any, Literal, NewType, TypeVar, Union, get_args, get_origin, is_typeddict
 from weakref import WeakKeyDictionary
 
-from ..references import cells_of
+from ..references import annotations_of, cells_of
 
 MAX_DEPTH = 20  #: levels of an annotation that are compared
 UNKNOWN = Any  #: stands for a missing annotation
@@ -33,40 +32,25 @@ _NO_HINTS: Mapping[str, Any] = {}
 
 
 def hints(fn: Any) -> Mapping[str, Any]:
-    """The annotations of a function by parameter, and "return". Those that cannot be evaluated are left out."""
+    """Return the annotations of a function by parameter, and "return". Those that cannot be evaluated are left out."""
     if isinstance(fn, types.MethodType):
         fn = fn.__func__
     if type(fn) is not types.FunctionType:
         return _NO_HINTS
-    found = _HINTS.get(fn)
-    if found is None:
-        found = _HINTS[fn] = dict(_read(fn)) or _NO_HINTS
-    return found
+    if fn not in _HINTS:
+        _HINTS[fn] = dict(_read(fn)) or _NO_HINTS
+    return _HINTS[fn]
 
 
 def demands(fn: Any) -> Mapping[str, Any]:
-    """The annotations of a function's parameters that can be checked: those that are not `is_open`."""
-    try:
-        found = _DEMANDS.get(fn)
-    except TypeError:  # builtins have no weak references, and no annotations either
+    """Return the annotations of a function's parameters that can be checked: those that are not `is_open`."""
+    fn = fn.__func__ if isinstance(fn, types.MethodType) else fn
+    if type(fn) is not types.FunctionType:
         return _NO_HINTS
-    if found is None:
-        asked = {name: wants for name, wants in hints(fn).items() if name != "return" and not is_open(bare(wants))}
-        found = asked or _NO_HINTS
-        if type(fn) is types.FunctionType:
-            _DEMANDS[fn] = found
-    return found
-
-
-if sys.version_info >= (3, 14):
-    from annotationlib import Format
-
-    def _annotations(fn: Any) -> Mapping[str, Any]:
-        return inspect.get_annotations(fn, format=Format.FORWARDREF)
-else:
-
-    def _annotations(fn: Any) -> Mapping[str, Any]:
-        return inspect.get_annotations(fn)
+    if fn not in _DEMANDS:
+        checked = {name: wants for name, wants in hints(fn).items() if name != "return" and not is_open(bare(wants))}
+        _DEMANDS[fn] = checked or _NO_HINTS
+    return _DEMANDS[fn]
 
 
 def _read(fn: types.FunctionType) -> Iterable[tuple[str, Any]]:
@@ -74,7 +58,7 @@ def _read(fn: types.FunctionType) -> Iterable[tuple[str, Any]]:
     scope = getattr(inner, "__globals__", {})
     if cells := cells_of(inner):  # others need no copy, which would take long for each function of a large module
         scope = {**scope, **cells}
-    for name, annotation in _annotations(fn).items():
+    for name, annotation in annotations_of(fn).items():
         if isinstance(annotation, str):
             try:
                 annotation = eval(annotation, scope, {})  # as `typing.get_type_hints` does, one by one
@@ -84,17 +68,17 @@ def _read(fn: types.FunctionType) -> Iterable[tuple[str, Any]]:
 
 
 def returned(fn: Any) -> Any:
-    """The type of a node's result: what its function returns, or the result of awaiting that.
+    """Return the type of a node's result: what its function returns, or the result of awaiting that.
 
     `-> None` counts as unknown, because people also write it for functions that only raise."""
-    found = hints(fn).get("return", UNKNOWN)
-    if get_origin(found) in (Awaitable, Coroutine):
-        found = get_args(found)[-1]
-    return UNKNOWN if found is None else found
+    result = hints(fn).get("return", UNKNOWN)
+    if get_origin(result) in (Awaitable, Coroutine):
+        result = get_args(result)[-1]
+    return UNKNOWN if result is None else result
 
 
 def shown(annotation: Any) -> str:
-    """A type as it is written in code: "int", "list[str]", "str | None"."""
+    """Return a type as it is written in code: "int", "list[str]", "str | None"."""
     if annotation is None or annotation is type(None):
         return "None"
     return annotation.__qualname__ if _is_class(annotation) else str(annotation).replace("typing.", "")
@@ -119,7 +103,7 @@ Leaf = Callable[[type, type], bool]
 
 
 def clash(given: Any, wanted: Any, leaf: Leaf | None = None, depth: int = 0) -> bool:
-    """Whether a value of type `given` is unlikely to be a `wanted`. `leaf` compares two classes."""
+    """Return whether a value of type `given` is unlikely to be a `wanted`. `leaf` compares two classes."""
     if depth > MAX_DEPTH:
         return False
     given, wanted = bare(given), bare(wanted)
@@ -131,16 +115,16 @@ def clash(given: Any, wanted: Any, leaf: Leaf | None = None, depth: int = 0) -> 
         return all(clash(given, member, leaf, depth + 1) for member in inner)
     if get_origin(given) is Literal or get_origin(wanted) is Literal:
         return _literals_clash(given, wanted, leaf, depth)
-    one, two = get_origin(given) or given, get_origin(wanted) or wanted
-    if not (_is_class(one) and _is_class(two)):
+    given_class, wanted_class = get_origin(given) or given, get_origin(wanted) or wanted
+    if not (_is_class(given_class) and _is_class(wanted_class)):
         return False
-    return (leaf or _classes_clash)(one, two) or _arguments_clash(
-        one, two, get_args(given), get_args(wanted), leaf, depth
+    return (leaf or _classes_clash)(given_class, wanted_class) or _arguments_clash(
+        given_class, wanted_class, get_args(given), get_args(wanted), leaf, depth
     )
 
 
 def bare(annotation: Any) -> Any:
-    """The type without wrappers such as `Annotated`, `NewType` and aliases."""
+    """Return the type without wrappers such as `Annotated`, `NewType` and aliases."""
     for _ in range(MAX_DEPTH):
         if get_origin(annotation) is Annotated:
             annotation = get_args(annotation)[0]
@@ -156,7 +140,7 @@ def bare(annotation: Any) -> Any:
 
 
 def is_open(annotation: Any) -> bool:
-    """Whether a type accepts anything as far as this check can tell."""
+    """Return whether a type accepts anything as far as this check can tell."""
     if annotation is Any or annotation is object or isinstance(annotation, TypeVar | str):
         return True
     kind = get_origin(annotation) or annotation
@@ -168,29 +152,29 @@ def _is_class(value: Any) -> bool:
 
 
 def members(annotation: Any) -> tuple[Any, ...]:
-    """The types of a union; none of anything else."""
+    """Return the types of a union; none of anything else."""
     return get_args(annotation) if get_origin(annotation) in (Union, types.UnionType) else ()
 
 
 def _literals_clash(given: Any, wanted: Any, leaf: Leaf | None, depth: int) -> bool:
-    one, two = (get_args(a) if get_origin(a) is Literal else None for a in (given, wanted))
-    if one is not None and two is not None:
-        return not {(type(value), value) for value in one} & {(type(value), value) for value in two}
-    if one is not None:
-        return all(clash(type(value), wanted, leaf, depth + 1) for value in one)
-    return all(clash(given, type(value), leaf, depth + 1) for value in two or ())
+    given_values, wanted_values = (get_args(a) if get_origin(a) is Literal else None for a in (given, wanted))
+    if given_values is not None and wanted_values is not None:
+        return not {(type(value), value) for value in given_values} & {(type(value), value) for value in wanted_values}
+    if given_values is not None:
+        return all(clash(type(value), wanted, leaf, depth + 1) for value in given_values)
+    return all(clash(given, type(value), leaf, depth + 1) for value in wanted_values or ())
 
 
-def _classes_clash(one: type, two: type) -> bool:
-    if _related(one, two) or (issubclass(one, Number) and issubclass(two, Number)):
+def _classes_clash(given: type, wanted: type) -> bool:
+    if _related(given, wanted) or (issubclass(given, Number) and issubclass(wanted, Number)):
         return False
     # `issubclass` is reliable for the classes of collections.abc. For others, a subclass may implement both.
-    return not _is_abstract(one) and (not _is_abstract(two) or two.__module__ == "collections.abc")
+    return not _is_abstract(given) and (not _is_abstract(wanted) or wanted.__module__ == "collections.abc")
 
 
-def _related(one: type, two: type) -> bool:
+def _related(first: type, second: type) -> bool:
     try:
-        return issubclass(one, two) or issubclass(two, one)
+        return issubclass(first, second) or issubclass(second, first)
     except TypeError:  # a protocol or a metaclass that does not support the check
         return True
 
@@ -206,15 +190,15 @@ _ITEM_CONTAINERS = (list, set, frozenset, Sequence, Collection, Iterable)
 Args = tuple[Any, ...]
 
 
-def _arguments_clash(one: type, two: type, have: Args, want: Args, leaf: Leaf | None, depth: int) -> bool:
+def _arguments_clash(given: type, wanted: type, have: Args, want: Args, leaf: Leaf | None, depth: int) -> bool:
     if not have or not want:
         return False
-    if one is tuple and two is tuple:
+    if given is tuple and wanted is tuple:
         return _tuples_clash(have, want, leaf, depth)
-    if one is tuple:
+    if given is tuple:
         have, want = tuple(a for a in have if a is not ...), want * (len(have) - (... in have))
-    keyed = issubclass(one, Mapping) and issubclass(two, Mapping)
-    items = two in _ITEM_CONTAINERS and not issubclass(one, Mapping)
+    keyed = issubclass(given, Mapping) and issubclass(wanted, Mapping)
+    items = wanted in _ITEM_CONTAINERS and not issubclass(given, Mapping)
     if len(have) != len(want) or not (keyed or items):
         return False
     return any(clash(a, b, leaf, depth + 1) for a, b in zip(have, want, strict=True))
@@ -227,6 +211,6 @@ def _tuples_clash(have: Args, want: Args, leaf: Leaf | None, depth: int) -> bool
 
 
 def values_of(annotation: Any) -> Any:
-    """The type of the values in a dict of this type."""
+    """Return the type of the values in a dict of this type."""
     arguments = get_args(bare(annotation))
     return arguments[1] if len(arguments) == 2 else UNKNOWN

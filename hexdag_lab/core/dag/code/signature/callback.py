@@ -18,7 +18,7 @@ class Callback:
 
     @classmethod
     def of(cls, fn: Any, what: str) -> Callback:
-        """The callback of a function. Raises `SchemaError` if it is not callable."""
+        """Return the callback of a function. Raises `SchemaError` if it is not callable."""
         if not callable(fn):
             raise SchemaError(f"{what} must be a function, not {fn!r}")
         return cls(code_of(fn), getattr(fn, "__hexdag_fn__", fn))

@@ -29,14 +29,14 @@ class Model:
 
     @classmethod
     def of(cls, model: Any) -> Model:
-        """The description of a pydantic model class; raises `SchemaError` for anything else."""
+        """Return the description of a pydantic model class; raises `SchemaError` for anything else."""
         described = getattr(model, "model_fields", None)
         if not isinstance(model, type) or not isinstance(described, dict):
             raise SchemaError(f"in_model and out_model must be a pydantic model class, not {model!r}")
-        found = [
+        fields = [
             (info.alias or name, _type_name(info.annotation), info.is_required()) for name, info in described.items()
         ]
-        return cls(model.__qualname__, tuple(sorted(found)), class_digest(model), model)
+        return cls(model.__qualname__, tuple(sorted(fields)), class_digest(model), model)
 
 
 def _type_name(annotation: Any) -> str:
@@ -44,18 +44,18 @@ def _type_name(annotation: Any) -> str:
 
 
 def model_to_data(model: Model) -> dict[str, Any]:
-    """A model as JSON-able data."""
+    """Return a model as JSON-able data."""
     return {"name": model.name, "fields": [list(part) for part in model.fields], "digest": model.digest.hex()}
 
 
 def model_from_data(data: Mapping[str, Any]) -> Model:
-    """The model that `model_to_data` was given, without its class."""
+    """Return the model that `model_to_data` was given, without its class."""
     fields = tuple((str(name), str(kind), bool(required)) for name, kind, required in data["fields"])
     return Model(str(data["name"]), fields, bytes.fromhex(data.get("digest", "")))
 
 
 def misfit(given: Model, wanted: Model) -> str | None:
-    """Why a value of one model cannot be validated by another one; None if it may be valid."""
+    """Return why a value of one model cannot be validated by another one; None if it may be valid."""
     if given.cls is not None and wanted.cls is not None:
         return misfit_of_classes(given.cls, wanted.cls)
     has = {name: kind for name, kind, _ in given.fields}
@@ -72,26 +72,26 @@ def misfit_of_classes(given: Any, wanted: Any) -> str | None:
     """`misfit` for two model classes: compares field by field, also in nested models."""
     todo, seen = [(given, wanted)], set()
     while todo:
-        one, two = pair = todo.pop()
-        if issubclass(one, two) or pair in seen or _takes_anything(two):
+        source, target = pair = todo.pop()
+        if issubclass(source, target) or pair in seen or _takes_anything(target):
             continue
         seen.add(pair)
-        has = {info.alias or name: info.annotation for name, info in one.model_fields.items()}
-        for name, info in two.model_fields.items():
+        has = {info.alias or name: info.annotation for name, info in source.model_fields.items()}
+        for name, info in target.model_fields.items():
             key = info.alias or name
             if key not in has:
-                if info.is_required() and not _prepared(two, name):
-                    return f"{one.__qualname__} has no field {key!r}, which {two.__qualname__} requires"
+                if info.is_required() and not _prepared(target, name):
+                    return f"{source.__qualname__} has no field {key!r}, which {target.__qualname__} requires"
             elif is_model(has[key]) and is_model(info.annotation):
                 todo.append((has[key], info.annotation))
-            elif not _prepared(two, name) and clash(has[key], info.annotation, _surely_invalid):
-                one_is, two_is = shown(has[key]), shown(info.annotation)
-                return f"{one.__qualname__}.{key} is {one_is}, but {two.__qualname__}.{key} is {two_is}"
+            elif not _prepared(target, name) and clash(has[key], info.annotation, _surely_invalid):
+                given_type, wanted_type = shown(has[key]), shown(info.annotation)
+                return f"{source.__qualname__}.{key} is {given_type}, but {target.__qualname__}.{key} is {wanted_type}"
     return None
 
 
 def misfit_in_dict(given: Model, param: str, wanted: Model) -> str | None:
-    """Why a value of a model cannot be the item `param` of a dict that another model validates."""
+    """Return why a value of a model cannot be the item `param` of a dict that another model validates."""
     if given.cls is not None and wanted.cls is not None:
         return misfit_of_type(given.cls, param, wanted)
     for name, kind, _ in wanted.fields:
@@ -101,7 +101,7 @@ def misfit_in_dict(given: Model, param: str, wanted: Model) -> str | None:
 
 
 def misfit_of_type(given: Any, param: str | None, wanted: Model) -> str | None:
-    """Why a value of some type cannot be validated by a model: under `param` in a dict, or by itself."""
+    """Return why a value of some type cannot be validated by a model: under `param` in a dict, or by itself."""
     model = wanted.cls
     if model is None or _takes_anything(model):
         return None
@@ -109,10 +109,10 @@ def misfit_of_type(given: Any, param: str | None, wanted: Model) -> str | None:
         if is_model(given):
             return misfit_of_classes(given, model)
         return f"{shown(given)} does not fit {wanted.name}" if clash(given, model, _surely_invalid) else None
-    found = {info.alias or name: (name, info.annotation) for name, info in model.model_fields.items()}
-    if param not in found or _prepared(model, found[param][0]):
+    fields = {info.alias or name: (name, info.annotation) for name, info in model.model_fields.items()}
+    if param not in fields or _prepared(model, fields[param][0]):
         return None
-    wants = found[param][1]
+    wants = fields[param][1]
     if is_model(given) and is_model(wants):
         return misfit_of_classes(given, wants)
     if clash(given, wants, _surely_invalid):
@@ -121,22 +121,22 @@ def misfit_of_type(given: Any, param: str | None, wanted: Model) -> str | None:
 
 
 def is_model(kind: Any) -> bool:
-    """Whether this is a pydantic model class."""
+    """Return whether this is a pydantic model class."""
     return isinstance(kind, type) and isinstance(getattr(kind, "model_fields", None), dict)
 
 
 def _takes_anything(model: Any) -> bool:
-    """Whether a model has a validator that runs before validation, or is a root model."""
-    made = getattr(model, "__pydantic_decorators__", None)
-    before = any(found.info.mode != "after" for found in getattr(made, "model_validators", {}).values())
+    """Return whether a model has a validator that runs before validation, or is a root model."""
+    decorators = getattr(model, "__pydantic_decorators__", None)
+    before = any(validator.info.mode != "after" for validator in getattr(decorators, "model_validators", {}).values())
     return before or bool(getattr(model, "__pydantic_root_model__", False))
 
 
 def _prepared(model: Any, field: str) -> bool:
-    """Whether a field has a validator that runs before its type is checked."""
-    made = getattr(model, "__pydantic_decorators__", None)
-    for found in getattr(made, "field_validators", {}).values():
-        if found.info.mode != "after" and {field, "*"} & set(found.info.fields):
+    """Return whether a field has a validator that runs before its type is checked."""
+    decorators = getattr(model, "__pydantic_decorators__", None)
+    for validator in getattr(decorators, "field_validators", {}).values():
+        if validator.info.mode != "after" and {field, "*"} & set(validator.info.fields):
             return True
     metadata = model.model_fields[field].metadata
     return any(type(part).__name__ in ("BeforeValidator", "WrapValidator", "PlainValidator") for part in metadata)
@@ -152,7 +152,7 @@ def _converts(kind: str, wanted: str) -> bool:
 
 
 def _surely_invalid(given: type, wanted: type) -> bool:
-    """Whether pydantic refuses every value of class `given` for a field of class `wanted`."""
+    """Return whether pydantic refuses every value of class `given` for a field of class `wanted`."""
     if is_model(given) or is_model(wanted):
         return given in _PLAIN or wanted in _PLAIN
     if type(None) in (given, wanted):

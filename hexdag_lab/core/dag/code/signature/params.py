@@ -27,7 +27,7 @@ _CONTAINERS = (tuple, frozenset, list, set, dict)
 
 
 def as_data(value: Any) -> tuple[Any, Any]:
-    """A value as plain data and `Typed`, and a deep copy of the value made from that.
+    """Return a value as plain data and `Typed`, and a deep copy of the value made from that.
 
     Raises `SchemaError` if the value cannot be restored from plain data."""
     met = []
@@ -41,15 +41,15 @@ def as_data(value: Any) -> tuple[Any, Any]:
 
 
 def params_of(node: str, params: Any) -> tuple[FrozenDict[Any], FrozenDict[Any]]:
-    """The parameter values of a node as data, and as they were given. Raises `SchemaError`."""
+    """Return the parameter values of a node as data, and as they were given. Raises `SchemaError`."""
     if not isinstance(params, Mapping) or not all(isinstance(name, str) for name in params):
         raise SchemaError(f"{node}: params must be a dict of parameter names and values, not {params!r}")
     try:
         data, given = as_data({composed(name): value for name, value in params.items()})
     except SchemaError as error:
         raise SchemaError(f"{node}: {error}") from error
-    made = FrozenDict[Any](data)
-    return made, made if given is data else FrozenDict(given)
+    frozen = FrozenDict[Any](data)
+    return frozen, frozen if given is data else FrozenDict(given)
 
 
 def _typed(value: Any, copy: Callable[[Any], Any]) -> Any:
@@ -77,20 +77,20 @@ def _object(cls: type, data: Any, fields: Any) -> Typed:
 
 
 def is_value(cls: type) -> bool:
-    """Whether objects of a class can be written as data: the class has a builtin base type, or declared fields."""
+    """Return whether objects of a class can be written as data: it has a builtin base type, or declared fields."""
     declared = ("__dataclass_fields__", "__pydantic_fields__", "__attrs_attrs__")
     return _base(cls) is not None or any(hasattr(cls, name) for name in declared)
 
 
 def _base(cls: type) -> type | None:
-    """The builtin type that a class derives from."""
+    """Return the builtin type that a class derives from."""
     if cls.__module__ == "hexdag_lab.core.base.frozen":  # a FrozenDict is written as a plain dict
         return None
     return next((base for base in (*(kind for kind, _ in SCALAR_BASES), *_CONTAINERS) if issubclass(cls, base)), None)
 
 
 def _builtin_value(value: Any) -> Any:
-    """The value as its builtin base type; None if it has none."""
+    """Return the value as its builtin base type; None if it has none."""
     for base, bare in SCALAR_BASES:
         if isinstance(value, base):
             return bare(value)
@@ -98,14 +98,14 @@ def _builtin_value(value: Any) -> Any:
 
 
 def _fields(value: Any) -> dict[str, Any]:
-    """The attributes of an object, as a pickle would store them."""
+    """Return the attributes of an object, as a pickle would store them."""
     state = object.__getstate__(value)
     own, slots = state if isinstance(state, tuple) else (state, None)
     return {**(own or {}), **(slots or {})}
 
 
 def as_given(data: Any, class_of: ClassOf = lambda value: value.cls) -> Any:
-    """The value that `as_data` was given, in containers of its own. An object without a class stays `Typed`."""
+    """Return the value that `as_data` was given, in containers of its own. An object without a class stays `Typed`."""
     kind = type(data)
     if kind in (list, tuple, set, frozenset):
         return kind([as_given(item, class_of) for item in data])
@@ -115,37 +115,37 @@ def as_given(data: Any, class_of: ClassOf = lambda value: value.cls) -> Any:
         return data
     if data.kind == OBJECT:
         cls = class_of(data)
-        return data if cls is None else _made(cls, as_given(data.data, class_of), as_given(data.fields, class_of))
+        return data if cls is None else _restored(cls, as_given(data.data, class_of), as_given(data.fields, class_of))
     known = kind_of(data.kind)
     if known is None:
         raise SchemaError(f"unknown kind of value: {data.kind!r}; was it written by a newer hexdag_lab?")
     return known.read(as_given(data.data, class_of))
 
 
-def _made(cls: Any, data: Any, fields: Any) -> Any:
+def _restored(cls: Any, data: Any, fields: Any) -> Any:
     """Restore an object without running its `__init__`, as a pickle does."""
     if issubclass(cls, Enum):
         return cls(data) if issubclass(cls, Flag) else cls[data]
     base = _base(cls)
     if base in (None, list, set, dict):
-        made = cls.__new__(cls)
+        restored = cls.__new__(cls)
         if base is dict:
             for key, item in data.items():
-                made[key] = item
+                restored[key] = item
         elif base is not None:
-            (made.extend if base is list else made.update)(data)
+            (restored.extend if base is list else restored.update)(data)
     else:
-        made = base.__new__(cls, data)
+        restored = base.__new__(cls, data)
     for name, item in (fields or {}).items():
         if isinstance(getattr(cls, name, None), MemberDescriptorType):
-            object.__setattr__(made, name, item)
+            object.__setattr__(restored, name, item)
         else:
-            vars(made)[name] = item
-    return made
+            vars(restored)[name] = item
+    return restored
 
 
 def objects_in(data: Any) -> Iterator[Typed]:
-    """The objects of users' classes in data that `as_data` has written."""
+    """Yield the objects of users' classes in data that `as_data` has written."""
     if type(data) is Typed:
         if data.kind == OBJECT:
             yield data

@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
+import ast
+import re
 import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from functools import partial
+from functools import lru_cache, partial
+from importlib.util import decode_source
 from itertools import accumulate, chain, count
 from types import FunctionType, MethodType, ModuleType
 from typing import Any
+from weakref import WeakKeyDictionary
 
+from ....base.safe_text import python_lines
 from ....base.typed import Typed
 from ...node import CALLBACKS, MODELS, NodeSpec
-from ..identity.definition_source import DefinitionSource
+from ..identity.content_digest import scope_of
+from ..identity.definition_source import DefinitionSource, class_in, function_in, source_of
 from ..identity.full_digest import IMPORT, FullDigest
 from ..identity.imported_modules import ImportWalk, Module
 from ..identity.reached_names import as_written
@@ -20,11 +26,16 @@ from ..identity.reading import Reading, is_plain
 from ..own_code import is_own, package_of
 from ..packages import file_of
 from ..references import module_of, plain_function
-from ..secrets import masked
+from ..secrets import masked, masked_code
 from ..signature.params import objects_in
+from ..syntax import Function, first_line, is_node, lines_of_node_decorators, name_nodes, tree_bytes
 from .definitions import Definition, DefinitionKind, GlobalName, NodeSource, import_of, needed
 from .literals import Literals
-from .written import definition_of, header_values, module_file, scope_of, text_of, without_decorators
+
+_TEXTS: WeakKeyDictionary[ast.AST, tuple[str, bool]] = WeakKeyDictionary()
+_TIMED: WeakKeyDictionary[FunctionType, DefinitionSource | None] = WeakKeyDictionary()
+_TIMING = re.compile(r"get_ipython\(\)\.run_cell_magic(\('(?:time|prun)', .*\))")
+_WITHOUT_FILE = ("<timed exec>", "<timed eval>", "<string>")
 
 MOST_ITEMS = 2000  #: of a constant that is written out; a larger one is data, and shown by type and size
 SECRET = "a secret"
@@ -301,7 +312,7 @@ class Capture:
 
 
 def _is_decorated(value: Any) -> bool:
-    """Whether a value is what the decorators of a function have made of it."""
+    """Return whether a value is what the decorators of a function have made of it."""
     if isinstance(value, partial | type | ModuleType) or not callable(value):
         return False
     written = as_written(value)
@@ -320,13 +331,13 @@ def _under_decorators(value: Any) -> Any:
 
 
 def _bound_to(written: FunctionType) -> Any:
-    """What the `def` of a function has bound its name to; None if that is not known."""
+    """Return what the `def` of a function has bound its name to; None if that is not known."""
     bound = plain_function(written.__globals__.get(written.__code__.co_qualname))
     return bound if callable(bound) and as_written(bound) is written else None
 
 
 def _is_unwrapped(value: Any) -> bool:
-    """Whether a value is a function that its decorators have replaced, as their wrapper holds it."""
+    """Return whether a value is a function that its decorators have replaced, as their wrapper holds it."""
     return isinstance(value, FunctionType) and _bound_to(value) not in (None, value)
 
 
@@ -370,8 +381,117 @@ def _import_of(value: Any, name: str) -> GlobalName | None:
 
 
 def _is_its_attributes(value: Any) -> bool:
-    """Whether an object of a plain class is no more than its attributes."""
+    """Return whether an object of a plain class is no more than its attributes."""
     cls: Any = type(value)
     special = ("__dataclass_fields__", "__pydantic_fields__", "__slots__", "__setstate__", "_member_map_")
     plain = cls.__reduce_ex__ is object.__reduce_ex__ and cls.__new__ is object.__new__
     return plain and hasattr(value, "__dict__") and not any(hasattr(cls, name) for name in special)
+
+
+# -- the text of one function or class, as the user wrote it
+
+
+def definition_of(value: FunctionType | type) -> DefinitionSource | None:
+    """Return the source of a function or class; None if it has none."""
+    source = source_of(value)
+    if source is not None:
+        return source
+    if not isinstance(value, type):
+        return _timed_function(value)
+    names = vars(sys.modules[value.__module__]) if value.__module__ in sys.modules else {}
+    cells = names.get("In") if names.get(value.__name__) is value else None
+    if not isinstance(cells, list):
+        return None
+    # A class without methods does not tell where it was defined, but a notebook keeps its cells.
+    texts = (_timed_body(cell, names) or cell for cell in reversed(cells) if f"class {value.__name__}" in str(cell))
+    return next(filter(None, (class_in(text, value.__name__) for text in texts)), None)
+
+
+def _timed_function(fn: FunctionType) -> DefinitionSource | None:
+    """Find a function of a `%%time` cell among the notebook's inputs. IPython compiles such a cell without a file."""
+    code, cells = fn.__code__, fn.__globals__.get("In")
+    if code.co_filename not in _WITHOUT_FILE or not isinstance(cells, list):
+        return None
+    if fn not in _TIMED:  # remembered, since a later cell may differ from this one only in its defaults
+        bodies = (_timed_body(cell, fn.__globals__) for cell in reversed(cells) if code.co_name.strip("<>") in cell)
+        _TIMED[fn] = next(filter(None, (function_in(body, code) for body in bodies)), None)
+    return _TIMED[fn]
+
+
+def _timed_body(cell: str, names: Mapping[str, Any]) -> str:
+    """Return the Python that a `%%time` or `%%prun` cell has run; "" for any other input."""
+    call = _TIMING.fullmatch(cell.strip())
+    if call is None or "get_ipython" not in names:
+        return ""
+    *_, body = ast.literal_eval(call[1])
+    return str(names["get_ipython"]().transform_cell(body))
+
+
+def text_of(source: DefinitionSource) -> tuple[str, bool]:
+    """Return the text of a definition at the left margin, without `@node`, and whether a secret is masked in it."""
+    node = source.node
+    assert node is not None
+    if node not in _TEXTS:
+        text = _lambda_text(node, source.lines) if isinstance(node, ast.Lambda) else _statement_text(node, source.lines)
+        safe = masked_code(text)
+        _TEXTS[node] = safe, safe != text
+    return _TEXTS[node]
+
+
+def without_decorators(text: str) -> str:
+    """Return the text of a function from its `def` on."""
+    return "\n".join(text.split("\n")[ast.parse(text).body[0].lineno - 1 :])
+
+
+def _lambda_text(node: ast.Lambda, lines: Sequence[str]) -> str:
+    if node.lineno != node.end_lineno:
+        return ast.unparse(node)
+    return lines[node.lineno - 1].encode()[node.col_offset : node.end_col_offset].decode()
+
+
+def _statement_text(node: Any, lines: Sequence[str]) -> str:
+    """Return a `def` or a `class` at the left margin, without `@node`."""
+    left_out = lines_of_node_decorators(node)
+    own = [lines[number - 1] for number in range(first_line(node), node.end_lineno + 1) if number not in left_out]
+    margin = lines[node.lineno - 1][: node.col_offset]
+    text = "\n".join(line.removeprefix(margin) for line in own)
+    if not margin:
+        return text
+    bare = ast.parse(ast.unparse(node)).body[0]
+    assert isinstance(bare, Function | ast.ClassDef)
+    bare.decorator_list = [part for part in bare.decorator_list if not is_node(part)]
+    with suppress(SyntaxError):
+        if tree_bytes(ast.parse(text).body[0]) == tree_bytes(bare):  # otherwise the margin is part of a string
+            return text
+    return ast.unparse(bare)
+
+
+def header_values(fn: FunctionType, source: DefinitionSource) -> dict[str, Any]:
+    """Return the names in a function's decorators, defaults and annotations, with their values."""
+    node, scope = source.node, scope_of(fn)
+    assert isinstance(node, Function | ast.Lambda)
+    parts = [node.args, getattr(node, "returns", None), *getattr(node, "decorator_list", ())]
+    names = (name for part in parts if part and not _is_option(part) for name in _names(part))
+    header = {name: scope[name] for name in names if name in scope}
+    written = [*node.args.defaults, *filter(None, node.args.kw_defaults)]
+    values = [*(fn.__defaults__ or ()), *(fn.__kwdefaults__ or {}).values()]
+    for default, value in zip(written, values, strict=False):
+        if isinstance(default, ast.Name):  # as in `lambda i=i: …`, the name may have another value by now
+            header[default.id] = value
+    return header
+
+
+def _is_option(part: ast.AST) -> bool:
+    return isinstance(part, ast.expr) and is_node(part)
+
+
+@lru_cache(maxsize=2048)  # each start of a run looks at all functions of the owner
+def _names(tree: ast.AST) -> tuple[str, ...]:
+    return tuple(name.id for name in name_nodes(tree))
+
+
+def module_file(data: bytes) -> tuple[str, bool]:
+    """Return the text of a module's file, and whether a secret is masked in it. Raises `ValueError`, `SyntaxError`."""
+    text = "\n".join(python_lines(decode_source(data))).rstrip()
+    safe = masked_code(text)
+    return safe, safe != text

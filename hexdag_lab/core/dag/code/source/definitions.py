@@ -49,7 +49,7 @@ class NodeSource(NamedTuple):
         module: The module of its function; "__main__" for a notebook or a script.
         call: The expression for its function in that module, usually a name.
         definitions: All that its functions reach, each after what it needs. Proposed text is a parameter of the node,
-            and `code_text.full_source` adds it.
+            and `text_nodes.full_source` adds it.
         options: The expressions for options that are code, such as `when`, by name.
         uses: The definitions that `options` and the classes of its parameters need.
     """
@@ -71,34 +71,34 @@ def import_of(module: str, name: str, origin: GlobalName) -> Definition:
 
 def needed(places: Iterable[GlobalName], known: Mapping[GlobalName, Definition]) -> list[Definition]:
     """Return the known definitions at some places and all that they need, each after what it needs."""
-    found: list[Definition] = []
+    ordered: list[Definition] = []
     seen: set[GlobalName] = set()
     stack: list[tuple[Definition | None, Iterator[GlobalName]]] = [(None, iter(places))]
     while stack:
         place = next(stack[-1][1], None)
         if place is None:
             done, _ = stack.pop()
-            found += [] if done is None else [done]
+            ordered += [] if done is None else [done]
         elif place not in seen and place in known:
             seen.add(place)
             stack.append((known[place], iter(known[place].uses)))
-    return found
+    return ordered
 
 
 def file_text(definitions: Iterable[Definition]) -> str:
     """Return definitions of one module as its text: the imports of packages first, then the rest in order."""
     listed = list(definitions)
-    imports = {one.text for one in listed if one.kind == "import" and one.origin is None}
+    imports = {part.text for part in listed if part.kind == "import" and part.origin is None}
     blocks = ["\n".join(sorted(imports, key=lambda line: (line.startswith("from"), line)))]
     follows_short = False
-    for one in listed:
-        if one.text in imports:
+    for part in listed:
+        if part.text in imports:
             continue
-        if follows_short and one.kind in _SHORT:
-            blocks[-1] += f"\n{one.text}"
+        if follows_short and part.kind in _SHORT:
+            blocks[-1] += f"\n{part.text}"
         else:
-            blocks.append(one.text)
-        follows_short = one.kind in _SHORT
+            blocks.append(part.text)
+        follows_short = part.kind in _SHORT
     return "\n\n\n".join(filter(None, blocks))
 
 
@@ -117,8 +117,13 @@ class SourceTable:
         """Return the field that the record gets; nothing if no node has a source."""
         numbers = self._definitions
         sources = [
-            [one.module, one.call, [numbers.setdefault(part, len(numbers)) for part in one.definitions], *one[3:]]
-            for one in self._sources
+            [
+                source.module,
+                source.call,
+                [numbers.setdefault(part, len(numbers)) for part in source.definitions],
+                *source[3:],
+            ]
+            for source in self._sources
         ]
         return {"sources": {"definitions": [list(part) for part in numbers], "nodes": sources}} if sources else {}
 
@@ -140,4 +145,4 @@ def _definition(module: str, name: str, kind: Any, text: str, uses: Any, lacks: 
 
 
 def _pairs(data: Iterable[Sequence[str]]) -> tuple[tuple[str, str], ...]:
-    return tuple([(str(one), str(two)) for one, two in data])
+    return tuple([(str(first), str(second)) for first, second in data])

@@ -1,10 +1,10 @@
-"""Writes values as Python expressions."""
+"""Writes values as Python expressions, and a node as the call that makes it."""
 
 from __future__ import annotations
 
 import dataclasses
 import re
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from enum import Enum, Flag
 from math import isfinite, prod
@@ -13,6 +13,11 @@ from typing import Any
 from ....base.field_types import DirectedNumber
 from ....base.frozen import FrozenDict
 from ....base.typed import OBJECT, Typed, kind_of
+from ...formats.spec_data import PLAIN_FIELDS
+from ...node import CALLBACKS, DEFAULTS, MODELS, NodeSpec
+from ...wiring import Wire
+
+_OPTIONS = tuple(name for name in (*PLAIN_FIELDS, "requires", "cost") if name != "blob")
 
 WIDTH = 100  #: columns from which a container gets a line for each item
 MOST_SHOWN = 50_000  #: items of a value that is set by hand
@@ -77,8 +82,8 @@ class Literals:
         if kind is Typed:
             return self._typed(value, depth)
         with suppress(Exception):  # it looks into any object
-            if found := self._name_of(value) or self._object(value, depth):
-                return found
+            if text := self._name_of(value) or self._object(value, depth):
+                return text
         self.hidden.append(described(value))
         return "..."
 
@@ -89,7 +94,7 @@ class Literals:
             raise _TooLarge
 
     def _typed(self, value: Typed, depth: int) -> str:
-        """A parameter whose class is not loaded."""
+        """Write a parameter whose class is not loaded."""
         if value.kind != OBJECT:
             known = kind_of(value.kind)
             return repr(value) if known is None else self.write(known.read(value.data), depth)
@@ -113,8 +118,12 @@ class Literals:
             return f"{text}.astimezone({self.write(zone, depth + 1)})" if hasattr(zone, "key") else text
         if cls is _PATTERN:
             return self.call(f"{self._name_of(re)}.compile", (value.pattern, value.flags), depth=depth)
-        made = _constructed(value)
-        return None if made is None else self.call(str(self._name_of(made[0])), made[1], made[2], depth=depth)
+        constructor = _constructed(value)
+        return (
+            None
+            if constructor is None
+            else self.call(str(self._name_of(constructor[0])), constructor[1], constructor[2], depth=depth)
+        )
 
 
 class _TooLarge(BaseException):
@@ -122,7 +131,7 @@ class _TooLarge(BaseException):
 
 
 def _constructed(value: Any) -> tuple[Any, Sequence[Any], Iterable[tuple[str, Any]]] | None:
-    """The class or function that makes a value, with its arguments; None if that is not known."""
+    """Return the class or function that makes a value, with its arguments; None if that is not known."""
     cls, known = type(value), kind_of(type(value))
     if known is not None and known.name in _BY_TEXT:
         return cls, (known.write(value),), ()
@@ -216,3 +225,32 @@ def described(value: Any) -> str:
         if isinstance(value, str | bytes | list | tuple | set | frozenset | dict):  # `len` may compute a lazy table
             return f"{name}, {len(value):,} {'characters' if isinstance(value, str) else 'items'}"
     return name
+
+
+def node_call(
+    spec: NodeSpec,
+    function: str,
+    *,
+    params: Mapping[str, Any],
+    options: Mapping[str, str],
+    wires: Iterable[Wire],
+    writer: Literals,
+    depth: int = 0,
+) -> str:
+    """Return the call. `function` and the values of `options` are expressions."""
+    parts = [quoted(spec.name), function]
+    parts += [f"params={writer.write(dict(params), depth + 1)}"] if params else []
+    for name in _OPTIONS:
+        if (value := getattr(spec, name)) != DEFAULTS[name]:
+            parts.append(f"{name}={writer.write(_plain(name, value), depth + 1)}")
+    unknown = {name: "..." for name in (*CALLBACKS, *MODELS) if getattr(spec, name) is not None}
+    parts += [f"{name}={text}" for name, text in (unknown | dict(options)).items()]
+    if ups := [wire.up for wire in wires]:
+        parts.append(f"deps={writer.write(ups, depth + 1)}")
+    return bracketed("hx.NodeSpec(", parts, ")", depth)
+
+
+def _plain(name: str, value: Any) -> Any:
+    if name == "cost":
+        return int(value) if value == int(value) else float(value)
+    return sorted(value) if isinstance(value, frozenset | tuple) else value

@@ -8,32 +8,28 @@ from hashlib import sha256
 from typing import Any
 
 from ....base.safe_text import python_lines
-from ...node import DIGEST as DIGEST
-from ...node import REPLACED as REPLACED
-from ...node import SOURCE as SOURCE
-from ...node import TEXT_MODULE, NodeSpec
-from ...node import TEXT_PARAMS as TEXT_PARAMS
+from ...node import REPLACED, SOURCE, TEXT_MODULE, TEXT_PARAMS, NodeSpec
 from ..syntax import Function, body_of, lines_of, lines_of_node_decorators
 from .definitions import Definition, NodeSource
 
 
 def is_text(spec: NodeSpec) -> bool:
-    """Whether the code of a node is text that was proposed."""
+    """Return whether the code of a node is text that was proposed."""
     return spec.code.module == TEXT_MODULE
 
 
 def own_params(spec: NodeSpec) -> dict[str, Any]:
-    """The parameters of a node's function, without those that have its text."""
+    """Return the parameters of a node's function, without those that have its text."""
     return {name: value for name, value in spec.params.items() if not (is_text(spec) and name in TEXT_PARAMS)}
 
 
 def own_data(spec: NodeSpec) -> dict[str, Any]:
-    """The same as plain data, which is equal in every process."""
+    """Return `own_params` as plain data, which is equal in every process."""
     return {name: spec.data[name] for name in own_params(spec)}
 
 
 def full_source(spec: NodeSpec) -> NodeSource | None:
-    """The source of a node, with its proposed text as the last definition; None if it was stored without one."""
+    """Return the source of a node, with its proposed text as the last definition; None if it was stored without one."""
     if not is_text(spec):
         return spec.source
     entry = spec.code.name if REPLACED in spec.code.names() else "run"  # `python_source` has no other
@@ -44,7 +40,7 @@ def full_source(spec: NodeSpec) -> NodeSource | None:
 
 
 def changed_definitions(old: NodeSpec, new: NodeSpec) -> tuple[str, ...]:
-    """The helpers and constants that differ between two nodes with the same text, sorted."""
+    """Return the helpers and constants that differ between two nodes with the same text, sorted."""
     if old.source is None or new.source is None or old.params.get(SOURCE) != new.params.get(SOURCE):
         return ()
     before = {part.place: part.text for part in old.source.definitions}
@@ -52,7 +48,7 @@ def changed_definitions(old: NodeSpec, new: NodeSpec) -> tuple[str, ...]:
 
 
 def source_diff(new: NodeSpec, old: NodeSpec | None) -> Iterator[str]:
-    """The diffs of all parameters that have several lines of text, or code, each after the SHA-256 of the new text."""
+    """Yield the diff of each parameter that is code or has several lines, after the SHA-256 of the new text."""
     for key, value in new.params.items():
         code = is_text(new) and key == SOURCE
         if not isinstance(value, str) or ("\n" not in value and not code) or (is_text(new) and key == REPLACED):
