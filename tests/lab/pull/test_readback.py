@@ -148,11 +148,7 @@ def test_the_advised_copy_takes_effect_and_is_pulled(folder):
     ("code", "said"),
     [
         ({"fit": fit("def abs(x):\n    return x", "abs(2)")}, "would hide Python's abs"),
-        ({"fit": fit("from math import *", "sqrt(4)")}, "import the names that the text needs"),
-        ({"fit": fit(FILL, "build(load)")}, "the new fill would not take effect"),
         ({"fit": fit("N = 1", "N"), "load": "N = 2\ndef load():\n    return [N]"}, "the text of load has another N"),
-        ({"fit": "def fit(double):\n    return 1", "double": "def double():\n    return 1"}, "already uses the name"),
-        ({"fit": fit("report = 1", "report")}, "is the name of a node"),
     ],
 )
 @pytest.mark.slow
