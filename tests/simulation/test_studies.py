@@ -11,7 +11,7 @@ import pytest
 
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine.proposals import electorate
-from hexdag_lab.core.machine.studies import ending, experiments
+from hexdag_lab.core.machine.studies import ending, experiments, progress
 from hexdag_lab.core.votes.policies.weights import Majority
 from hexdag_lab.core.votes.policy import Deadline
 from hexdag_lab.testing.outcome import SimulatedRun
@@ -71,7 +71,7 @@ FAULTS = [
     (experiments, "overstep", lambda _: lambda *args: None, "outside the terms"),
     (experiments, "barred", lambda _: lambda *args: None, "may not experiment"),
     (experiments, "closed", lambda _: lambda *args: None, "are allowed|has ended, but"),
-    (experiments, "task_for", unconfined, "is not confined"),
+    (progress, "task_for", unconfined, "is not confined"),
     (experiments, "_target", early_holdout, "the holdout is evaluated before the end"),
     (electorate, "Electorate", no_person, "without a person's ballot"),
     (ending, "_drop_losers", deletes_all, "was deleted"),
