@@ -1,14 +1,21 @@
 """The demo's own pipeline."""
 
+from importlib.util import module_from_spec, spec_from_file_location
+
 import numpy as np
 import pytest
 
+from hexdag_lab.demo.project import new_pipeline
+
 
 @pytest.mark.slow
-def test_the_baseline_regularises_without_the_argument_that_scikit_learn_1_10_deprecates(monkeypatch):
+def test_the_baseline_regularises_without_the_argument_that_scikit_learn_1_10_deprecates(monkeypatch, tmp_path):
     from sklearn.linear_model import LogisticRegression
 
-    from hexdag_lab.demo import pipeline
+    monkeypatch.chdir(tmp_path)
+    spec = spec_from_file_location("demo_pipeline", new_pipeline())
+    pipeline = module_from_spec(spec)
+    spec.loader.exec_module(pipeline)
 
     def without_c(**arguments):
         assert "C" not in arguments
