@@ -20,7 +20,7 @@ from typing import Any, Literal
 from ..core.base.errors import SchemaError
 from ..core.dag.code.signature.annotations import shown
 from ..core.dag.code.signature.params import is_value
-from ..core.dag.code.syntax import Function, parsed
+from ..core.dag.code.syntax import Function, body_of
 
 _JSON = (str, int, float, bool, type(None), list, dict)
 _FORMS = ("Any", "Optional", "Union", "List", "Dict", "Tuple", "Set", "Sequence", "Mapping")
@@ -85,11 +85,9 @@ def checked_values(
 
 def value_classes(text: str) -> list[str]:
     """Return the enums, dataclasses, named tuples and models that a text defines, going by their first lines."""
-    with suppress(SyntaxError):
-        classes = [part for part in parsed(text).body if isinstance(part, ast.ClassDef)]
-        heads = {part.name: " ".join(map(ast.unparse, [*part.bases, *part.decorator_list])) for part in classes}
-        return [name for name, head in heads.items() if _OF_VALUES.search(head)]
-    return []
+    classes = [part for part in body_of(text) if isinstance(part, ast.ClassDef)]
+    heads = {part.name: " ".join(map(ast.unparse, [*part.bases, *part.decorator_list])) for part in classes}
+    return [name for name, head in heads.items() if _OF_VALUES.search(head)]
 
 
 def _class_of(default: ast.expr | None, names: ClassNames) -> type | None:

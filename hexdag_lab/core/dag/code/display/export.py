@@ -27,7 +27,7 @@ from ..secrets import masked
 from ..source.definitions import Definition, NodeSource, file_text, import_of, needed
 from ..source.literals import Literals, bracketed, node_call, quoted
 from ..source.text_nodes import own_data
-from ..syntax import bindings, body_of, compiled, packages_in
+from ..syntax import bindings, body_of, compiled, packages_in, parsed
 from .text_diff import NO_SOURCE, ONLY_FUNCTION, FunctionText, source_or_note
 
 _FUTURE = re.compile(r"^from __future__ import .*\n?", re.MULTILINE)
@@ -67,23 +67,31 @@ def module_text(
     """
     entries = [dag.entries[name] for name in sorted(dag, key=lambda name: (dag.level(name), natural(name)))]
     sources = [source_or_note(entry.spec, earlier) for entry in entries]
-    home = next((module for module, _ in Counter(source.module for source in sources).most_common(1)), "__main__")
-    imported = {part.origin[0] for source in sources for part in source.definitions if part.origin}
-    imported |= {part.module for source in sources for part in source.definitions if part.kind == "module"}
-    texts = (part.text for source in sources for part in source.definitions if part.kind == "proposed")
-    imported |= {name for text in texts for name in packages_in(ast.parse(text))}
-    project = _Project("" if home in imported else home)
-    placed = {source: project.add(source) for source in dict.fromkeys(sources)}
+    project = _Project(_top_module(sources))
+    modules = {source: project.add(source) for source in dict.fromkeys(sources)}
     project.import_package("hx", "import hexdag_lab as hx")
-    calls = [project.call(entry, source, placed[source]) for entry, source in zip(entries, sources, strict=True)]
-    graph = _graph(dag, entries, calls, project)
-    given = bracketed("inputs = {", [f"{quoted(name)}: {text}" for name, text in sorted(inputs.items())], "}", 0)
+    calls = [project.call(entry, source, modules[source]) for entry, source in zip(entries, sources, strict=True)]
+    statements = [_graph(dag, entries, calls, project)]
+    if inputs:
+        items = [f"{quoted(name)}: {text}" for name, text in sorted(inputs.items())]
+        statements.append(bracketed("inputs = {", items, "}", 0))
+
     for note, what in ((NO_SOURCE, "the code"), (ONLY_FUNCTION, "the helpers, constants and imports")):
-        noted = {source for source in placed if any(part.text == note for part in source.definitions)}
+        noted = {source for source in modules if any(part.text == note for part in source.definitions)}
         if names := [entry.spec.name for entry, source in zip(entries, sources, strict=True) if source in noted]:
             project.lacks.append(f"{what} of {', '.join(names)}, which an earlier release did not store")
     head = _head(title, [*project.lacks, *lacks], project.packages(), sorted(set(files)), bool(inputs))
-    return "\n\n\n".join([f"{head}\n\n{_LAZY}", *project.blocks(), graph, *[given] * bool(inputs)]) + "\n"
+    return "\n\n\n".join([f"{head}\n\n{_LAZY}", *project.blocks(), *statements]) + "\n"
+
+
+def _top_module(sources: Sequence[NodeSource]) -> str:
+    """Return the module of most nodes, which the file stands for; "" if other code has to import that module."""
+    home = next((module for module, _ in Counter(source.module for source in sources).most_common(1)), "__main__")
+    parts = [part for source in sources for part in source.definitions]
+    imported = {part.origin[0] for part in parts if part.origin}
+    imported |= {part.module for part in parts if part.kind == "module"}
+    imported |= {name for part in parts if part.kind == "proposed" for name in packages_in(parsed(part.text))}
+    return "" if home in imported else home
 
 
 def _graph(dag: Dag, entries: Sequence[Entry], calls: Sequence[str], project: _Project) -> str:
@@ -116,22 +124,22 @@ class _Project:
         self.lacks: list[str] = []
 
     def add(self, source: NodeSource) -> str:
-        """Add the definitions of a node, and return the name of its module."""
-        names = {"__main__": "main"} if self._top != "__main__" else {}
+        """Add the definitions of a node, and return the name of its module. A module that clashes is copied."""
+        new_names = {"__main__": "main"} if self._top != "__main__" else {}
         if all(part.kind == "import" and part.origin is None for part in source.definitions):
-            names = {source.module: self._top}  # a function of a package
-        own = {part.module for part in source.definitions}
+            new_names = {source.module: self._top}  # a function of a package
+        own_modules = {part.module for part in source.definitions}
         while True:
-            parts = [(part.module, _renamed(part, names)) for part in source.definitions]
+            parts = [(part.module, _renamed(part, new_names)) for part in source.definitions]
             clashing = {module for module, part in parts if self._clashes(part)}
             if not (movable := {module for module in clashing if "." not in module}):
                 break
             for module in movable:
-                names[module] = self._copy_of(module, {*own, *names.values()})
+                new_names[module] = self._copy_of(module, {*own_modules, *new_names.values()})
         self.lacks += [f"the other version of {module} that some nodes use" for module in sorted(clashing)]
         for _, part in parts:
             self._define(part)
-        return names.get(source.module, source.module)
+        return new_names.get(source.module, source.module)
 
     def _clashes(self, part: Definition) -> bool:
         return any(self._bound.get((part.module, name), text) != text for name, text in _bound_by(part).items())
@@ -154,7 +162,7 @@ class _Project:
     def call(self, entry: Entry, source: NodeSource, module: str) -> str:
         """Return the call that makes a node whose definitions are in a module."""
 
-        def here(expression: str) -> str:
+        def in_module(expression: str) -> str:
             if module == self._top:
                 return expression
             self._define(import_of(self._top, module, (module, "")))
@@ -166,17 +174,17 @@ class _Project:
 
         def name_of(value: Any) -> str | None:
             if isinstance(value, Typed):
-                return here(value.name)
+                return in_module(value.name)
             return self._imported(value) if isinstance(value, type | ModuleType) else None
 
         given = own_data(entry.spec)
         params = {name: masked(name, value) for name, value in given.items()}
         secrets = [name for name in given if params[name] is not given[name]]
         self.lacks += [f"the parameter {name} of {entry.spec.name}: a secret" for name in secrets]
-        options = {name: here(text) for name, text in source.options}
+        options = {name: in_module(text) for name, text in source.options}
         return node_call(
             entry.spec,
-            here(source.call),
+            in_module(source.call),
             params=params,
             options=options,
             wires=entry.wires,

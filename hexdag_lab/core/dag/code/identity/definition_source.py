@@ -162,10 +162,7 @@ def _class_source(cls: type, methods: tuple[FunctionType, ...]) -> DefinitionSou
         if (first is None or first_line(tree) == first)
         and all(first_line(tree) <= line <= (tree.end_lineno or 0) for line in method_lines)
     ]
-    if len(candidates) != 1:
-        return None
-    (tree,) = candidates
-    return _read_class(tree, file.numbered)
+    return _read_class(candidates[0], file.numbered) if len(candidates) == 1 else None
 
 
 def class_in(text: str, name: str) -> DefinitionSource | None:

@@ -157,15 +157,18 @@ class FullDigest(ContentDigest):
     def attributes(self, chains: Iterable[tuple[str, ...]], roots: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
         """Yield what is used of own modules by `getattr`: one member if its name is written out, else all."""
         for chain in chains:
-            value, end = roots.get(chain[0]), 1
+            value, length = roots.get(chain[0]), 1
             if not isinstance(value, ModuleType):
                 continue
-            while end < len(chain) and self.is_own_module(value) and chain[end] in vars(value):
-                value, end = vars(value)[chain[end]], end + 1
-            name = ".".join(chain[:end])
-            if end == len(chain) and isinstance(value, ModuleType) and self.is_own_module(value):
+            while length < len(chain) and self.is_own_module(value) and chain[length] in vars(value):
+                value, length = vars(value)[chain[length]], length + 1
+            name = ".".join(chain[:length])
+            # A chain that ends at a module passes it on as a whole. An attribute of a function is hashed elsewhere.
+            if length == len(chain) and isinstance(value, ModuleType) and self.is_own_module(value):
                 yield from ((f"{name}.{key}", member) for key, member in self.members_of(value).items())
-            elif end > 1 and not (isinstance(value, FunctionType) and chain[end:] and chain[end] in vars(value)):
+            elif length > 1 and not (
+                isinstance(value, FunctionType) and chain[length:] and chain[length] in vars(value)
+            ):
                 yield name, value
 
     def members_of(self, module: ModuleType) -> dict[str, Any]:
@@ -186,7 +189,7 @@ class FullDigest(ContentDigest):
 
     def named_in_strings(self, lookups: Lookups, scope: Mapping[str, Any], values: list[Any]) -> dict[str, Any]:
         """Return the globals that are named in strings: in the code, among `values`, or in the node's parameters."""
-        if lookups.evaluates or lookups.queries:
+        if lookups.evaluates or lookups.queries:  # any string that it gets may be run as code
             self.looks_up = True
             texts = list(islice(_texts_in([self.given, *values]), _MOST_TEXTS))
         else:  # it may pass a query on to a helper
@@ -194,9 +197,11 @@ class FullDigest(ContentDigest):
         if not (texts or lookups.names or lookups.guesses or lookups.patterns):
             return {}
         name_pattern = WORD if lookups.evaluates else QUERIED
+        # A guess only counts if its value can be hashed. The names that it certainly looks up always do.
         guesses = {*lookups.guesses, *(word for text in texts for word in name_pattern.findall(text))}
-        for pattern in lookups.patterns:
-            guesses |= {name for name in list(scope) if self.may_be_named(pattern, name, scope[name])}
+        guesses |= {
+            name for form in lookups.patterns for name in list(scope) if self.may_be_named(form, name, scope[name])
+        }
         guessed = {name: scope[name] for name in guesses - _OF_THE_SHELL if name in scope and not name.startswith("__")}
         visible = {name: value for name, value in guessed.items() if self.shows_all_content(value)}
         return visible | {name: scope[name] for name in lookups.names if name in scope}

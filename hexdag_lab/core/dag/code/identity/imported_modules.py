@@ -105,32 +105,34 @@ class ImportWalk:
     def _use(self, module: str, spec: ModuleSpec, text: _Text, path: tuple[str, ...]) -> None:
         """Follow one use of an own module: its import alone, all of it, or the attributes in `path`."""
         package = spec.parent or ""
-        if path == IMPORTED:
+        if path == IMPORTED:  # runs the statements that may have any effect, and imports the packages above it
             self._take(module, module, package, [part for part in text.statements if not part.names])
             self._add(text.imports, package)
             self._todo += [(module.rpartition(".")[0], IMPORTED)] if "." in module else []
             return
         self._todo.append((module, IMPORTED))
         if not path:
-            names = {*text.written, *(name for name, _ in text.aliases)}
-            self._todo += [(module, (name,)) for name in names]
-            return
-        name, rest = path[0], path[1:]
-        if name == "*":
-            self._add([target for alias, target in text.aliases if alias == name], package)
-            return
-        self._take(f"{module}.{name}", module, package, [part for part in text.statements if name in part.names])
-        aliases = [target.then(rest) for alias, target in text.aliases if alias == name]
-        aliases += [target.then(path) for alias, target in text.aliases if alias == "*"]
-        self._add(aliases, package)
-        if spec.submodule_search_locations is not None and self._find(f"{module}.{name}"):
-            self._todo.append((f"{module}.{name}", rest))
-            return
+            self._todo += [(module, (name,)) for name in {*text.written, *dict(text.aliases)}]
+        elif path[0] == "*":
+            self._add([target for alias, target in text.aliases if alias == "*"], package)
+        else:
+            self._use_member(module, spec, text, path)
+
+    def _use_member(self, module: str, spec: ModuleSpec, text: _Text, path: tuple[str, ...]) -> None:
+        """Follow the first name of a path: the module may define it, import it, or have it as a submodule."""
+        package, name, rest = spec.parent or "", path[0], path[1:]
+        dotted = f"{module}.{name}"
+        self._take(dotted, module, package, [part for part in text.statements if name in part.names])
+        imports = [target.then(rest) for alias, target in text.aliases if alias == name]
+        imports += [target.then(path) for alias, target in text.aliases if alias == "*"]
+        self._add(imports, package)
         loaded = getattr(sys.modules.get(module), "__dict__", {})
-        if name not in loaded or name.startswith("__"):
-            return
-        if not (_is_as_written(name, loaded, text) if name in text.written else aliases):
-            self.objects[f"{module}.{name}"] = loaded[name]
+        if spec.submodule_search_locations is not None and self._find(dotted):
+            self._todo.append((dotted, rest))
+        elif name in loaded and not name.startswith("__"):
+            follows_from_file = _is_as_written(name, loaded, text) if name in text.written else bool(imports)
+            if not follows_from_file:
+                self.objects[dotted] = loaded[name]
 
     def _take(self, label: str, module: str, package: str, statements: list[_Statement]) -> None:
         """Hash some statements of a module under a label, and follow what they use."""

@@ -53,6 +53,7 @@ def reached_digests(whole: FullDigest) -> tuple[tuple[str, str], ...]:
     seen: set[tuple[str, int]] = set()
     digests: dict[str, set[bytes]] = {}
     for name, value in todo:  # grows during the loop
+        # Skip what was hashed before, a recursive call of the function itself, and new names beyond the limit.
         if (
             (name, id(value)) in seen
             or (seen and value is written)
@@ -64,7 +65,7 @@ def reached_digests(whole: FullDigest) -> tuple[tuple[str, str], ...]:
         own = walk.digest()
         if name:
             digests.setdefault(name, set()).add(own)
-        todo += walk.found
+        todo += walk.names_met
     return tuple((name, _short(digests[name])) for name in sorted(digests))
 
 
@@ -73,12 +74,12 @@ def _short(digests: set[bytes]) -> str:
 
 
 class _Alone(FullDigest):
-    """Walks over one value, and stops at whatever has a name. `found` collects those names with their values."""
+    """Walks over one value, and stops at whatever has a name. `names_met` collects those names with their values."""
 
     def __init__(self, value: Any, whole: FullDigest, module: str) -> None:
         super().__init__(whole.root, whole.reading, whole.given)
         self.start, self.module = value, module
-        self.found: list[tuple[str, Any]] = []
+        self.names_met: list[tuple[str, Any]] = []
 
     def digest(self) -> bytes:
         return self.reading.digest([self.refer_named(self.start), *self.described()])
@@ -90,11 +91,11 @@ class _Alone(FullDigest):
         for name in sorted(reached):
             value = plain_function(reached[name])
             if name.startswith(IMPORT):
-                self.found.append((name.split()[1], value))
+                self.names_met.append((name.split()[1], value))
             elif self.is_wrapped(value):  # the user does not know the name that a decorator has for it
-                self.found.append((self.label(value.__code__.co_qualname, module_of(value)), value))
+                self.names_met.append((self.label(value.__code__.co_qualname, module_of(value)), value))
             else:
-                self.found.append((name if "." in name else self.label(name, module), value))
+                self.names_met.append((name if "." in name else self.label(name, module), value))
         return ()
 
     def is_wrapped(self, value: Any) -> bool:
@@ -103,7 +104,7 @@ class _Alone(FullDigest):
     def release(self, module: str) -> bytes:
         package = module.partition(".")[0]
         if package not in sys.stdlib_module_names and not self.is_own_module(sys.modules.get(module)):
-            self.found.append((package, super().release(package)))
+            self.names_met.append((package, super().release(package)))
         return module.encode()
 
     def shell_release(self) -> bytes:
@@ -113,7 +114,7 @@ class _Alone(FullDigest):
         if value is not self.start and isinstance(value, FunctionType | type) and self.is_own(value):
             name = value.__qualname__ if isinstance(value, type) else value.__code__.co_qualname
             if "<" not in name:
-                self.found.append((self.label(name, module_of(value)), value))
+                self.names_met.append((self.label(name, module_of(value)), value))
                 return [b"named", name.encode()]
         return super().describe(value)
 

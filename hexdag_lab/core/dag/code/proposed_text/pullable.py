@@ -39,21 +39,21 @@ def check_takes_effect(
         nodes: The nodes that get a text in the same change.
     """
     statements = statements_in(source)
-    own = {
+    redefined = {
         name: statement
         for statement in statements
         if not statement.is_import
         for name in statement.binds
         if name not in nodes
     }
-    own.pop(entry, None)
+    redefined.pop(entry, None)
     used = {*names_used(statements, entry), *names_in(source).mentioned}
     callers = {place: part for part in unaffected for place in part.uses}
-    for hers in (part for part in known.values() if part.name in own and part.kind not in ("import", "withheld")):
+    for hers in (part for part in known.values() if part.name in redefined and part.kind not in ("import", "withheld")):
         name, caller, at_home = hers.name, callers.get(hers.place), hers.module == module
         # An input gets the class of its name in the code that reads it.
         is_used = name in used or (at_home and hers.kind == "class")
-        if is_same(own[name].text, hers) or (is_used and not (at_home and caller)):
+        if is_same(redefined[name].text, hers) or (is_used and not (at_home and caller)):
             continue
         if caller is not None:
             why = f"{caller.name} would still use the {name} of {_shown(hers.module)}"
@@ -80,12 +80,12 @@ def check_pullable(node: str, source: str, entry: str, hers: Mapping[str, Defini
     functions = (part.text for name, part in hers.items() if name in decorators and part.kind == "function")
     effects = Effects(statements, [other for text in functions for other in statements_in(text)])
     for statement in statements:
-        hidden = [name for name in sorted(statement.binds & BUILTINS) if name not in hers and name not in nodes]
+        shadowed = [name for name in sorted(statement.binds & BUILTINS) if name not in hers and name not in nodes]
         if statement.stars:
             what = f"`from {min(statement.stars)} import *` would replace names in the owner's file"
             raise SchemaError(f"{node}: {what}; import the names that the text needs")
-        if hidden:
-            what = f"the text binds {hidden[0]}, which would hide Python's {hidden[0]} in the owner's file"
+        if shadowed:
+            what = f"the text binds {shadowed[0]}, which would hide Python's {shadowed[0]} in the owner's file"
             raise SchemaError(f"{node}: {what}; choose another name, for an import with `as`")
         if entry in statement.needs:
             what = f"the text uses {entry} outside of a function, but in the owner's file that is a node"
@@ -113,20 +113,20 @@ def shared_effect(
 
 def check_one_namespace(before: Dag, dag: Dag, changed: Collection[str], hers: Container[GlobalName]) -> None:
     """Raise `SchemaError` if the texts of some nodes could not stand in one file with the rest of a graph."""
-    texts = {name: _definitions(dag, name) for name, spec in dag.nodes.items() if is_text(spec) and spec.source}
-    for node in sorted(texts.keys() & changed):
-        module, own = texts[node]
+    meanings = {name: _definitions(dag, name) for name, spec in dag.nodes.items() if is_text(spec) and spec.source}
+    for node in sorted(meanings.keys() & changed):
+        module, own_names = meanings[node]
         if node not in before and (module, node) in hers:
             raise SchemaError(f"{node}: the owner already uses the name {node}; give the new node another name")
-        for name, meaning in own.items():
+        for name, meaning in own_names.items():
             if name in dag and not meaning[0].startswith(b"import ") and not _is_function_of(dag, name, meaning):
                 raise SchemaError(f"{node}: the text binds {name}, which is the name of a node; choose another name")
-        for other, (home, theirs) in texts.items():
-            if other in own or home != module:
+        for other, (home, their_names) in meanings.items():
+            if other in own_names or home != module:
                 continue
-            if other != node and node in theirs and not _is_function_of(dag, node, theirs[node]):
+            if other != node and node in their_names and not _is_function_of(dag, node, their_names[node]):
                 raise SchemaError(f"{node}: the text of {other} binds {node}, too; rename it there")
-            for name in (name for name in own if theirs.get(name, own[name]) != own[name]):
+            for name in (name for name in own_names if their_names.get(name, own_names[name]) != own_names[name]):
                 raise SchemaError(
                     f"{node}: the text of {other} has another {name}, but the owner's file can hold only one; give "
                     "both texts the same definition, or choose another name"

@@ -237,13 +237,13 @@ class Effects:
     def _parts(self, statement: Statement) -> Iterator[tuple[ast.AST, frozenset[str]]]:
         """Yield the parts that run with a statement, each with the names that are global there."""
         yield from ((part, statement.reads | statement.binds) for part in run_at_once(statement.node))
-        decorators = {root_of(getattr(item, "func", item)) for item in getattr(statement.node, "decorator_list", ())}
-        known = [*self._text, *(item for item in self._hers if item.binds & decorators)]
+        decorators = {root_of(getattr(other, "func", other)) for other in getattr(statement.node, "decorator_list", ())}
+        known = [*self._text, *(other for other in self._hers if other.binds & decorators)]
 
         def functions(name: str) -> list[Statement]:
-            return [item for item in known if name in item.binds and isinstance(item.node, Function)][:1]
+            return [other for other in known if name in other.binds and isinstance(other.node, Function)][:1]
 
-        for function in (item for name in reached(statement.calls, functions) for item in functions(name)):
+        for function in (other for name in reached(statement.calls, functions) for other in functions(name)):
             yield from ((part, function.reads) for part in ast.walk(function.node))
 
 

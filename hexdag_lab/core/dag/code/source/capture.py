@@ -98,7 +98,7 @@ class Capture:
     def __init__(self, root: Any, given: Any, most: int = MOST_ITEMS) -> None:
         self._walk, self._most = FullDigest(root, Reading(), given), most
         self._values: dict[GlobalName, Any] = {}
-        self._found: dict[GlobalName, Definition] = {}
+        self._definitions: dict[GlobalName, Definition] = {}
         self._homes: dict[tuple[int, str], GlobalName] = {}  # where a function or class is defined, for a module
         self._copies: dict[str, str] = {}  # the modules that were made for closures, with those that they stand for
         self._todo: list[Callable[[], Definition]] = []  # instead of recursion, since chains of helpers can be long
@@ -107,8 +107,8 @@ class Capture:
         """Return the definitions at some places and all that they need, each after what it needs."""
         while self._todo:
             definition = self._todo.pop()()
-            self._found[definition.place] = definition
-        return needed(places, self._found)
+            self._definitions[definition.place] = definition
+        return needed(places, self._definitions)
 
     def is_users(self, value: Any) -> bool:
         return self._walk.is_users(module_of(value))
@@ -145,13 +145,13 @@ class Capture:
             return None
         if isinstance(value, MethodType):
             return f"{writer.write(value.__self__, 1)}.{value.__name__}"
-        if _is_lambda(value) and (source := self._source(value)):
+        if _is_lambda(value) and (source := self._source(value)):  # written in place, if its names fit the module
             scope, needs = self._scope_for(module, value, source)
             text, has_secret = text_of(source)
             if scope == module and not has_secret:
                 uses += self._bind_all(module, value, source, needs)
                 return text
-        if isinstance(value, ModuleType) or _is_code(value) or _import_of(value, ""):
+        if isinstance(value, ModuleType) or _is_code(value) or _import_of(value, ""):  # defined under a name
             name = _name(value)
             if getattr(sys.modules["builtins"], name, None) is value and (module, name) not in self._values:
                 return name
@@ -159,8 +159,8 @@ class Capture:
                 name = "bool_"
             uses.append(self.bind(module, self._free(module, name, value), value))
             return uses[-1][1]
-        if self.is_users(type(value)) and _is_its_attributes(value):
-            self._found[module, "restored"] = Definition(module, "restored", "function", _RESTORED)
+        if self.is_users(type(value)) and _is_its_attributes(value):  # written as a call of `restored`
+            self._definitions[module, "restored"] = Definition(module, "restored", "function", _RESTORED)
             uses.append((module, "restored"))
             attributes = [(key, masked(key, item)) for key, item in vars(value).items()]
             writer.hidden += [SECRET for key, item in attributes if item is not vars(value)[key]]
@@ -195,7 +195,7 @@ class Capture:
             )
         home = self._define_once(module, name, value, source)
         if home == (module, name):
-            return self._found[home]
+            return self._definitions[home]
         if home[0] == module:
             return Definition(module, name, "constant", f"{name} = {home[1]}", (home,))
         return import_of(module, name, home)
@@ -217,17 +217,20 @@ class Capture:
         place = self._homes[id(value), home] = self._homes[id(value), scope] = scope, own_name
         self._values[place] = value
         bare = written is value and _is_unwrapped(value)
-        self._found[place] = self._code(scope, own_name, written, source, needs, bare=bare)
+        self._definitions[place] = self._code(scope, own_name, written, source, needs, bare=bare)
         return place
 
     def _constant(self, module: str, name: str, value: Any) -> Definition:
+        """Return the assignment of a value. A comment names the data in it that cannot be written out."""
         text, uses, lacks = self._expression(module, value, name)
-        data = [what for what in dict.fromkeys(lacks) if what != SECRET]
-        kind: DefinitionKind = "data" if data else "constant"
-        if data and callable(value):  # code that cannot be shown
+        left_out = [what for what in dict.fromkeys(lacks) if what != SECRET]
+        kind: DefinitionKind = "data" if left_out else "constant"
+        if left_out and callable(value):  # code that cannot be shown
             kind = "unknown"
-        comment = f"  # {'; '.join(data)}" if data else ""
-        return Definition(module, name, kind, f"{name} = {text}{comment}", tuple(uses), "; ".join(data or lacks[:1]))
+        comment = f"  # {'; '.join(left_out)}" if left_out else ""
+        return Definition(
+            module, name, kind, f"{name} = {text}{comment}", tuple(uses), "; ".join(left_out or lacks[:1])
+        )
 
     def _code(
         self, scope: str, name: str, value: Any, source: DefinitionSource, needs: dict[str, Any], *, bare: bool
@@ -303,11 +306,15 @@ class Capture:
 
         ImportWalk(find).follow(source.lookups.imports, package)
         for name, module in sorted(files.items()):
-            if (name, "") not in self._found:
-                self._found[name, ""] = Definition(name, "", "unknown", f"# {name} has no source", lacks="its source")
+            if (name, "") not in self._definitions:
+                self._definitions[name, ""] = Definition(
+                    name, "", "unknown", f"# {name} has no source", lacks="its source"
+                )
                 with suppress(ValueError, SyntaxError):  # a compiled extension
                     text, has_secret = module_file(file_of(module.spec) or b"")
-                    self._found[name, ""] = Definition(name, "", "module", text, lacks=SECRET if has_secret else "")
+                    self._definitions[name, ""] = Definition(
+                        name, "", "module", text, lacks=SECRET if has_secret else ""
+                    )
             yield name, ""
 
 

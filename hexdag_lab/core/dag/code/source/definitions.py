@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Literal, NamedTuple
 
 DefinitionKind = Literal["import", "constant", "function", "class", "module", "proposed", "data", "unknown", "withheld"]
@@ -73,15 +73,14 @@ def needed(places: Iterable[GlobalName], known: Mapping[GlobalName, Definition])
     """Return the known definitions at some places and all that they need, each after what it needs."""
     ordered: list[Definition] = []
     seen: set[GlobalName] = set()
-    stack: list[tuple[Definition | None, Iterator[GlobalName]]] = [(None, iter(places))]
+    stack = [(place, False) for place in reversed(list(places))]  # True once its own needs are on the stack
     while stack:
-        place = next(stack[-1][1], None)
-        if place is None:
-            done, _ = stack.pop()
-            ordered += [] if done is None else [done]
-        elif place not in seen and place in known:
+        place, is_ready = stack.pop()
+        if is_ready:
+            ordered.append(known[place])
+        elif place in known and place not in seen:
             seen.add(place)
-            stack.append((known[place], iter(known[place].uses)))
+            stack += [(place, True), *((used, False) for used in reversed(known[place].uses))]
     return ordered
 
 
