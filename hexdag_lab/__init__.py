@@ -61,6 +61,7 @@ if TYPE_CHECKING:
     from .lab import Experiment, Lab, ProposalHandle, Run, SharedDraft, Study
     from .lab.tools.imports import from_delayed, from_functions, from_hexdag
     from .llm import LLMAgent
+    from .plain_files.improve import improve
     from .runtime.agents.webhook import Webhook
     from .worker import Note, RunContext, context, question
     from .worker.scores.score import Score, score
@@ -76,7 +77,7 @@ __all__ = [
     "Run", "RunContext", "RunFailed", "RunStatus", "Sandbox", "SchemaError", "Score", "SharedDraft", "StaleBase",
     "StaleWarning", "StoreUnavailable", "Study", "Supermajority", "TypeMismatch", "Unanimous", "UnboundParameter",
     "UnknownNode", "Veto", "Webhook", "WouldBlock", "context", "diff", "from_delayed", "from_functions", "from_hexdag",
-    "node", "python_source", "question", "score",
+    "improve", "node", "python_source", "question", "score",
 ]  # fmt: skip
 
 _NAMES = {
@@ -109,6 +110,7 @@ _NAMES = {
     ".lab": "Experiment Lab ProposalHandle Run SharedDraft Study",
     ".core.votes.evidence": "Evidence",
     ".lab.tools.imports": "from_delayed from_functions from_hexdag",
+    ".plain_files.improve": "improve",
     ".runtime.agents.webhook": "Webhook",
     ".worker": "Note RunContext context question",
     ".worker.scores.score": "Score score",

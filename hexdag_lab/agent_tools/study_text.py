@@ -22,6 +22,8 @@ from ..core.machine.studies.scope import chain, readable
 from ..core.machine.studies.state import StudyState
 from ..core.runs.experiment import CONTROL
 from ..core.runs.run import NodeState
+from ..core.votes.file_plan import FilePlan
+from ..core.votes.study import StudyTerms
 from ..lab.source_change import stored_functions
 from ..lab.study.changes import withheld_in
 from ..lab.study.experiment import Experiment
@@ -59,18 +61,35 @@ def overview(study: Study) -> dict[str, Any]:
     if not study.open:
         return found
     left = f"{terms.experiments - record.tried} experiments, {span(max(0.0, record.deadline - time.time()))}"
+    rules = _node_rules(state.dag, terms) if terms.plan is None else _cell_rules(terms.plan, study.cells)
+    if terms.sandbox is not None:
+        rules.append(f"Sandbox: {'; '.join(terms.sandbox.allows())}.")
+    if terms.holdout:
+        rules.append(f"The holdout {terms.holdout_label} is hidden until the end.")
+    return found | {"left": f"{left}; {span(terms.timeout)} for each", "rules": " ".join(rules)}
+
+
+def _node_rules(dag: Dag, terms: StudyTerms) -> list[str]:
     rules = [
         f"Change only {listed(terms.may_change)}, or add nodes that feed into them.",
-        f"A parameter named like a node gets its result: only {listed(sorted(readable(state.dag, terms.may_change)))}.",
+        f"A parameter named like a node gets its result: only {listed(sorted(readable(dag, terms.may_change)))}.",
         "Import inside your functions. Keep every row, and do not use the labels that are scored, or their code.",
     ]
     if terms.plain:
         rules.append(f"{listed(terms.plain)} must return JSON values, arrays or frames, without other objects.")
-    if terms.sandbox is not None:
-        rules.append(f"Sandbox: {'; '.join(terms.sandbox.allows())}.")
-    if terms.holdout:
-        rules.append(f"The holdout {terms.holdout} is hidden until the end.")
-    return found | {"left": f"{left}; {span(terms.timeout)} for each", "rules": " ".join(rules)}
+    return rules
+
+
+def _cell_rules(plan: FilePlan, cells: Mapping[int, str]) -> list[str]:
+    example = ", ".join(f'"{number}": "…"' for number in cells)
+    rules = [
+        f"Change only {plan.changeable} of {plan.file}: call `experiment` with cells={{{example}}}, each a whole text.",
+        "Write them as their owner would, and keep the names that later cells may use.",
+        "They get the imports and the `inputs`, in which a fold of the training rows stands in for the test rows.",
+        f"Its labels are shuffled, so a printed score means nothing: pass them only to {plan.metric}, as now.",
+        "Keep every row. `inspect` runs a cell on the same inputs.",
+    ]
+    return rules + ["Keep the code down to the split as it is."] * bool(plan.fixed)
 
 
 def control_text(study: StudyState) -> str:
@@ -96,6 +115,8 @@ def scored_nodes(study: Study, dag: Dag) -> frozenset[str]:
 
 def inputs_text(study: Study, experiment: Experiment) -> str:
     """Describe the results that the changeable nodes take from fixed nodes: shapes, columns and types."""
+    if study.plan is not None:
+        return "\n".join(framed_lines(f"{name}: {text}", name, INPUT) for name, text in study.plan.gets)
     names = readable(study.feed.state.dag, study.terms.may_change) - {*study.terms.may_change}
     texts = {name: value_text(experiment.preview(name), rows=False) for name in sorted(names)}
     return "\n".join(framed_lines(f"{name}: {text or 'not shown'}", name, INPUT) for name, text in texts.items())
@@ -231,6 +252,8 @@ def _line(experiment: Experiment) -> str:
 
 def _change(experiment: Experiment) -> str:
     """What differs from its parent: "code of model, model.depth=6"."""
+    if experiment.cells:
+        return ", ".join(experiment.changed) or "no change"
     old, new, said = (experiment.parent or experiment).dag.nodes, experiment.dag.nodes, []
     for name in experiment.changed:
         if name not in new:

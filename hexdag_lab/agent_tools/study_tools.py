@@ -20,6 +20,7 @@ from ..core.machine.studies.evolve_studies import study_of
 from ..core.runs.experiment import BASELINE
 from ..core.runs.run import NodeState
 from ..lab.lab import connection_of
+from ..lab.study.cell_changes import cell_change
 from ..lab.study.changes import change_for
 from ..lab.study.experiment import Experiment
 from ..lab.study.study import Study
@@ -41,6 +42,7 @@ class Idea(BaseModel):
     model_config = ConfigDict(extra="forbid")
 
     code: dict[str, str] | None = None
+    cells: dict[int, str] | None = None
     params: dict[str, dict[str, Any]] | None = None
     remove: list[str] | None = None
     base: str = "best"
@@ -71,15 +73,19 @@ def experiment(
     wait: list[str] | None = None,
     run: str = "",
     study: str = "",
+    cells: dict[str, str] | None = None,
 ) -> Wait:
     """Try a change without a vote, and get its score and its gain over `base` ("best", "baseline" or an id).
 
     `code`: by node, Python text with its whole function and any new helpers. `params`: values by node and parameter.
+    `cells`, in a notebook's study: whole texts by number.
     `reason`: the idea, in a line. `experiments`: several such objects, run side by side. `wait`: ids still running."""
     found = toolbox.study_of(run, study)
     ideas = [{"base": base, "reason": reason, **one} for one in experiments or ()]
-    if code or params or remove or not (ideas or wait):
-        ideas.insert(0, {"code": code, "params": params, "remove": remove, "base": base, "reason": reason})
+    if code or cells or params or remove or not (ideas or wait):
+        ideas.insert(
+            0, {"code": code, "cells": cells, "params": params, "remove": remove, "base": base, "reason": reason}
+        )
     if len(ideas) > MOST_AT_ONCE:
         raise Refused(f"these are {len(ideas)} experiments", rule="arguments", fix=f"send {MOST_AT_ONCE} at most")
     made: list[Experiment | str] = [found.experiment(id_) for id_ in wait or ()]
@@ -112,6 +118,7 @@ def _submitted(toolbox: Toolbox, study: Study, arguments: dict[str, Any], best: 
         base = best if idea.base == "best" else study.experiment(idea.base)
         return _running(toolbox, study, idea, base) or study.submit(
             code=idea.code,
+            cells=idea.cells,
             params=idea.params,
             remove=idea.remove or (),
             base=base,
@@ -130,14 +137,17 @@ def _running(toolbox: Toolbox, study: Study, idea: Idea, base: Experiment) -> Ex
     state = study.feed.state
     queue = (study_of(state).experiments[id_] for id_ in study_of(state).queue)
     own = {state.dag.apply(one.change).digest: one.id for one in queue if one.by == toolbox.agent and not one.look}
-    if not own or not (idea.code or idea.params or idea.remove):
+    if not own or not (idea.cells if study.plan else idea.code or idea.params or idea.remove):
         return None
     code = {name: text.lstrip("\n") for name, text in (idea.code or {}).items()}
     shipping = connection_of(toolbox.lab).shipping
     with suppress(DagError):  # `submit` says what is wrong
-        change = change_for(
-            state, shipping, parent=base.id, code=code, params=idea.params or {}, remove=idea.remove or ()
-        )
+        if study.plan is not None:
+            change = cell_change(state, base.id, idea.cells or {})
+        else:
+            change = change_for(
+                state, shipping, parent=base.id, code=code, params=idea.params or {}, remove=idea.remove or ()
+            )
         if id_ := own.get(state.dag.apply(change).digest):
             return study.experiment(id_)
     return None
@@ -158,7 +168,7 @@ def experiments(toolbox: Toolbox, experiment: str = "", run: str = "", study: st
 
 
 def inspect(toolbox: Toolbox, code: str, base: str = "best", run: str = "", study: str = "") -> Wait:
-    """Look at data without using an experiment. `code` defines look(…), whose parameters name nodes.
+    """Look at data without using an experiment. `code` defines look(…), whose parameters name nodes; or is a cell.
 
     Shows what it prints, plots and returns."""
     found = toolbox.study_of(run, study)

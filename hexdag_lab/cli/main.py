@@ -9,7 +9,7 @@ import sys
 import threading
 from collections.abc import Sequence
 
-from ..core.base.errors import HexdagError, RunFailed
+from ..core.base.errors import HexdagError, Refused, RunFailed
 from ..core.base.safe_text import safe
 from ..runtime.process_ids import check_system
 from .commands import (
@@ -90,11 +90,12 @@ def _execute(options: argparse.Namespace) -> int:
     except KeyboardInterrupt:
         started = getattr(options, "started", None)
         how = f"`hexdag-lab attach {started}` continues the run" if started else "`hexdag-lab runs` lists the runs"
-        print(f"\nhexdag-lab: interrupted; {how}", file=sys.stderr)
+        print(f"\nhexdag-lab: interrupted; {getattr(options, 'continues', how)}", file=sys.stderr)
         return 130
     return code
 
 
 def _print_error(error: Exception) -> None:
     """Further lines are indented, because a message may quote a node or an agent."""
-    print("hexdag-lab: " + safe(str(error)).replace("\n", "\n    "), file=sys.stderr)
+    text = "\n".join([str(error), *(getattr(error, "__notes__", ()) if isinstance(error, Refused) else ())])
+    print("hexdag-lab: " + safe(text).replace("\n", "\n    "), file=sys.stderr)

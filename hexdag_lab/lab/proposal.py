@@ -8,7 +8,9 @@ from dataclasses import replace
 from typing import Any, NamedTuple, TypedDict, Unpack
 
 from ..agents import Agent, name_of
+from ..core.base import screens
 from ..core.base.errors import Refused
+from ..core.dag.cells import cells_in
 from ..core.dag.changeset import Changeset
 from ..core.dag.node import NodeRef
 from ..core.dag.node import name_of as node_name
@@ -144,6 +146,10 @@ class ProposalHandle(ProposalView):
     def trial(self) -> TrialHandle | None:
         """The results of a trial of its nodes before the vote; None if there was no trial."""
         return TrialHandle(self._connection, self._run_id, self._id) if self._id in self._state.trials else None
+
+    def _repr_mimebundle_(self, **_: Any) -> dict[str, Any] | None:
+        has_cells = any(cells_in(node.new) for node in self._proposal.changeset.nodes.values())
+        return screens.bundle(self, repr(self)) if has_cells else None
 
     def try_out(
         self, by: Agent | str | None = None, *, sample: bool = True, via: str = "notebook", seen: str = ""

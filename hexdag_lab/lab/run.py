@@ -1300,3 +1300,6 @@ def reopener(run: Run) -> Callable[[], Run]:
     """Return a function that makes another handle of a run. Unlike a handle, it does not keep the run in memory."""
     connection, id_ = run._connection, run.id
     return lambda: Run(connection, id_)
+
+
+Study.run_type = Run  # a study cannot import what opens it

@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any
 
 from ..core.base.screens import Screen
-from ..lab import Lab, Run, SharedDraft, Study
+from ..lab import Lab, ProposalHandle, Run, SharedDraft, Study
 from ..lab.kernel import in_kernel
 from ..lab.lab import lab_of
 from ..lab.notebook.live_graph import LiveGraph
@@ -30,6 +30,10 @@ def render(value: object, screen: Screen) -> Any:
             return {**_board_widget(study), SVG: study_svg(repr(study).strip("<>"), study.state)}
         case "output", SharedDraft() as draft:
             return {**_draft_widget(draft), PLAIN: draft_text(draft), SVG: dag_svg(draft.dag)}
+        case "output", ProposalHandle() as proposal:
+            from .notebook.version_offers import offer_of_cells
+
+            return offer_of_cells(proposal)
         case "output", _:
             return pictures_of(value)
         case "dashboard", Lab() as lab:

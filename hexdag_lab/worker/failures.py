@@ -189,5 +189,5 @@ def _ours(filename: str) -> bool:
 
 
 _PACKAGE = Path(__file__).parents[1]
-_HERE = (f"{_PACKAGE / 'worker'}{os.sep}", f"{_PACKAGE / 'core'}{os.sep}")
+_HERE = tuple(f"{_PACKAGE / part}{os.sep}" for part in ("worker", "core", "plain_files"))
 _ASYNCIO = ("asyncio/runners.py", "asyncio/base_events.py")

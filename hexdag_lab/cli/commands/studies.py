@@ -24,7 +24,12 @@ SANDBOX_FLAGS = ("read", "env", "network", "gpu", "memory", "shared_memory")
 
 def add(commands: Commands) -> None:
     """Add them to the parser."""
-    improve = commands.add("improve", _improve, "open a study, in which agents try changes in a sandbox", "run")
+    improve = commands.add(
+        "improve", _improve, "open a study of a notebook, a script or a run, in which agents try changes"
+    )
+    improve.add_argument("run", metavar="FILE|RUN", help="a .ipynb or .py file; or the id of a run, with an objective")
+    improve.set_defaults(usage_error=improve.error)
+    _add_file_options(improve)
     _add_terms(improve)
     ledger = commands.add("experiments", _experiments, "list the experiments of a study, or show one of them", "run")
     ledger.add_argument("experiment", nargs="?", help='show its diff, error and output: an id such as e3, or "best"')
@@ -32,6 +37,7 @@ def add(commands: Commands) -> None:
     submit = commands.add("submit", _submit, "try a change in a study, and print its score", "run")
     many: dict[str, Any] = {"action": "append", "default": []}
     submit.add_argument("--code", **many, metavar="NODE=FILE", help="a file with the node's function; repeatable")
+    submit.add_argument("--cell", **many, metavar="NUMBER=FILE", help="a file with a cell's new text; repeatable")
     submit.add_argument("--param", **many, metavar="NODE.NAME=VALUE", help="a value, as JSON or text; repeatable")
     submit.add_argument("--remove", **many, metavar="NODE", help="a node to remove; repeatable")
     submit.add_argument("--base", default="best", help='what to change: "best" (the default), "baseline" or an id')
@@ -52,10 +58,20 @@ def add(commands: Commands) -> None:
         command.add_argument("--json", action="store_true", help="print the result as JSON")
 
 
+def _add_file_options(improve: argparse.ArgumentParser) -> None:
+    of_file = improve.add_argument_group("for a notebook or a script")
+    of_file.add_argument("--score", metavar="CELL[:METRIC]", help="the score to improve; default: the last one")
+    text = "the cells that may change, or a script's lines; default: from the model's creation to the score"
+    of_file.add_argument("--cells", metavar="A-B", help=text)
+    of_file.add_argument("--folds", type=int, metavar="N", help="for an experiment; default: 4, or 1 for a slow model")
+    of_file.add_argument("--yes", action="store_true", help="start without asking; this never approves a change")
+    of_file.add_argument("--check", action="store_true", help="only print the plan")
+
+
 def _add_terms(improve: argparse.ArgumentParser) -> None:
     names: dict[str, Any] = {"action": "extend", "type": _names, "metavar": "NAME,…"}
-    improve.add_argument("objective", help="the node that returns the score, or NODE.KEY")
-    improve.add_argument("--may-change", **names, required=True, help="the nodes that experiments may change")
+    improve.add_argument("objective", nargs="?", help="for a run: the node that returns the score, or NODE.KEY")
+    improve.add_argument("--may-change", **names, help="for a run: the nodes that experiments may change")
     improve.add_argument("--best", choices=["min", "max"], help="which is better; default: from the node or its name")
     improve.add_argument("--holdout", metavar="NODE[.KEY]", help="a node like the objective, on other data")
     text = "who may experiment besides you; default: agents with an experiment function, and invited assistants"
@@ -103,6 +119,12 @@ def _improve(options: argparse.Namespace) -> int:
     from ..follow_study import follow_opening
 
     sandbox = _sandbox(options)
+    if options.objective is None and not options.may_change:
+        return _improve_file(options, sandbox)
+    if options.objective is None or not options.may_change:
+        options.usage_error("the study of a run needs an objective and --may-change")
+    if flags := [name for name in ("score", "cells", "folds", "yes", "check") if getattr(options, name)]:
+        options.usage_error(f"--{flags[0]} is for a notebook or a script, and not for a run")
     with _lab(options) as lab:
         with redirect_stdout(sys.stderr) if options.json else nullcontext():
             run = lab.attach(options.run)
@@ -117,6 +139,18 @@ def _improve(options: argparse.Namespace) -> int:
         if options.json:
             _print_json(_as_data(lab, study))
         return 1 if study.state is None and study.opening.terminal else 0
+
+
+def _improve_file(options: argparse.Namespace, sandbox: Sandbox | bool) -> int:
+    from ..improve_file import improve_file
+
+    if flags := [name for name in ("best", "holdout") if getattr(options, name)]:
+        options.usage_error(f"--{flags[0]} is for a run, with an objective and --may-change")
+    with redirect_stdout(sys.stderr) if options.json else nullcontext():
+        code, data = improve_file(options, sandbox, _ask_to_go_unconfined, _as_data)
+    if options.json:
+        _print_json(data)
+    return code
 
 
 def _open(run: Run, options: argparse.Namespace, sandbox: Sandbox | bool) -> Study:
@@ -180,12 +214,19 @@ def _submit(options: argparse.Namespace) -> int:
     params: dict[str, dict[str, Any]] = {}
     for node, parameter, value in (node_parameter(text, "--param") for text in options.param):
         params.setdefault(node, {})[parameter] = value
-    if not (code or params or options.remove):
-        raise ValueError("this experiment changes nothing; give --code, --param or --remove")
+    cells: dict[Any, str] = {cell: read_text(Path(file)) for cell, file in (pair(t, "--cell") for t in options.cell)}
+    if not (code or cells or params or options.remove):
+        raise ValueError("this experiment changes nothing; give --code, --param or --remove, or --cell")
     with _lab(options) as lab:
         study = _chosen(lab.attach(options.run), options.study)
         one = study.submit(
-            code=code, params=params, remove=options.remove, base=options.base, reason=options.reason, by=options.by
+            code=code,
+            cells=cells or None,
+            params=params,
+            remove=options.remove,
+            base=options.base,
+            reason=options.reason,
+            by=options.by,
         )
         if options.wait:
             wait_for(lab, study, lambda: one.state is not NodeState.RUNNING)
@@ -253,6 +294,7 @@ def _as_data(lab: Lab, study: Study) -> dict[str, Any]:
         "open": study.open,
         "opening": study.opening.id,
         "terms": study.terms.lines(),
+        **({} if study.plan is None else {"run": study.run.id, "plan": study.plan.to_dict(), "cells": study.cells}),
         "objective": study.terms.label,
         "baseline": study.terms.baseline.mean,
         "best": None if state is None else state.best,

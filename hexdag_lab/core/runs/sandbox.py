@@ -274,6 +274,7 @@ class Confined(NamedTuple):
     compare    run no code, and only compare these scores
     look       only the preview and the output are wanted, not the result
     outputs    the files that the nodes above have written in this experiment; the project has other versions of them
+    fit        the name of the fresh fit that it belongs to; "" in the search
     """
 
     study: str
@@ -290,3 +291,4 @@ class Confined(NamedTuple):
     try_plain: bool = False
     outputs: tuple[str, ...] = ()
     compare: ScoreComparison | None = None
+    fit: str = ""

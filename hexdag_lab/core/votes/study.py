@@ -10,6 +10,7 @@ from ..runs.metrics import Direction
 from ..runs.sandbox import Measure, Sandbox
 from ..runs.value import Kept
 from .digits import rounded
+from .file_plan import FilePlan
 
 MARK = "~"  #: between the id of a run and the number of its study; no run's own id has it
 PAUSES = (
@@ -70,6 +71,7 @@ class StudyTerms:
     baseline_seconds  how long the nodes of an experiment took in the run
     names      the owner's functions, imports and constants at the opening;  modules  her modules, for `Confined`
                holdout_modules  the same with what only the holdout uses, for the holdout's own nodes
+    plan       if the run was made from an ordinary notebook or script, the same in that file's words
     """
 
     id: str
@@ -102,12 +104,25 @@ class StudyTerms:
     holdout_whole: bool = False
     baseline_seconds: float = 0.0
     doubts: tuple[str, ...] | None = None
+    plan: FilePlan | None = None
 
     @property
     def label(self) -> str:
         """The name of the score: "evaluate.rmse", or "mean of score" for a sequence."""
+        if self.plan is not None:
+            return self.plan.metric
         name = f"{self.objective}.{self.metric}" if self.metric else self.objective
         return name if self.baseline.count is None else MEAN_OF + name
+
+    @property
+    def changeable(self) -> str:
+        """What may change, in words: "features and model", or "cell 7"."""
+        return listed(self.may_change) if self.plan is None else self.plan.changeable
+
+    @property
+    def holdout_label(self) -> str:
+        """The name of the holdout; "" if there is none."""
+        return self.holdout if self.plan is None else "test rows"
 
     @property
     def holdout_node(self) -> str:
@@ -134,7 +149,7 @@ class StudyTerms:
         who = listed(self.agents) if self.agents else "Only the owner"
         way = "lower" if self.best == "min" else "raise"
         said = [
-            f"{who} may run code in place of {listed(self.may_change)} without a vote, "
+            f"{who} may run code in place of {self.changeable} without a vote, "
             f"to {way} {self.label} (now {rounded(self.baseline.mean, None)}).",
             f"Limits: {self.experiments:,} experiments, {span(self.seconds)} in all, {span(self.timeout)} for each.",
         ]
@@ -144,14 +159,17 @@ class StudyTerms:
             said.append(f"The code runs in a sandbox: {'; '.join(self.sandbox.allows())}.")
         if self.agents:
             said.append("These agents will see the rows that the code can read.")
-        if self.holdout:
+        if self.plan is not None:
+            said = [*(f"{heading}: {text}" for heading, text in self.plan.rows()), *said]
+        elif self.holdout:
             way = better(self.holdout_best or self.best)
             said.append(f"The holdout {self.holdout} is computed when the study has ended; {way} is better there.")
-        said.append("The run changes only if a person approves the study's proposal.")
+        what = "The run" if self.plan is None else self.plan.file
+        said.append(f"{what} changes only if a person approves the study's proposal.")
         return (*said, *self.cuts, *self.warnings)
 
     def __str__(self) -> str:
-        return f"open a study of {listed(self.may_change)} to improve {self.label}"
+        return f"open a study of {self.changeable} to improve {self.label}"
 
 
 UNCONFINED = "No sandbox: the code runs with the owner's permissions, and can read their files, secrets and keys."

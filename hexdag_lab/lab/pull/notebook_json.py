@@ -10,6 +10,7 @@ from typing import Any
 
 from ...json_text import Member, members_at, position_of
 
+_NOT_RUN = {"outputs": "[]", "execution_count": "null"}
 _LINE = re.compile(r"[^\n]*\n|[^\n]+")
 
 
@@ -40,6 +41,18 @@ def with_cells(text: str, cells: Sequence[tuple[int | None, str]]) -> str:
             found.append(kept[index])
         found += added.get(index, ())
     return text[: old[0].start] + _separator(text, old).join(found) + text[old[-1].end :]
+
+
+def without_outputs(text: str, indexes: Sequence[int]) -> str:
+    """Return a notebook in which some cells have not run."""
+    cells = _items(text, _members(text, text.index("{"))["cells"].value)
+    edits = []
+    for index in indexes:
+        members = _members(text, cells[index].value)
+        edits += [(members[key], empty) for key, empty in _NOT_RUN.items() if key in members]
+    for item, empty in sorted(edits, key=lambda edit: -edit[0].value):
+        text = text[: item.value] + empty + text[item.end :]
+    return text
 
 
 def _items(text: str, bracket: int) -> list[Member]:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ...core.base.errors import Refused
+from ...core.dag.cells import CELLS, cells_in
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
 from ...core.machine.state import RunState
@@ -18,6 +19,7 @@ from ..notebook.follower import following_notebook
 from ..source_change import stored_functions
 from . import files
 from .cells import SourceCell
+from .changed_cells import is_edited_above, read_document, with_changed_cells
 from .documents import Document
 from .history import NodeHistory, histories
 from .merge import Merged, merge
@@ -53,6 +55,8 @@ class _Edit(NamedTuple):
 
 def pull(connection: Connection, state: RunState, target: Path, *, check: bool) -> Pulled:
     """Write a run's changes into a file, the modules that it imports, or a folder: see `Run.pull`."""
+    if cells_in(state.dag.nodes.get(CELLS)):
+        return _pull_cells(state, target, check=check)
     partners = paired_with(target)
     notebook = next((path for path in (target, *partners) if path.suffix.lower() == ".ipynb"), None)
     nodes = histories(state, notebook=notebook is not None, earlier=stored_functions(connection.shipping))
@@ -86,6 +90,22 @@ def pull(connection: Connection, state: RunState, target: Path, *, check: bool) 
         notes=tuple(dict.fromkeys(notes)),
         kept=tuple(dict.fromkeys(name for merged in merges for name in merged.kept)),
     )
+
+
+def _pull_cells(state: RunState, target: Path, *, check: bool) -> Pulled:
+    """Pull the run of an ordinary notebook or script."""
+    if target.is_dir():
+        target /= state.dag.nodes[CELLS].params["file"]
+    document = read_document(target)
+    data, diff = with_changed_cells(state, document)
+    if not diff:
+        return Pulled("", "", (), (), ())
+    if not check:
+        files.write({document.name: data}, {document.name: document.data})
+    notes = [_not_synced(target, path) for path in paired_with(target)]
+    if is_edited_above(state, document):
+        notes.append(f"the code above the change was edited since the study began, so {target} may score otherwise")
+    return Pulled(diff, commit_message(state, range(2, state.version + 1)), (), tuple(notes), ())
 
 
 def _merged(target: Path, nodes: Mapping[str, NodeHistory]) -> tuple[Merged, list[_Edit]]:

@@ -8,6 +8,7 @@ from typing import Any, Self
 
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe, safe_line
+from ...core.dag.cells import CELLS, cells_in, failing_place, place
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.display.text_diff import TextDiff
 from ...core.dag.code.source.text_nodes import own_params
@@ -91,9 +92,13 @@ class Experiment:
 
     @property
     def error(self) -> str | None:
-        """Why it failed, and in which node; None if it did not."""
+        """Why it failed, and in which node or cell; None if it did not."""
         record = self.record
-        return None if record.failure is None else f"{record.node}: " * bool(record.node) + str(record.failure)
+        if record.failure is None:
+            return None
+        plan = study_of(self._state).terms.plan
+        where = record.node if plan is None else failing_place(plan.file, record.failure.trace)
+        return f"{where}: " * bool(where) + str(record.failure)
 
     @property
     def traceback(self) -> str:
@@ -134,13 +139,25 @@ class Experiment:
 
     @property
     def changed(self) -> tuple[str, ...]:
-        """The nodes in which it differs from its parent, sorted."""
-        parent = self.parent
-        return () if parent is None else Changeset.between(parent.dag, self.dag).touches
+        """The nodes in which it differs from its parent, sorted; in the study of a file, the cells."""
+        parent, plan = self.parent, study_of(self._state).terms.plan
+        if parent is None:
+            return ()
+        if plan is None:
+            return Changeset.between(parent.dag, self.dag).touches
+        before = parent.cells
+        return tuple(place(plan.file, number) for number, text in self.cells.items() if text != before[number])
+
+    @property
+    def cells(self) -> dict[int, str]:
+        """Its text of the cells that may change, by number; empty in the study of a graph."""
+        return cells_in(self.dag.nodes.get(CELLS))
 
     @property
     def params(self) -> dict[str, dict[str, Any]]:
         """The values that its changeable nodes are given, by node. Defaults are not listed."""
+        if self.cells:
+            return {}
         dag, names = self.dag, (*study_of(self._state).terms.may_change, *self.record.change.added)
         return {name: values for name in names if name in dag and (values := dict(own_params(dag.nodes[name])))}
 

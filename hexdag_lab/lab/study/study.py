@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Generator, Iterable, Mapping
+from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import suppress
 from importlib import import_module
-from typing import Any
+from typing import Any, ClassVar
 
 from ...agents import Agent, name_of
 from ...core.base import screens
 from ...core.base.encoding import composed, text_of
 from ...core.base.errors import AlreadyDecided, DagError, HexdagError, Refused, RunFailed
 from ...core.base.safe_text import safe_line
+from ...core.dag.cells import CELLS, LOOK, cells_in
 from ...core.dag.code.proposed_text.names import new_packages
 from ...core.dag.node import NodeRef, names_of
 from ...core.dag.node import name_of as node_name
@@ -26,6 +27,7 @@ from ...core.machine.studies.opening import openings
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE, CONTROL
 from ...core.votes.digits import margin_of, rounded_pair
+from ...core.votes.file_plan import FilePlan
 from ...core.votes.proposal import Proposal, ProposalState
 from ...core.votes.study import StudyTerms, parent_of
 from ...runtime.journal import store_schema
@@ -36,6 +38,7 @@ from ..connection.connection import Connection
 from ..plumbing import public_names
 from ..proposal import ProposalHandle
 from ..waiting import wait
+from .cell_changes import cell_change
 from .changes import change_for, look_in
 from .experiment import Experiment
 
@@ -57,6 +60,8 @@ class Study:
         >>> print(study.propose().evidence)
     """
 
+    run_type: ClassVar[Callable[[Connection, str], Any]]  #: :meta private:
+
     def __init__(self, connection: Connection, id_: str, by: str = "") -> None:
         self._connection, self.id, self._by = connection, id_, by or connection.owner.id
         self._run = parent_of(id_)
@@ -64,6 +69,24 @@ class Study:
         self._opening_id = ""
 
     # -- its state
+
+    @property
+    def run(self) -> Any:
+        """The `Run` that it belongs to."""
+        return Study.run_type(self._connection, self._run)
+
+    @property
+    def plan(self) -> FilePlan | None:
+        """What it measures and may change in a notebook or script; None in the study of a graph."""
+        return self.terms.plan
+
+    @property
+    def cells(self) -> dict[int, str]:
+        """The owner's text of the cells that may change, by number; empty in the study of a graph.
+
+        Cells count from 1, Markdown too. In a script, the number is that of the first line."""
+        baseline = self._connection.feed(self._run).state.versions[self.terms.version - 1]
+        return cells_in(baseline.dag.nodes.get(CELLS))
 
     @property
     def _opening(self) -> Proposal:
@@ -215,6 +238,7 @@ class Study:
         self,
         *,
         code: Mapping[str, str] | None = None,
+        cells: Mapping[int, str] | None = None,
         params: Mapping[str, Mapping[str, Any]] | None = None,
         remove: Iterable[NodeRef] = (),
         base: Experiment | str = "best",
@@ -226,6 +250,7 @@ class Study:
         Args:
             code: Python text by node: the node's function, and any helpers of its own. It can use the owner's
                 functions, imports and plain constants. A new name adds a node.
+            cells: In the study of a notebook or script, the whole new text of some of its `cells`, by number.
             params: Parameter values by node. Others keep those of `base`, unless `code` gives them a new default.
             remove: The nodes to remove.
             base: What to change: "best", "baseline", or an experiment or its id.
@@ -239,12 +264,22 @@ class Study:
         Example:
             >>> study.submit(code={"model": source}, params={"model": {"depth": 6}}, reason="boosted trees")
         """
+        if self.plan is not None or cells is not None:
+            self._check_cells(cells, has_nodes=bool(code or params or remove))
+            return self._submit({}, {}, (), base=base, reason=reason, by=by, cells=cells)
         texts, values = _by_node(code, "code"), _by_node(params, "params")
         texts = {name: text_of(text).lstrip("\n") if isinstance(text, str) else text for name, text in texts.items()}
         gone = names_of([remove] if isinstance(remove, str) else remove)
         if not (texts or values or gone):
             raise Refused("this experiment changes nothing", rule="no-change", fix="give code=, params= or remove=")
         return self._submit(texts, values, gone, base=base, reason=reason, by=by)
+
+    def _check_cells(self, cells: object, *, has_nodes: bool) -> None:
+        if self.plan is None:
+            raise Refused("this is the study of a graph, which has no cells", rule="unfit-code", fix="give code=")
+        if has_nodes or not cells or not isinstance(cells, Mapping):
+            fix = f"give their whole text by number: cells={{{min(self.cells)}: …}}"
+            raise Refused(f"this study changes {self.plan.changeable} of {self.plan.file}", rule="unfit-code", fix=fix)
 
     def inspect(
         self,
@@ -257,7 +292,8 @@ class Study:
         """Look at the data that experiments get. The code runs in the sandbox, and does not count as an experiment.
 
         Args:
-            source: The text of a function `look`. Its parameters name nodes that experiments may take.
+            source: The text of a function `look`. Its parameters name nodes that experiments may take. In the
+                study of a notebook or script: a cell, which runs on the first fold of the training rows.
             base: The experiment whose results it gets.
             by: Who looks. Defaults to the lab's owner.
             timeout: The maximum number of seconds to wait.
@@ -281,6 +317,8 @@ class Study:
         """Start what `inspect` waits for.
 
         :meta private:"""
+        if self.plan is not None:
+            return self._submit({LOOK: source or "None"}, {}, (), base=base, reason="", by=by, look=LOOK, cells={})
         try:
             name = look_in(source, self.experiment(base).dag)
         except DagError as error:
@@ -307,20 +345,24 @@ class Study:
         reason: str,
         by: Agent | str | None,
         look: str = "",
+        cells: Mapping[int, str] | None = None,
     ) -> Experiment:
         state, who, parent = self._started(), name_of(by or self._by), self.experiment(base)
         if (refused := barred(state, who) or closed(state, bool(look))) is not None:
             raise refused
         shipping = self._connection.shipping
         try:
-            change = change_for(
-                state, shipping, parent=parent.id, code=code, params=params, remove=remove, look=bool(look)
-            )
+            if cells is not None:
+                change = cell_change(state, parent.id, cells, code.get(look, ""))
+            else:
+                change = change_for(
+                    state, shipping, parent=parent.id, code=code, params=params, remove=remove, look=bool(look)
+                )
         except DagError as error:
             raise Refused(str(error), rule="unfit-code", fix=_FIX) from error
         except OSError as error:
             raise Refused(f"its code cannot be stored: {error}", rule="disk", fix="free some space") from error
-        self._connection.check_packages(self.id, new_packages(state.dag, change) if code else ())
+        self._connection.check_packages(self.id, new_packages(state.dag, change) if code and cells is None else ())
         id_ = self._command(ms.SubmitExperiment(time.time(), who, change, parent.id, reason, look))
         return Experiment(self._connection, self.id, id_)
 

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 from ...core.base.errors import HexdagError, Refused
 from ...core.base.frozen import FrozenDict
 from ...core.base.wording import listed
+from ...core.dag.cells import CHECKS
 from ...core.dag.code.lookups import modules_imported
 from ...core.dag.code.own_code import THIS, package_of
 from ...core.dag.code.source.capture import SECRET
@@ -33,6 +34,7 @@ from ...core.machine.studies.withheld import Withheld
 from ...core.runs.metrics import Direction, direction_of, named_direction
 from ...core.runs.sandbox import Sandbox
 from ...core.runs.value import Kept
+from ...core.votes.file_plan import FilePlan
 from ...core.votes.study import PAUSES, Basis, StudyTerms, better, study_id
 from ...runtime.publish.run_view import RunView
 from ...worker.results import values
@@ -62,11 +64,12 @@ class StudyRequest(NamedTuple):
     timeout: float
     sandbox: Sandbox | None
     repeats: int
+    plan: FilePlan | None = None
 
 
 def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> StudyTerms:
     """Return the terms of a study on a run as it is now. Raises `Refused` if it cannot have that study."""
-    _check_limits(asked)
+    check_limits(asked)
     state = checked_state(connection, run_id)
     asked = asked._replace(may_change=_without_parts(state.dag, asked.may_change))
     objective, _, metric = asked.objective.partition(".")
@@ -111,6 +114,8 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
         best_stated=asked.best is not None,
         baseline_seconds=sum((state.nodes[name].seconds for name in rerun), 0.0),
     )
+    if asked.plan is not None:
+        terms = replace(terms, plan=asked.plan, directory=asked.plan.directory, preload=asked.plan.packages)
     readable = _readable(terms)
     terms = _with_cuts(view, terms, readable)
     terms = replace(terms, cuts=(*terms.cuts, *_open_modules(withheld, terms)))
@@ -155,7 +160,7 @@ def _with_warnings(
         for name in sorted(chain(dag, terms.may_change, terms.objective))
         for text in _lacking(view, terms, name, readable)
     ]
-    doubts = [*holdout_doubts(dag, terms, held_out), *lacking]
+    doubts = [*(terms.plan.doubts if terms.plan else ()), *holdout_doubts(dag, terms, held_out), *lacking]
     remarks = list(_warnings(connection, view, terms, readable))
     if (contradiction := overruled(terms)) and contradiction not in doubts:
         doubts.append(contradiction)
@@ -177,7 +182,8 @@ def _assumed(terms: StudyTerms) -> str:
     return f'{way} is assumed to be better, based on the name {name}. If not, pass best="{other}".'
 
 
-def _check_limits(asked: StudyRequest) -> None:
+def check_limits(asked: StudyRequest) -> None:
+    """Raise `ValueError` for a limit or an option that no study can have."""
     if asked.best not in (None, "min", "max"):
         raise ValueError(f'best must be "min" or "max", not {asked.best!r}')
     if type(asked.experiments) is not int or not 0 < asked.experiments < 10**9:
@@ -245,6 +251,8 @@ def _with_cuts(view: RunView, terms: StudyTerms, readable: Readable | None) -> S
                 f"Not isolated: {judge} gets an object from {got}, so changed code runs where the score is computed. "
                 f"Let a node return the predictions as an array, and let {judge} take only those and the labels."
             )
+    if terms.plan is not None:
+        plain.update(state.dag.dependencies(CHECKS))
     leaks = () if readable is None else open_labels(state, terms, readable)
     return replace(terms, isolated=not cuts, plain=tuple(sorted(plain)), cuts=(*cuts, *leaks))
 

@@ -57,7 +57,7 @@ def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
         "best": study.best if study else BASELINE,
         "most_experiments": terms.experiments,
         "most_seconds": terms.seconds,
-        "may_change": terms.may_change,
+        "may_change": terms.may_change if terms.plan is None else (terms.changeable,),
         "terms": terms_data(terms, ended=refused or (study is not None and not is_open)),
         "errors": [wording.clean(f"{name}: {why}", 300) for name, why in study.errors.items()] if study else [],
         "proposal": proposed.id if proposed else "",

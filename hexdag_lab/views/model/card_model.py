@@ -8,6 +8,7 @@ from typing import Any
 
 from ...core.base.field_types import full_repr
 from ...core.base.wording import duration, first_few, first_lines, listed, span
+from ...core.dag.cells import CELLS, cells_in
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.conflict import Conflict
@@ -232,6 +233,9 @@ def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES) -> tuple[s
     for sign, names in (("+", changeset.added), ("-", changeset.removed), ("~", changeset.changed)):
         for name in names:
             spec = changeset.nodes[name].new or dag.nodes.get(name)
+            if spec is not None and cells_in(spec):
+                lines.append(f"{sign} {spec.params['file']}")
+                continue
             params = ", ".join(f"{key}={_short(value)}" for key, value in own_params(spec).items()) if spec else ""
             after = ", ".join(sorted(up for (up, down), edge in changeset.edges.items() if down == name and edge.new))
             line = f"{sign} {name}"
@@ -260,6 +264,8 @@ def _effect(proposal: Proposal) -> str:
         return f"the run may use {proposal.raises} more" if proposal.raises else ""
     if proposal.evidence is None or effect.restart or effect.cancel:
         return effect_text(effect)
+    if CELLS in proposal.changeset.nodes and cells_in(proposal.changeset.nodes[CELLS].new):
+        return "the cells change, and their scores are those of the study"
     return f"keeps {effect.keep} done or running · new results for {listed(sorted(effect.verbs()))}"
 
 

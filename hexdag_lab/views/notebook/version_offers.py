@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from html import escape
 from typing import TYPE_CHECKING
 
 from ...core.base.safe_text import python_lines, visible
+from ...core.dag.cells import CELLS, cells_in
 from ...core.dag.code_change import same_node
 from ...core.machine.history import divergence_of
 from ...core.machine.state import RunState
+from ...lab import ProposalHandle
 from ...lab.notebook.live_graph import LiveGraph
 from ..render.module import STATIC
+from ..render.pictures import listing
 from .node_outputs import Bundle
 
 if TYPE_CHECKING:
@@ -54,11 +58,29 @@ class VersionOffers:
 def _bundle(name: str, edits: CellEdits) -> Bundle:
     cells = "its cell" if len(edits.cells) == 1 else f"{len(edits.cells)} cells"
     head = " ".join([f"The run has an approved version of {name}, which changes {cells}.", *edits.notes])
-    texts = ["\n".join(map(visible, python_lines(new))) for _, new in edits.cells]
+    return Bundle(_offer_of(head, edits.cells))
+
+
+def offer_of_cells(proposal: ProposalHandle) -> dict[str, str]:
+    """Return the output of a proposal that changes a notebook's cells: its evidence, its diff, and their new text."""
+    state = proposal.run_state
+    change = state.proposals[proposal.id].changeset
+    old = cells_in(state.versions[state.proposals[proposal.id].base - 1].dag.nodes[CELLS])
+    edits = [(old[number], text) for number, text in cells_in(change.nodes[CELLS].new).items() if text != old[number]]
+    lines = [*(proposal.evidence.lines() if proposal.evidence else ()), "", *proposal.diff.splitlines()]
+    offer = _offer_of(f"Proposal {proposal.id} is {proposal.state}, and has this text for your cells.", edits)
+    return {
+        "text/plain": "\n".join([*lines, "", offer["text/plain"]]),
+        "text/html": listing(lines, ()) + offer["text/html"],
+    }
+
+
+def _offer_of(head: str, edits: Sequence[tuple[str, str]]) -> dict[str, str]:
+    texts = ["\n".join(map(visible, python_lines(new))) for _, new in edits]
     shown = "".join(f'<pre style="white-space: pre-wrap">{escape(text)}</pre>' for text in texts)
     script = (STATIC / "take_version.js").read_text("utf-8")
     html = (
-        f'<div>{escape(head)} <hexdag-take-version data-edits="{escape(json.dumps(edits.cells))}">'
+        f'<div>{escape(head)} <hexdag-take-version data-edits="{escape(json.dumps(edits))}">'
         f'</hexdag-take-version>{shown}</div><script type="module">{script}</script>'
     )
-    return Bundle({"text/plain": "\n\n".join([f"{head} To take it, copy:", *texts]), "text/html": html})
+    return {"text/plain": "\n\n".join([f"{head} To take it, copy:", *texts]), "text/html": html}

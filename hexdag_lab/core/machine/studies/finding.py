@@ -14,6 +14,7 @@ from ...votes.evidence import Evidence, Gain, HoldoutVerdict
 from ..state import RunState
 from .control import describe_control, spread_of
 from .evolve_studies import study_of
+from .file_checks import file_checks, rows_to_settle
 from .fits import Fits
 from .holdout import confidence_of, few_differences, holdout_direction, verdict_of
 from .seeds import only_seeds
@@ -30,6 +31,7 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
     assert chosen.score is not None
     verdict, why = _verdict(state, chosen, fits)
     metrics = _metrics(study, chosen)
+    remarks = () if terms.plan is None else (*file_checks(state, chosen).remarks, *terms.plan.doubts)
     return Evidence(
         study=terms.id,
         experiment=chosen.id,
@@ -40,16 +42,16 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         tried=study.tried,
         steps=_steps(study, chosen),
         is_best=chosen.score == study.experiments[study.best].score,
-        holdout=terms.holdout,
+        holdout=terms.holdout_label,
         holdout_before=_mean(fits.before),
         holdout_after=_mean(fits.after),
-        holdout_uses=len({BASELINE, chosen.id, *(id_ for id_, _ in study.proposed)}) if terms.holdout else 0,
+        holdout_uses=_holdout_uses(study, chosen),
         interval=fits.change.interval if fits.change else None,
         verdict=verdict,
         why=why,
         isolated=terms.isolated,
         confined=terms.sandbox is not None,
-        cuts=terms.cuts,
+        cuts=(*terms.cuts, *(text for text in remarks if text != why)),
         holdout_best=holdout_direction(state.dag, terms, baseline).best,
         confidence=confidence_of(len(study.proposed)),
         looks=len(study.proposed) + 1,
@@ -77,7 +79,16 @@ def _verdict(state: RunState, chosen: ExperimentRecord, fits: Fits) -> tuple[Hol
     verdict = verdict_of(best, fits.change.interval)
     if verdict == "better" and only_seeds(state.dag, chosen.change):
         return "unclear", "Only a seed differs, and a lucky seed is no better method."
+    if verdict == "unclear" and study_of(state).terms.plan is not None and fits.change.interval is not None:
+        is_gain = (fits.change.mean > 0) == (best == "max")
+        return verdict, rows_to_settle(baseline.rows or 0, fits.change.mean, fits.change.interval, is_gain=is_gain)
     return verdict, ""
+
+
+def _holdout_uses(study: StudyState, chosen: ExperimentRecord) -> int:
+    terms = study.terms
+    own = len({BASELINE, chosen.id, *(id_ for id_, _ in study.proposed)}) if terms.holdout else 0
+    return own + (0 if terms.plan is None else 2 * terms.plan.earlier_studies)
 
 
 def _mean(measures: Sequence[Measure]) -> float | None:

@@ -20,6 +20,7 @@ from ..state import RunState
 from ..step import Step
 from .control import FIRST_RUN, describe_change, differing_node, reuses_output, sentence
 from .evolve_studies import study_of
+from .file_checks import checks_progress, file_checks
 from .holdout import confidence_of, unchecked, without_interval
 from .progress import Progress, measure_of, mismatch, progress, start, start_comparison
 
@@ -73,13 +74,15 @@ def fits_of(state: RunState, chosen: ExperimentRecord) -> Fits:
     pairs = _pairs(state, chosen)
     first_fits = [fit for pair in pairs for fit in pair]
     before, after = (_holdout_scores(state, [_fit(state, side, "")]) for side in _sides(state, chosen))
-    why = _obstacle(state, chosen, first_fits, before, after)
+    why = _obstacle(state, chosen, first_fits, before, after) or file_checks(state, chosen).unchecked
     random = _is_random(state, pairs)
     unlike_run = ""
     refits = _refits(state, chosen) if random and before and not why and terms.repeats > 1 else ([], [])
 
     fits = [*first_fits, *refits[0], *refits[1]]
-    if missing := [fit for fit in fits if not fit.progress.ended]:
+    checks = checks_progress(state, chosen)
+    awaited = fits if checks is None else [ExperimentFit(chosen, checks), *fits]
+    if missing := [fit for fit in awaited if not fit.progress.ended]:
         return Fits(missing=tuple(missing))
     if refits[0]:
         fresh = _holdout_scores(state, refits[0]), _holdout_scores(state, refits[1])

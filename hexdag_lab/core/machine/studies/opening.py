@@ -181,6 +181,9 @@ def handover(state: RunState, proposal: Proposal) -> str:
     for those that are decided."""
     if (found := _handover(state, proposal)) is None:
         return ""
+    assert proposal.evidence is not None
+    if (plan := terms_of(state, proposal.evidence.study).plan) is not None:
+        return f"After an approval, a pull writes the change into {plan.file}."
     taken, running = found
     takes = f"the study's results of {listed(taken)}" if taken else "no result of the study"
     runs = f"{listed(running)} will run, outside the sandbox" if running else "No node has to run"

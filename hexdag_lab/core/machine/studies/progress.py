@@ -222,6 +222,7 @@ def task_for(state: RunState, experiment: ExperimentRecord, found: Progress, nam
         look=name == experiment.look,
         try_plain=any(_reads_files(state, down) for down in found.dag.dependents(name)),
         outputs=tuple(path for up, done in found.done.items() if up in found.dag.above(name) for path in done.wrote),
+        fit=found.fit,
     )
     timeout = left if spec.timeout is None else min(left, spec.timeout)
     return task._replace(confined=confined, timeout=timeout, shares=False, durable=True, runs=None)

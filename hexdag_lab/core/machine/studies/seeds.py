@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from ...base.typed import Typed
+from ...dag.cells import cells_in, statements_of
 from ...dag.changeset import Changeset
 from ...dag.code.source.text_nodes import is_text, own_data
 from ...dag.code.syntax import Function
@@ -50,11 +51,30 @@ def only_seeds(dag: Dag, change: Changeset) -> bool:
 
 
 def _same(old: NodeSpec, new: NodeSpec) -> bool:
+    if cells_in(old):
+        return _cells_without_seeds(old) == _cells_without_seeds(new)
     before = _code_of(old)
     after = _code_of(new) if is_text(new) else before
     if is_text(new) and not (before.tree and before.tree == after.tree):
         return False
     return _values(old, before) == _values(new, after)
+
+
+def _cells_without_seeds(spec: NodeSpec) -> str:
+    try:
+        statements = [statement for text in cells_in(spec).values() for statement in statements_of(text)]
+        tree, _ = _without_seeds(ast.Module(statements, []))
+    except _UNREADABLE:
+        return ""
+    return "".join(ast.dump(part) for part in tree.body if not isinstance(part, ast.Import | ast.ImportFrom))
+
+
+def _without_seeds(tree: ast.Module) -> tuple[ast.Module, frozenset[str]]:
+    """Remove the seeds from a tree, and return it with the variables that it used only as seeds."""
+    variables = _loaded(tree)
+    tree = _WithoutSeeds().visit(tree)
+    seeds = variables - _loaded(tree)
+    return _WithoutSeeds(seeds).visit(tree), seeds
 
 
 def _values(spec: NodeSpec, code: _Code) -> dict[str, Any]:
@@ -97,10 +117,7 @@ def _code_of(spec: NodeSpec) -> _Code:
     entry = spec.code.name if source is None else source.call
     try:
         tree = ast.parse(str(spec.params[SOURCE]) if is_text(spec) else parts.get(entry, ""))
-        variables = _loaded(tree)
-        tree = _WithoutSeeds().visit(tree)
-        seeds = variables - _loaded(tree)
-        tree = _WithoutSeeds(seeds).visit(tree)
+        tree, seeds = _without_seeds(tree)
     except _UNREADABLE:
         return _Code("", {}, frozenset())
     functions = [part for part in tree.body if isinstance(part, Function) and part.name == entry]

@@ -11,6 +11,8 @@ from typing import Any, NamedTuple
 
 from ....base.natural_order import natural
 from ....base.safe_text import python_lines, visible
+from ...cells import cells_in
+from ...cells import place as cell_place
 from ...changeset import Changeset
 from ...code_change import changed_names
 from ...dag import Dag
@@ -97,8 +99,19 @@ class Differ:
             new = None if spec is None else Entry(spec, tuple(sorted(filter(None, wires.values()))))
             if any(self._hidden.covers(entry.spec) for entry in (old, new) if entry is not None):
                 self.section(name, "", f"# This change is {HIDDEN}.", whole=False)
+            elif old and new and cells_in(old.spec) and cells_in(new.spec):
+                self._cells(old.spec, new.spec)
             else:
                 self._node(name, old, new)
+
+    def _cells(self, old: NodeSpec, new: NodeSpec) -> None:
+        """Add the diff of a notebook's or a script's cells. Only the owner's own secrets are masked."""
+        file, before = new.params["file"], cells_in(old)
+        for number, text in cells_in(new).items():
+            was = before.get(number, "")
+            masks = dict(zip(_lines(was), _lines(masked_code(was)), strict=False))
+            sides = ("\n".join(masks.get(line, line) for line in _lines(side.rstrip("\n"))) for side in (was, text))
+            self.section(f"{file}, {cell_place(file, number)}", *sides, whole=False)
 
     def _source(self, spec: NodeSpec) -> NodeSource:
         source = source_or_note(spec, self._earlier)

@@ -1,0 +1,167 @@
+"""`hexdag-lab improve FILE` from start to end: the plan, one question, the study, the evidence, and one more."""
+
+from __future__ import annotations
+
+import argparse
+import shlex
+import sys
+import termios
+from collections.abc import Callable
+from contextlib import ExitStack, redirect_stdout, suppress
+from pathlib import Path
+from typing import Any
+
+from ..agents import name_of
+from ..core.base.errors import Refused
+from ..core.base.safe_text import safe, safe_line
+from ..core.base.wording import listed
+from ..core.runs.sandbox import Sandbox
+from ..core.votes.proposal import ProposalState
+from ..core.votes.study import PAUSES
+from ..lab import Lab, ProposalHandle, Study
+from ..lab.study.terms import StudyRequest
+from ..plain_files.improve import (
+    continuing,
+    default_agents,
+    file_request,
+    open_file_study,
+    planned,
+    study_limits,
+    unfinished_study,
+)
+from ..plain_files.preparation import FileRequest, PreparedFile
+from ..views.render import terminal, terminal_study
+from .follow_study import follow_study
+from .parser import must_exist, screen
+
+Data = dict[str, Any]
+
+
+def improve_file(
+    options: argparse.Namespace,
+    sandbox: Sandbox | bool,
+    go_unconfined: Callable[[Refused], None],
+    as_data: Callable[[Lab, Study], Data],
+) -> tuple[int, Data]:
+    """Run the command. Return its exit code, and what `--json` prints."""
+    limits = study_limits(options.goal, options.experiments, options.seconds, options.timeout, sandbox, options.repeats)
+    if not Path(options.run).suffix and not Path(options.run).exists():
+        options.usage_error("name a .ipynb or .py file, or a run with an objective and --may-change")
+    request = file_request(options.run, options.score, options.cells, options.folds)
+    options.continues = f"{options.run} is unchanged, and the same command goes on from here"
+    with ExitStack() as stack:
+
+        def open_lab() -> Lab:
+            return stack.enter_context(Lab(pool=options.pool, store=options.store))
+
+        lab = open_lab() if _has_lab(options.store) and not options.check else None
+        study = None if lab is None else unfinished_study(lab, request, options.agents)
+        if lab is not None and study is not None:
+            print(safe(f"{study.plan}\n{continuing(study, request)}"))
+        else:
+            with planned(request) as (plan, wait_for_rest):
+                agents = map(name_of, default_agents() if options.agents is None else options.agents)
+                print(safe(f"{plan}\n{'Agents':<12}{listed(list(agents)) or 'none'}"), flush=True)
+                if options.check or not (options.yes or _agrees_to_start()):
+                    return 0, {"plan": plan.to_dict()}
+                lab = lab or open_lab()
+                prepared = wait_for_rest()
+            study = _opened(lab, prepared, limits, options, go_unconfined)
+            _say_what_is_new(study, plan.doubts)
+        options.continues = f"`hexdag-lab improve {shlex.quote(options.run)}` continues the study"
+        code = _follow(lab, study, request, options)
+        return code, as_data(lab, study)
+
+
+def _has_lab(store: str) -> bool:
+    try:
+        must_exist(store)
+    except ValueError:
+        return False
+    return True
+
+
+def _agrees_to_start() -> bool:
+    try:
+        return input("Start? [Y/n] ").strip().lower() in ("", "y", "yes")
+    except EOFError:
+        print()
+        raise Refused("nobody can confirm the plan here", rule="unconfirmed", fix="pass --yes to start") from None
+
+
+def _opened(
+    lab: Lab,
+    prepared: PreparedFile,
+    limits: StudyRequest,
+    options: argparse.Namespace,
+    go_unconfined: Callable[[Refused], None],
+) -> Study:
+    try:
+        with redirect_stdout(None):  # the remarks are printed afterwards, without those of the plan
+            return open_file_study(lab, prepared, limits, options.agents, options.by)
+    except Refused as refused:
+        if refused.rule != "sandbox":
+            raise
+        go_unconfined(refused)
+    return _opened(lab, prepared, limits._replace(sandbox=None), options, go_unconfined)
+
+
+def _say_what_is_new(study: Study, said: tuple[str, ...]) -> None:
+    terms = study.terms
+    for warning in dict.fromkeys((*terms.weaknesses, *terms.warnings)):
+        if warning not in (*said, PAUSES):
+            print(f"{'Warning':<12}{safe_line(warning)}")
+
+
+def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Namespace) -> int:
+    console, run = screen(), study.run.id
+    if study.state is None:
+        console.print(f"study {study.id}: {study.status}; to decide: hexdag-lab vote {study.opening.id} approve")
+    if study.open and not study.terms.agents:
+        example = f"hexdag-lab submit {run} --cell {min(study.cells)}=FILE"
+        console.print(
+            f"study {study.id} waits for experiments: {example}, then hexdag-lab finish-study {run}", soft_wrap=True
+        )
+    if not options.wait:
+        return 0
+    follow_study(lab, study, console)
+    proposal = study.proposal
+    if proposal is None:
+        console.print(terminal_study.summary(study, study.status), soft_wrap=True)
+        console.print(f"nothing is proposed, and {request.file.name} stays as it is")
+        return 1 if study.state is None else 0
+    state = study.run.view.state
+    for line in terminal.study_lines(state, state.proposals[proposal.id]):
+        console.print(line, soft_wrap=True)
+    terminal.print_diff(console, state, state.proposals[proposal.id])
+    return _decide(lab, study, proposal, state.proposals[proposal.id].seen, options)
+
+
+def _decide(lab: Lab, study: Study, proposal: ProposalHandle, seen: str, options: argparse.Namespace) -> int:
+    """Ask a person at a terminal, and else print the commands."""
+    question = "Write" if proposal.terminal else "Approve and write"
+    if _confirms(f"{question} it into {Path(options.run).name}? [y/N] "):
+        if not proposal.terminal:
+            proposal.vote(options.by or lab.owner.id, "approve", via="terminal", seen=seen)
+        if proposal.state is ProposalState.APPROVED:
+            proposal.wait()
+        if proposal.state is ProposalState.APPLIED:
+            study.run.pull(options.run)
+            print(f"{options.run} has the change. If it is open in an editor, reload it there.")
+            return 0
+        print(f"proposal {proposal.id} is {proposal.state}")
+    if not proposal.terminal:
+        print(f"to decide: hexdag-lab vote {proposal.id} approve|reject")
+    print(f"to write it after an approval: hexdag-lab pull {study.run.id} {shlex.quote(options.run)}")
+    return 0
+
+
+def _confirms(question: str) -> bool:
+    if not (sys.stdin.isatty() and sys.stdout.isatty()):
+        return False
+    with suppress(OSError, termios.error):
+        termios.tcflush(sys.stdin, termios.TCIFLUSH)  # text from before the diff is no answer
+    try:
+        return input(safe(question)).strip().lower() in ("y", "yes")
+    except EOFError:
+        return False

@@ -1,0 +1,139 @@
+"""The cells of an ordinary notebook or script as a node's parameter, and their text as Python.
+
+A cell has a number: its place in a notebook, or its first line in a script.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Mapping, Sequence
+
+from ..base.errors import SchemaError
+from ..base.safe_text import python_lines
+from .code.syntax import ImportStatement, name_nodes, parsed, single_imports
+from .node import NodeSpec
+
+CELLS_MODULE = "hexdag_lab.plain_files.nodes"
+CELLS, LOOK, CHECKS = "cells", "look", "checks"  #: the nodes that have the text, run `inspect`, and look for leaks
+
+_RUN_THEIR_BODY = ("time", "timeit", "capture", "prun")
+_CELL_MAGIC = re.compile(r"\s*%%(\w+)")
+_MAGIC = re.compile(r"(?P<indent>\s*)(?P<target>[\w, ]+=\s*)?(?P<mark>[%!])\s*(?P<name>[^\s]*)\s*(?P<rest>.*)")
+_HELP = re.compile(r"(\s*)(\?+[\w.]+|[\w.]+\?+|(pip|conda) install .*)\s*")
+_SHELL_ALIASES = ("cat", "cp", "ls", "mkdir", "mv", "rm")
+
+
+def cells_in(spec: NodeSpec | None) -> dict[int, str]:
+    """Return the cells that a node has, by number; none for any other node."""
+    if spec is None or (spec.code.module, spec.code.name) != (CELLS_MODULE, CELLS):
+        return {}
+    return numbered(spec.params["texts"])
+
+
+def numbered(texts: Mapping[str, str]) -> dict[int, str]:
+    """Return cells by number and in order. As a parameter, their keys are text."""
+    return {int(key): texts[key] for key in sorted(texts, key=int)}
+
+
+def is_notebook(file: str) -> bool:
+    """Return whether a file's name is that of a notebook."""
+    return file.lower().endswith(".ipynb")
+
+
+def place(file: str, first: int, last: int = 0) -> str:
+    """Return "cell 7" or "cells 6-7", and for a script "line 40" or "lines 40-52"."""
+    unit = "cell" if is_notebook(file) else "line"
+    return f"{unit}s {first}-{last}" if last > first else f"{unit} {first}"
+
+
+def failing_place(file: str, trace: str) -> str:
+    """Return the last place in a file's cells that a traceback names, as "cell 7, line 3"; "" if it names none."""
+    frames = re.findall(rf'File "(cell \d+|{re.escape(file)})", line (\d+)', trace)
+    if not frames:
+        return ""
+    name, line = frames[-1]
+    return f"line {line}" if name == file else f"{name}, line {line}"
+
+
+def cells_text(file: str, texts: Mapping[int, str]) -> str:
+    """Return cells as one text, each after a comment with its place."""
+    parts = ("\n".join([f"# {place(file, number)}", *python_lines(text.rstrip())]) for number, text in texts.items())
+    return "\n\n".join(parts)
+
+
+def statements_of(text: str) -> list[ast.stmt]:
+    """Return the statements of a cell, with its magics as calls of `get_ipython()`. Raises `SyntaxError`."""
+    lines = python_lines(text)
+    if magic := _CELL_MAGIC.match(text):
+        if magic[1] not in _RUN_THEIR_BODY:
+            return []
+        lines[magic[0].count("\n")] = ""
+    code = [line for line in lines if line.strip() and not line.lstrip().startswith("#")]
+    if not code or not code[0][0].isspace():
+        return _with_magics(lines).body
+    try:
+        tree = _with_magics(["if True:", *lines])  # as in the body of `if __name__ == "__main__"`
+    except SyntaxError as error:
+        error.lineno = max(1, (error.lineno or 1) - 1)
+        raise
+    block, *rest = ast.increment_lineno(tree, -1).body
+    assert isinstance(block, ast.If)
+    return [*block.body, *rest]
+
+
+def _with_magics(lines: list[str]) -> ast.Module:
+    """Only a line at which Python stops is read as a magic, so that strings and continued lines stay as they are."""
+    while True:
+        try:
+            return parsed("\n".join(lines))
+        except SyntaxError as error:
+            index = min(error.lineno or 1, len(lines)) - 1
+            end = index
+            while lines[end].endswith("\\") and end + 1 < len(lines):
+                end += 1
+            python = _as_python("".join(line.removesuffix("\\") for line in lines[index : end + 1]))
+            if python is None:
+                raise
+            lines[index : end + 1] = [python, *[""] * (end - index)]
+
+
+def _as_python(line: str) -> str | None:
+    if question := _HELP.fullmatch(line):
+        return f"{question[1]}pass"
+    magic = _MAGIC.fullmatch(line)
+    if magic is None:
+        return None
+    start, name, rest = magic["indent"] + (magic["target"] or ""), magic["name"], magic["rest"]
+    if magic["mark"] == "!" or name in _SHELL_ALIASES:
+        return f"{start}get_ipython().getoutput({f'{name} {rest}'!r})"
+    if name == "time" and rest:
+        return start + rest
+    return f"{start}get_ipython().run_line_magic({name!r}, {rest!r})"
+
+
+def after_fixed(statements: Sequence[ast.stmt], fixed: Sequence[ast.stmt]) -> list[ast.stmt]:
+    """Return the statements of a cell without those at its start that may not change. Imports can be added there.
+
+    Raises:
+        SchemaError: If the cell does not begin with the fixed statements.
+    """
+    used = {name.id for name in name_nodes(*fixed)}
+    rest, imports = list(statements), list[ast.stmt]()
+    for wanted in fixed:
+        if isinstance(wanted, ImportStatement):
+            continue
+        while rest and isinstance(rest[0], ImportStatement):
+            imports.append(rest.pop(0))
+        if not rest or ast.dump(rest.pop(0)) != ast.dump(wanted):
+            raise SchemaError(f"the code down to the split may not change: {ast.unparse(wanted).splitlines()[0]}")
+    before, after = _imported(fixed), _imported(imports)
+    for name in sorted(used):
+        if before.get(name) != after.get(name):
+            raise SchemaError(f"the code down to the split uses {name}, so its import may not change")
+    return [*imports, *rest]
+
+
+def _imported(statements: Sequence[ast.stmt]) -> dict[str, str]:
+    imports = (single_imports(statement) for statement in statements if isinstance(statement, ImportStatement))
+    return {name.partition(".")[0]: text for one in imports for name, text in one.items()}

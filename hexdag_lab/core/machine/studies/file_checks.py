@@ -1,0 +1,55 @@
+"""What a study of a notebook or script checks once for its proposal, and what it says if the verdict is unclear."""
+
+from __future__ import annotations
+
+import json
+from typing import NamedTuple
+
+from ...dag.cells import CHECKS
+from ...runs.experiment import ExperimentRecord
+from ..state import RunState
+from .evolve_studies import study_of
+from .progress import Progress, progress
+
+POWER = 2.0  #: an interval shows a true change in four of five studies if the change is this much, squared, wider
+MOST_ROWS = 10_000_000
+
+
+class FileChecks(NamedTuple):
+    """Why the test score may be a leak ("" if nothing says so), and the later cells that the change breaks."""
+
+    unchecked: str = ""
+    remarks: tuple[str, ...] = ()
+
+
+def checks_progress(state: RunState, chosen: ExperimentRecord) -> Progress | None:
+    """Return how far the checks of an experiment have come; None in the study of a graph."""
+    return None if study_of(state).terms.plan is None else progress(state, chosen, CHECKS)
+
+
+def file_checks(state: RunState, chosen: ExperimentRecord) -> FileChecks:
+    """Return what the checks have found so far."""
+    checks = checks_progress(state, chosen)
+    if checks is None or not checks.ended:
+        return FileChecks()
+    if checks.failed is not None:
+        kind = checks.failed.failure.kind if checks.failed.failure else "an error"  # its text may quote labels
+        fix = "Open the study with a longer timeout=." if kind == "TimeoutError" else "Run the changed file yourself."
+        return FileChecks(f"The changed file could not be run with other test labels: {kind}. {fix}")
+    result = checks.records[CHECKS].result
+    if result is None or result.codec != "json" or result.inline is None:
+        return FileChecks("The checks of the changed file gave no result.")
+    answer = json.loads(result.inline)
+    return FileChecks(answer["unchecked"], tuple(answer["remarks"]))
+
+
+def rows_to_settle(rows: int, change: float, interval: tuple[float, float], *, is_gain: bool) -> str:
+    """Return what an unclear change looks like, and about how many test rows would show a change of that size."""
+    margin = (interval[1] - interval[0]) / 2
+    needed = POWER * rows * (margin / change) ** 2 if abs(change) > 1e-9 * margin else MOST_ROWS
+    if needed >= MOST_ROWS:
+        return f"Both versions score alike on the {rows:,} test rows, so more rows are unlikely to show a difference."
+    return (
+        f"The change scores {'better' if is_gain else 'worse'} on the {rows:,} test rows, but that may be chance. "
+        f"About {float(f'{needed:.2g}'):,.0f} test rows would settle a difference of this size."
+    )

@@ -1,0 +1,115 @@
+"""`FilePlan`: what a study of an ordinary notebook or script measures and may change, in its owner's words."""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+from typing import Any
+
+from ..base.codec import record
+from ..dag.cells import is_notebook, place
+from ..runs.metrics import Direction
+
+MOST_OTHERS = 6  #: other scores that a plan lists
+
+
+@record
+class FoundScore:
+    """A call of a metric on the test labels of a split.
+
+    Attributes:
+        cell: The number of its cell; in a script, its line.
+        metric: The name of scikit-learn's function.
+        value: What it gave when the file was run.
+        call: Its text.
+    """
+
+    cell: int
+    metric: str
+    value: float
+    call: str
+
+
+@record
+class FilePlan:
+    """What a study of a notebook or script measures and may change. Print it to read it.
+
+    Attributes:
+        file: The file's name.
+        path: Its absolute path.
+        directory: The folder in which its cells run.
+        metric: The name of the metric, such as "accuracy_score".
+        value: The score of the unchanged file on its test rows.
+        cell: The cell that computes the score. Cells count from 1, Markdown too. In a script, a cell's number is its
+            first line.
+        call: The text of the metric's call.
+        best: Whether lower or higher is better.
+        may_change: The first and the last cell that may change; in a script, lines.
+        train_rows: The number of rows that experiments use.
+        test_rows: The number of rows that decide.
+        folds: The number of folds on which an experiment is scored.
+        others: The other scores that were found.
+        notes: What else the owner should know.
+        doubts: What weakens the evidence, each with the fix.
+        above: The text of the code above the changeable cells, without secrets.
+        fixed: The code at the start of the first changeable cell that may not change, because it has the split.
+        gets: The names that the changeable cells get, each with its shape and types.
+        packages: The installed modules that these cells need.
+        earlier_studies: The number of the file's earlier studies that have used its test rows.
+    """
+
+    file: str
+    path: str
+    directory: str
+    metric: str
+    value: float
+    cell: int
+    call: str
+    best: Direction
+    may_change: tuple[int, int]
+    train_rows: int
+    test_rows: int
+    folds: int
+    others: tuple[FoundScore, ...] = ()
+    notes: tuple[str, ...] = ()
+    doubts: tuple[str, ...] = ()
+    above: str = ""
+    fixed: str = ""
+    gets: tuple[tuple[str, str], ...] = ()
+    packages: tuple[str, ...] = ()
+    earlier_studies: int = 0
+
+    @property
+    def changeable(self) -> str:
+        """The cells that may change, in words: "cells 6-7"."""
+        return place(self.file, *self.may_change)
+
+    def rows(self) -> list[tuple[str, str]]:
+        """Return the plan as pairs of a heading and a text.
+
+        :meta private:"""
+        where = place(self.file, self.cell) if is_notebook(self.file) else self.changeable
+        way = "lower" if self.best == "min" else "higher"
+        rows = [("Score", f"{where}   {self.call} = {_rounded(self.value)}, {way} is better")]
+        for other in self.others[-MOST_OTHERS:]:
+            text = f"{place(self.file, other.cell)}   {other.call} = {_rounded(other.value)}"
+            rows.append(("Also found", f"{text}   (--score {other.cell}:{other.metric})"))
+        if len(self.others) > MOST_OTHERS:
+            rows.append(("Also found", f"{len(self.others) - MOST_OTHERS} more, further up"))
+        rows.append(("May change", self.changeable + (", below the split" if self.fixed else "")))
+        search = f"experiments use the {self.train_rows:,} training rows{', in one fold' * (self.folds == 1)}"
+        rows.append(("Evidence", f"{search}; the {self.test_rows:,} test rows decide, once"))
+        return [*rows, *(("Note", note) for note in self.notes)]
+
+    def to_dict(self) -> dict[str, Any]:
+        """Return the plan as plain data, for JSON, without the file's code."""
+        return {name: value for name, value in asdict(self).items() if name not in ("above", "fixed", "packages")}
+
+    def __str__(self) -> str:
+        rows = [*self.rows(), *(("Warning", doubt) for doubt in self.doubts)]
+        return "\n".join(f"{heading:<12}{text}" for heading, text in rows)
+
+
+def _rounded(value: float) -> str:
+    if abs(value) >= 1000:
+        return f"{value:,.0f}"
+    return f"{value:.3f}" if abs(value) >= 0.1 else f"{value:.3g}"

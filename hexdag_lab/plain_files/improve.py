@@ -1,0 +1,280 @@
+"""`hx.improve`: opens a study on a notebook or a script, or continues the one that it has."""
+
+from __future__ import annotations
+
+import itertools
+import os
+import re
+import sys
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from os import PathLike
+from pathlib import Path
+from typing import Any
+
+from ..agents import Agent, name_of
+from ..core.base.errors import Refused, RunFailed
+from ..core.base.safe_text import safe
+from ..core.dag.cells import CELLS, is_notebook
+from ..core.runs.sandbox import Sandbox
+from ..core.votes.file_plan import FilePlan
+from ..core.votes.proposal import ProposalState
+from ..lab import Lab, Study
+from ..lab.kernel import current_shell, in_kernel
+from ..lab.lab import connection_of
+from ..lab.notebook.follower import notebook_name
+from ..lab.notebook.own_run import run_name
+from ..lab.pull.changed_cells import read_cells
+from ..lab.study.opening import agents_for, open_study
+from ..lab.study.terms import StudyRequest, check_limits
+from .child import INSIDE, CellProcess, CellProgress, cell_process
+from .nodes import graph
+from .preparation import FileRequest, PreparedFile, prepare
+from .running import NestedImprove
+from .source import PlainFile
+
+CellNumbers = int | str | tuple[int, int] | list[int] | range
+
+
+def default_agents() -> list[Agent | str]:
+    """Return who experiments if the owner names nobody."""
+    return []
+
+
+def improve(
+    file: str | PathLike[str] | None = None,
+    *,
+    score: int | str | None = None,
+    cells: CellNumbers | None = None,
+    lab: Lab | None = None,
+    agents: Iterable[Agent | str] | None = None,
+    goal: str = "",
+    experiments: int = 100,
+    seconds: float = 8 * 3600,
+    timeout: float = 600,
+    sandbox: Sandbox | bool = True,
+    repeats: int = 5,
+    folds: int | None = None,
+    by: Agent | str | None = None,
+) -> Study:
+    """Open a study on an ordinary notebook or script, or continue the one that it has.
+
+    It runs the file once in a new process, and prints the plan. Experiments change the model's cells, and are scored on
+    folds of the training rows. The test rows give the verdict. The file changes only by `study.run.pull(file)`.
+
+    Args:
+        file: A `.ipynb` or `.py` file that calls `train_test_split` and a metric of scikit-learn. In a notebook, it
+            defaults to the saved cells above this one.
+        score: The score to improve: a cell, a line of a script, a metric, or "7:f1_score". Defaults to the last.
+        cells: The cells that may change, as 7 or "6-7"; in a script, lines. Defaults to those from the model's creation
+            down to the score.
+        lab: The lab that keeps the study. Defaults to `Lab()`.
+        agents: Who may experiment besides you.
+        goal: What the agents should know and try.
+        experiments: The maximum number of experiments.
+        seconds: How long the study stays open.
+        timeout: The time limit for one experiment, in seconds of work.
+        sandbox: What changed code may access, as for `Run.improve`.
+        repeats: How often each side is fitted afresh for the verdict, if the code is random.
+        folds: The number of folds on which an experiment is scored. Defaults to 4, and to 1 for a slow model.
+        by: The person who proposes it. Defaults to the lab's owner.
+
+    Returns:
+        The study, with its `plan` and its `cells`.
+
+    Raises:
+        Refused: If the file cannot be read, fails above its score, or does not fit. The message has the fix.
+
+    Example:
+        >>> study = hx.improve("titanic.ipynb")
+        >>> study.submit(cells={7: text}, reason="a forest").wait()
+    """
+    if os.environ.get(INSIDE):
+        raise NestedImprove("a study does not run hx.improve")
+    terms = study_limits(goal, experiments, seconds, timeout, sandbox, repeats)
+    request = file_request(file, score, cells, folds)
+    lab = Lab() if lab is None else lab
+    if (study := unfinished_study(lab, request, agents)) is not None:
+        print(safe(f"{study.plan}\n{continuing(study, request)}"))
+        return study
+    with planned(request) as (plan, prepared):
+        print(safe(str(replace(plan, doubts=()))))
+        return open_file_study(lab, prepared(), terms, agents, by)
+
+
+def study_limits(
+    goal: str, experiments: int, seconds: float, timeout: float, sandbox: Sandbox | bool, repeats: int
+) -> StudyRequest:
+    """Check the limits of a study before its file runs, and return them as a request that lacks the rest."""
+    if not isinstance(sandbox, Sandbox | bool):
+        raise TypeError(f"sandbox must be hx.Sandbox(…), True or False, not {sandbox!r}")
+    allowed = Sandbox() if sandbox is True else sandbox or None
+    limits = StudyRequest("", (CELLS,), None, "", (), goal, experiments, seconds, timeout, allowed, repeats)
+    check_limits(limits)
+    return limits
+
+
+def file_request(
+    file: str | PathLike[str] | None, score: int | str | None, cells: CellNumbers | None, folds: int | None = None
+) -> FileRequest:
+    """Read a file, and check the options. Raises `Refused`, or `ValueError` for an option."""
+    named = re.fullmatch(r"\s*(\d*)\s*:?\s*([A-Za-z]\w*|)\s*", "" if score is None else str(score))
+    if named is None:
+        raise ValueError(f'score must be a cell, a metric or both, as in 7 or "7:f1_score", not {score!r}')
+    if folds is not None and (type(folds) is not int or not 1 <= folds <= 20):
+        raise ValueError(f"folds must be a whole number from 1 to 20, not {folds!r}")
+    path = _this_notebook() if file is None else Path(file).expanduser()
+    texts = read_cells(path)
+    if file is None:
+        texts = _above_this_cell(texts)
+    path, cell = path.resolve(), int(named[1]) if named[1] else None
+    source = PlainFile(path.name, texts)
+    return FileRequest(source, str(path), str(_directory(path, source)), cell, named[2], _cell_range(cells), folds)
+
+
+def _cell_range(cells: CellNumbers | None) -> tuple[int, int] | None:
+    if cells is None:
+        return None
+    text = f"{min(cells)}-{max(cells)}" if isinstance(cells, tuple | list | range) and cells else str(cells)
+    numbers = re.fullmatch(r"\s*(\d+)\s*(?:[-–]\s*(\d+)\s*)?", text)
+    if numbers is None or int(numbers[1]) > int(numbers[2] or numbers[1]):
+        raise ValueError(f'cells must be a number or a range, as in 7 or "6-7", not {cells!r}')
+    return int(numbers[1]), int(numbers[2] or numbers[1])
+
+
+def _this_notebook() -> Path:
+    shell = current_shell()
+    name = notebook_name(shell) if shell is not None else ""
+    for path in (Path(name), Path(Path(name).name), Path(Path(name).name.replace("-headless.", "."))):
+        if is_notebook(name) and path.is_file():
+            return path
+    why = "this notebook's file is not known" if in_kernel() else "this is no notebook"
+    raise Refused(f"hx.improve() needs a file, because {why}", rule="no-file", fix='name it: hx.improve("model.ipynb")')
+
+
+def _above_this_cell(texts: dict[int, str]) -> dict[int, str]:
+    """A cell that is not saved yet counts as the last."""
+    history = getattr(current_shell(), "history_manager", None)
+    running = history.input_hist_raw[-1].strip() if history is not None else ""
+    own = next((number for number, text in texts.items() if running and text.strip() == running), sys.maxsize)
+    return {number: text for number, text in texts.items() if number < own}
+
+
+def _directory(path: Path, source: PlainFile) -> Path:
+    """Cells run in their file's folder. A script runs here instead if it names a path that exists only from here."""
+    if not is_notebook(path.name):
+        for text in re.findall(r"""["']([\w.][\w./ -]{0,200})["']""", source.texts[1]):
+            if os.path.isfile(text) and not (path.parent / text).exists():  # noqa: PTH113
+                return Path.cwd()
+    return path.parent
+
+
+@contextmanager
+def planned(request: FileRequest) -> Iterator[tuple[FilePlan, Callable[[], PreparedFile]]]:
+    """Run a file, and give its plan and a function that waits for the rest. That is prepared meanwhile."""
+    with cell_process(request.directory, prepare, request) as process:
+        plan = _received(process, f"Running {request.file.name}")
+        yield plan, lambda: _received(process, "Preparing the folds")
+
+
+def _received(process: CellProcess, title: str) -> Any:
+    from rich.console import Console
+    from rich.progress import BarColumn, Progress, TextColumn, TimeElapsedColumn
+
+    console = Console(stderr=True)
+    columns = TextColumn("{task.description}", markup=False), BarColumn(), TimeElapsedColumn()
+    is_seen = console.is_terminal or console.is_jupyter
+    with Progress(*columns, console=console, transient=True, disable=not is_seen) as bar:
+        task = bar.add_task(title, total=None)
+
+        def show(progress: CellProgress) -> None:
+            bar.update(task, completed=progress.done, total=progress.total, description=f"{title}: {progress.now}")
+
+        return process.receive(show)
+
+
+def open_file_study(
+    lab: Lab, prepared: PreparedFile, terms: StudyRequest, agents: Iterable[Agent | str] | None, by: Agent | str | None
+) -> Study:
+    """Start the run of a prepared file, and open its study with the limits of `terms`."""
+    plan, connection = prepared.plan, connection_of(lab)
+    earlier = sum(study.proposal is not None for study in _studies_of(lab, plan.path))
+    taken = {row.id for row in lab.runs()}
+    name = run_name(plan.file).lstrip("-_.") or "notebook"
+    names = itertools.chain([name], (f"{name}-{number}" for number in itertools.count(2)))
+    run = lab.start(graph(plan.file, prepared.texts), prepared.inputs, next(one for one in names if one not in taken))
+    try:
+        run.wait()
+    except RunFailed as error:
+        text = f"{plan.call} cannot be computed on folds of the training rows: {error}"
+        raise Refused(text, rule="baseline", fix="choose another score, or use more rows") from None
+    if terms.sandbox is not None and plan.directory != str(Path.cwd()):
+        paths = tuple(os.path.abspath(os.path.expanduser(path)) for path in terms.sandbox.read)  # noqa: PTH100, PTH111
+        terms = terms._replace(sandbox=replace(terms.sandbox, read=paths))
+    terms = terms._replace(
+        objective=f"score.{plan.metric}",
+        holdout="test_score",
+        agents=agents_for(connection, run.id, default_agents() if agents is None else agents),
+        plan=replace(plan, earlier_studies=earlier),
+    )
+    return open_study(connection, run.id, terms, name_of(by or lab.owner))
+
+
+def _studies_of(lab: Lab, path: str) -> list[Study]:
+    """The studies of a file, oldest first."""
+    name = run_name(Path(path).name).lstrip("-_.") or "notebook"
+    rows = [row for row in lab.runs() if re.fullmatch(rf"{re.escape(name)}(-\d+)?", row.id)]
+    studies = (study for row in sorted(rows, key=lambda row: row.started) for study in lab.open_run(row.id).studies)
+    return [study for study in studies if study.plan is not None and study.plan.path == path]
+
+
+def unfinished_study(lab: Lab, request: FileRequest, agents: Iterable[Agent | str] | None) -> Study | None:
+    """Continue and return a file's study that is open, or whose proposal waits for its vote or its pull."""
+    studies = _studies_of(lab, request.path)
+    if not studies or not _is_unfinished(study := studies[-1], request):
+        return None
+    plan = study.plan
+    assert plan is not None
+    is_other_cell = request.cell not in (None, plan.cell) and is_notebook(plan.file)
+    is_other_range = request.cells not in (None, plan.may_change) and is_notebook(plan.file)
+    if is_other_cell or is_other_range or not plan.metric.startswith(request.metric):
+        text = f"{plan.file} has the study {study.id}, of {plan.metric} and {plan.changeable}"
+        fix = f"leave out the score and the cells to continue it, or end it: hexdag-lab stop-study {study.run.id}"
+        raise Refused(text, rule="study", fix=fix if study.open else "decide on its proposal first")
+    wanted = default_agents() if agents is None else agents
+    for agent in [wanted] if isinstance(wanted, Agent | str) else wanted:
+        if isinstance(agent, Agent) and agent.id in study.terms.agents and agent.id not in lab.agents:
+            lab.add_agent(agent)
+    return lab.attach(study.run.id).studies[-1]
+
+
+def _is_unfinished(study: Study, request: FileRequest) -> bool:
+    if study.state is None or not study.feed.state.resting:
+        return True
+    proposal = study.proposal
+    if proposal is None or not proposal.terminal:
+        return proposal is not None
+    return proposal.state is ProposalState.APPLIED and not _is_edited(study, request)
+
+
+def _is_edited(study: Study, request: FileRequest) -> bool:
+    """Whether the file differs from the study's baseline, down to the last changeable cell."""
+    plan, source = study.plan, request.file
+    assert plan is not None
+    if source.above(plan.may_change[0]).text() != plan.above:
+        return True
+    if is_notebook(plan.file):
+        return any(source.texts.get(number) != text for number, text in study.baseline.cells.items())
+    return any(text not in re.sub(r"\r\n?", "\n", source.texts[1]) for text in study.baseline.cells.values())
+
+
+def continuing(study: Study, request: FileRequest) -> str:
+    """Return a sentence on a study that is continued."""
+    text = f"This continues study {study.id} ({study.status})."
+    if not _is_edited(study, request):
+        return text
+    return (
+        f"{text} {request.file.name} was edited since, and the study still measures the old code. "
+        f"To start anew, end it first: hexdag-lab stop-study {study.run.id}"
+    )

@@ -1,0 +1,219 @@
+"""Finds labels among the parts of a split and in variables, and shuffles them.
+
+Cells encode, scale and convert their labels, so they are recognised by how they group or order the rows.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from types import FunctionType, ModuleType
+from typing import Any, NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ..core.dag.code.own_code import is_library_file
+
+Array = NDArray[Any]
+RowNumbers = NDArray[np.intp]
+
+FIRST_ROWS = 200  #: are compared first, because nearly all columns differ there
+DEPTH = 4  #: of the containers and objects in which labels are looked for
+MOST_MEMBERS = 100
+
+
+class LabelPlace(NamedTuple):
+    """One of the arrays that were split, and its column; None for the whole array."""
+
+    array: int
+    column: int | None
+
+
+def as_array(value: Any) -> Array:
+    """Return labels or predictions as an array without objects. A single column loses its second axis."""
+    if hasattr(value, "detach"):
+        value = value.detach().cpu()
+    array = np.array(value.toarray() if hasattr(value, "toarray") else value)
+    if array.dtype.kind in "OT":
+        array = np.array(array.tolist())
+    if array.dtype.kind == "O":
+        array = array.astype(str)
+    return array[:, 0] if array.ndim == 2 and array.shape[1] == 1 else array
+
+
+def length(value: Any) -> int:
+    """Return the number of rows of an array, a table or a list; 0 for anything else."""
+    if isinstance(value, list | tuple):
+        return len(value)
+    shape = getattr(value, "shape", None)
+    return int(shape[0]) if isinstance(shape, tuple) and shape else 0
+
+
+def take(value: Any, rows: RowNumbers) -> Any:
+    """Return some rows, in the kind of container that a split would give."""
+    from sklearn.utils import _safe_indexing
+
+    return _safe_indexing(value, rows)
+
+
+def column_of(value: Any, column: int | None, rows: int | None = None) -> Array:
+    """Return the first `rows` of a column, or of the whole value."""
+    value = value.iloc[:rows] if hasattr(value, "iloc") else value[:rows]
+    if column is None:
+        return as_array(value)
+    return as_array(value.iloc[:, column] if hasattr(value, "iloc") else value[:, column])
+
+
+def are_equal(one: Array, other: Array) -> bool:
+    """Return whether two arrays have the same values, up to the rounding of float32."""
+    if one.shape != other.shape:
+        return False
+    if one.dtype.kind in "biuf" and other.dtype.kind in "biuf":
+        rounding = 1e-6 * float(np.abs(one.astype(float)).mean()) if "f" in one.dtype.kind + other.dtype.kind else 0
+        return bool(np.allclose(one, other, rtol=1e-6 * bool(rounding), atol=rounding, equal_nan=True))
+    return bool((one.astype(str) == other.astype(str)).all())
+
+
+def codes_of(values: Array) -> RowNumbers:
+    """Return the rank of each row among the distinct rows."""
+    return np.unique(values, axis=0 if values.ndim > 1 else None, return_inverse=True)[1].ravel()
+
+
+def determines(source: Array, labels: Array) -> bool:
+    """Return whether labels can have been computed from some values, row by row."""
+    if len(source) != len(labels) or not len(labels):
+        return False
+    ours, theirs = codes_of(source), codes_of(labels)
+    if ours.max() < len(ours) / 2:  # classes
+        return bool(len(np.unique(ours * (theirs.max() + 1) + theirs)) == ours.max() + 1)
+    steps = np.diff(theirs[np.lexsort((theirs, ours))])
+    falling = np.diff(theirs[np.lexsort((-theirs, ours))])
+    return bool((steps >= 0).all() or (falling <= 0).all())
+
+
+def are_alike(one: Array, other: Array) -> bool:
+    """Return whether two arrays are the same labels, perhaps encoded or scaled otherwise."""
+    if not determines(one, other):
+        return False
+    fewer, more = sorted((codes_of(one).max() + 1, codes_of(other).max() + 1))
+    return bool(fewer >= 0.99 * more)
+
+
+def columns_like(value: Any, labels: Array) -> list[int | None]:
+    """Return the columns of a value that are these labels; None stands for the whole value."""
+    if length(value) != len(labels):
+        return []
+    return [column for column in _columns(value, labels) if _is_like(value, column, labels)]
+
+
+def _columns(value: Any, labels: Array) -> list[int | None]:
+    shape: tuple[int, ...] = getattr(value, "shape", (0,))
+    if len(shape) > 2 or hasattr(value, "toarray"):
+        return []
+    if len(shape) == 1 or shape[1] == 1 or labels.ndim > 1:
+        return [None]
+    is_one_hot = shape[1] <= FIRST_ROWS and set(np.unique(column_of(value, None, FIRST_ROWS))) == {0, 1}
+    return [*([None] if is_one_hot else []), *range(shape[1])]
+
+
+def _is_like(value: Any, column: int | None, labels: Array) -> bool:
+    with suppress(TypeError, ValueError, LookupError, RuntimeError):  # it is no table of plain values
+        if are_alike(column_of(value, column, FIRST_ROWS), labels[:FIRST_ROWS]):
+            return are_alike(column_of(value, column), labels)
+    return False
+
+
+def places_of(parts: Sequence[Any], labels: Array) -> list[LabelPlace]:
+    """Return where some labels are among the parts on one side of a split."""
+    if not codes_of(labels).any():
+        return []
+    places = [LabelPlace(index, column) for index, part in enumerate(parts) for column in columns_like(part, labels)]
+    if whole := [place for place in places if place.column is None]:
+        return whole
+    vectors = [index for index, part in enumerate(parts) if isinstance(part, list) or getattr(part, "ndim", 0) == 1]
+    with suppress(ValueError):  # a list of rows of different lengths
+        sources = [index for index in vectors if determines(as_array(parts[index]), labels)]  # as with `y_test > 6`
+        places = [LabelPlace(index, None) for index in sources] or places
+    return places
+
+
+def shuffled(part: Any, column: int | None, order: RowNumbers) -> Any:
+    """Return a copy in which a column, or all, has another order. An index stays as it is."""
+    moved = take(part, order)
+    if hasattr(part, "iloc"):
+        moved = moved.set_axis(part.index)
+    if column is None:
+        return moved
+    if hasattr(part, "with_columns"):
+        return part.with_columns(moved.to_series(column))
+    copy = part.clone() if hasattr(part, "clone") else part.copy()
+    if hasattr(part, "iloc"):
+        copy.isetitem(column, moved.iloc[:, column])
+    else:
+        copy[:, column] = moved[:, column]
+    return copy
+
+
+class TrueLabels(NamedTuple):
+    """The labels that changed code must not get.
+
+    Attributes:
+        vectors: The scored labels, and those of each larger set of rows that has them, in their order.
+        name: The name of their column; None if they have none.
+    """
+
+    vectors: list[Array]
+    name: Any
+
+    def are_in(self, value: Any) -> bool:
+        """Return whether a value holds them, also inside a container or an object."""
+        return any(map(self._are_in_table, _tables_in(value, DEPTH, set())))
+
+    def _are_in_table(self, table: Any) -> bool:
+        if any(columns_like(table, vector) for vector in self.vectors):
+            return True
+        everything = max(self.vectors, key=len)
+        if length(table) < len(everything):
+            return False
+        names = list(table.columns) if hasattr(table, "columns") else [getattr(table, "name", None)]
+        if self.name is not None and self.name in names:
+            return True
+        if length(table) > len(everything) or everything.ndim > 1:
+            return False
+        with suppress(TypeError, ValueError, LookupError, RuntimeError):  # in another order
+            columns = (column_of(table, column) for column in _columns(table, everything))
+            return any(are_equal(np.sort(column), np.sort(everything)) for column in columns)
+        return False
+
+
+def _tables_in(value: Any, depth: int, seen: set[int]) -> Iterator[Any]:
+    if id(value) in seen or isinstance(value, str | bytes | FunctionType):
+        return
+    if isinstance(value, ModuleType) and is_library_file(getattr(value, "__file__", None) or "<frozen "):
+        return
+    seen.add(id(value))
+    if not isinstance(value, type) and length(value):
+        yield value
+    members: Any = value
+    if not isinstance(value, list | tuple):
+        is_table = not isinstance(value, type) and length(value)
+        members = value if isinstance(value, dict) else {} if is_table else getattr(value, "__dict__", {})
+        members = [member for key, member in members.items() if not str(key).startswith("__")]
+    for member in members[:MOST_MEMBERS] if depth else ():
+        yield from _tables_in(member, depth - 1, seen)
+
+
+def repeated_rows(train: Sequence[Any], test: Sequence[Any]) -> int:
+    """Return how many test rows are equal to a training row in all parts; 0 if that cannot be told."""
+    from ..worker.scores.row_hashes import mixed, row_hashes
+
+    def hashes(parts: Sequence[Any]) -> Array:
+        combined = np.zeros(length(parts[0]), np.uint64)
+        for part in parts:
+            combined = mixed(combined ^ row_hashes(part))
+        return combined
+
+    with suppress(Exception):  # the owner's objects
+        return int(np.isin(hashes(test), hashes(train)).sum())
+    return 0

@@ -1,0 +1,160 @@
+"""The graph of a file's run. Only `cells` changes, and only predictions leave the nodes that run its text.
+
+cells ─┬─ predictions ────── score         on the folds
+       ├─ test_predictions ─ test_score    the holdout, with test_labels
+       ├─ reshuffled ──────┬ checks        once, for the proposal
+       ├─ whole_file ──────┘
+       └─ look                             for `inspect`
+"""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+import numpy as np
+
+from ..core.dag.cells import numbered
+from ..core.dag.dag import Dag
+from ..core.dag.node import NodeSpec
+from ..core.machine.studies.control import SECOND_RUN
+from ..worker import context
+from ..worker.scores.score import score as score_with_interval
+from .child import Sender, cell_process
+from .fitting import fit, inspected
+from .labels import are_equal
+from .private_files import forbid_writing
+from .watching import direction_of_metric
+
+MOST_REMARKS = 5
+Result = dict[str, Any]
+
+
+def graph(file: str, texts: Mapping[int, str]) -> Dag:
+    """Return the graph for the changeable cells of a file."""
+    params = {"file": file, "texts": {str(number): text for number, text in texts.items()}, "look": ""}
+    others = (predictions, score, test_predictions, test_labels, test_score, reshuffled, whole_file, checks, look)
+    return Dag.of(NodeSpec("cells", cells, params=params), *(NodeSpec(node.__name__, node) for node in others))
+
+
+def cells(file: str, texts: dict[str, str], look: str) -> Result:
+    """The text of the cells that may change."""
+    return {"texts": texts, "look": look}
+
+
+def predictions(cells: Result, folds: Result) -> Any:
+    """What the cells predict for each fold of the training rows."""
+    return _fitted(cells, folds)["predictions"]
+
+
+def score(predictions: Any, fold_labels: Any, metrics: list[Result]) -> Result:
+    """The score on the folds."""
+    return _scores(predictions, fold_labels, metrics)
+
+
+def test_predictions(cells: Result, test_rows: Result) -> Any:
+    """What the cells predict for the test rows, whose labels they get shuffled."""
+    return _fitted(cells, test_rows)["predictions"]
+
+
+def test_labels(true_labels: Any) -> Any:
+    """The labels of the test rows."""
+    return true_labels
+
+
+def test_score(test_predictions: Any, test_labels: Any, metrics: list[Result]) -> Result:
+    """The score on the test rows."""
+    return _scores(test_predictions, test_labels, metrics)
+
+
+def reshuffled(cells: Result, reshuffled_rows: Result) -> Result:
+    """What the cells predict for the test rows with another shuffle of the labels."""
+    return _fitted(cells, reshuffled_rows)
+
+
+def whole_file(cells: Result, true_rows: Result) -> Result:
+    """What the cells predict with the true labels, and which of the cells below them break."""
+    return _fitted(cells, true_rows)
+
+
+def checks(cells: Result, test_predictions: Any, reshuffled: Result, whole_file: Result, leaks: Result) -> Result:
+    """Why the test score may be a leak, and what else a reviewer should know."""
+    remarks = [str(text)[:200] for text in whole_file["broken"][:MOST_REMARKS]]
+    fits = [{"predictions": test_predictions, "loaded": []}, reshuffled, whole_file]
+    return {"unchecked": leak_in(cells["texts"], fits, leaks), "remarks": remarks}
+
+
+def look(cells: Result, folds: Result) -> Any:
+    """The value of a cell that looks at the first fold."""
+    if not cells["look"] or context().task.confined is None:
+        return None
+    return inspected(folds["program"], folds["inputs"][0], cells["look"])
+
+
+def leak_in(texts: Mapping[str, str], fits: list[Result], leaks: Result) -> str:
+    """Return why some fits of the same cells under one seed give no verdict; "" if nothing speaks against one."""
+    if leaks["exposure"]:
+        return str(leaks["exposure"])[:500]
+    text, loaded = "".join(texts.values()), {name for result in fits for name in result["loaded"]}
+    for name in leaks["sources"]:
+        if name in loaded or text.count(name) > leaks["unchanged"].count(name):
+            return f"The changed code uses {name}, which also gives the test rows and their labels. Do without it."
+    first, *others = (result["predictions"][0] for result in fits)
+    if not all(are_equal(first, other) for other in others):
+        return (
+            "The predictions change with the order of the test labels, so the changed code uses these labels to fit or "
+            "to choose, or it is random in a way that no seed fixes. Let it use only the training labels."
+        )
+    return ""
+
+
+def _fitted(cells: Result, rows: Result) -> Result:
+    texts, confined = numbered(cells["texts"]), context().task.confined
+    if confined is not None:
+        return fit(rows["program"], texts, rows["inputs"], _seed(confined.fit))
+    if texts == rows["texts"]:  # the preparation has run them
+        return {"predictions": rows["predictions"], "loaded": [], "broken": []}
+    with cell_process(rows["directory"], _fit_apart, rows["program"], texts, rows["inputs"]) as process:
+        result: Result = process.receive()
+    return result
+
+
+def _fit_apart(send: Sender, program: Any, texts: dict[int, str], inputs: list[Any]) -> None:
+    """A worker's own process is shared, and could write the owner's files."""
+    forbid_writing()
+    send(fit(program, texts, inputs, None))
+
+
+def _seed(fit_name: str) -> int | None:
+    """Each fresh fit has other seeds, as each of the owner's runs has.
+
+    The control's second run keeps the pinned ones: two other seeds may agree by chance, which would blame the sandbox.
+    """
+    return None if fit_name in ("", SECOND_RUN) else zlib.crc32(fit_name.encode()) // 2
+
+
+def _scores(of_folds: Any, labels: Any, metrics: list[Result]) -> Result:
+    import sklearn.metrics
+
+    predicted = np.concatenate(of_folds)
+
+    def function(metric: Result) -> Any:
+        plain = getattr(sklearn.metrics, metric["name"])
+        if metric["at"] == 0:
+            return plain
+
+        def swapped(labels: Any, predictions: Any, **keywords: Any) -> Any:
+            return plain(predictions, labels, **keywords)
+
+        swapped.__name__ = metric["name"]
+        return swapped
+
+    first, *others = metrics
+    best = direction_of_metric(first["name"])
+    scores = {first["name"]: score_with_interval(function(first), labels, predicted, best=best, **first["keywords"])}
+    for other in others:
+        with suppress(ValueError):  # it does not take this kind of predictions
+            scores[other["name"]] = function(other)(labels, predicted, **other["keywords"])
+    return scores

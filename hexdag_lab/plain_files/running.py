@@ -1,0 +1,175 @@
+"""Runs statements as a notebook does, and tells a failing plot or display from a failure that matters.
+
+It changes this process for good, so only processes that exist for these cells use it.
+"""
+
+from __future__ import annotations
+import __future__
+
+import ast
+import builtins
+import os
+import re
+import runpy
+import subprocess
+import sys
+import traceback
+from types import ModuleType
+from typing import Any
+
+from ..core.dag.code.syntax import ImportStatement, attribute_chain, name_nodes, run_at_once
+from .source import CellStatement, bound_by
+
+Names = dict[str, Any]
+
+PLOTTING = frozenset({"altair", "bokeh", "graphviz", "matplotlib", "missingno", "plotly", "pylab", "seaborn", "shap"})
+_DRAWS = re.compile(r"plot.*|.*plot|hist|scatter_matrix|.*Display|display|print")
+_INSTALLS = re.compile(r"\b(pip3?|conda|mamba|uv|apt|apt-get|brew)\b")
+
+
+class PlainShell:
+    """What `get_ipython()` gives. Magics that only set up Jupyter do nothing, and nothing is installed.
+
+    Args:
+        names: The cells' namespace.
+        runs_commands: Whether shell lines run. They could write the owner's files.
+    """
+
+    def __init__(self, names: Names, *, runs_commands: bool) -> None:
+        self._names, self._runs_commands = names, runs_commands
+
+    def getoutput(self, command: str) -> list[str]:
+        """Run a shell line, and return the lines that it prints."""
+        if not self._runs_commands or _INSTALLS.search(command):
+            return []
+        return subprocess.getoutput(self._expanded(command)).splitlines()
+
+    system = getoutput
+
+    def run_line_magic(self, name: str, line: str) -> None:
+        """Do what a magic does to later cells."""
+        argument = self._expanded(line).strip().strip("'\"")
+        if name == "cd":
+            os.chdir(os.path.expanduser(argument))  # noqa: PTH111
+        elif name in ("env", "set_env") and (setting := re.fullmatch(r"(\w+)[= ]\s*(.*)", argument)):
+            os.environ[setting[1]] = setting[2]
+        elif name == "run":
+            defined = runpy.run_path(argument.removeprefix("-i").strip(), self._names, "__main__")
+            self._names.update({key: value for key, value in defined.items() if not key.startswith("__")})
+
+    def _expanded(self, line: str) -> str:
+        return re.sub(r"\{(\w+)\}|\$(\w+)", lambda word: str(self._names.get(word[1] or word[2], word[0])), line)
+
+
+def enter(names: Names, *, runs_commands: bool = False) -> None:
+    """Make a namespace that of the main module, where `pickle` looks for the cells' classes."""
+
+    def attribute(name: str) -> Any:
+        if name not in names:
+            raise AttributeError(name)
+        return names[name]
+
+    names["__name__"] = "__main__"
+    main = sys.modules["__main__"] = ModuleType("__main__")
+    vars(main)["__getattr__"] = attribute
+    shell = PlainShell(names, runs_commands=runs_commands)
+    vars(builtins)["get_ipython"] = lambda: shell
+    vars(builtins).setdefault("display", lambda *values, **_: print(*values))
+
+
+def execute(statement: CellStatement, names: Names) -> None:
+    """Run a statement."""
+    exec(compile(ast.Module([statement.node], []), statement.filename, "exec", _flags(names), True), names)
+
+
+def evaluate(statement: CellStatement, names: Names) -> Any:
+    """Run a statement, and return its value if it is an expression."""
+    if not isinstance(statement.node, ast.Expr):
+        return execute(statement, names)
+    return eval(compile(ast.Expression(statement.node.value), statement.filename, "eval", _flags(names), True), names)
+
+
+def _flags(names: Names) -> int:
+    return __future__.annotations.compiler_flag if isinstance(names.get("annotations"), __future__._Feature) else 0
+
+
+def attempt(statement: CellStatement, names: Names) -> BaseException | None:
+    """Run a statement, and return its error. A cell's figures are closed at its end, as in a notebook."""
+    if _opens_lab(statement.node, names):
+        return NestedImprove()
+    try:
+        execute(statement, names)
+    except (Exception, SystemExit) as error:  # the owner's code
+        return error
+    finally:
+        if statement.is_last and (pyplot := sys.modules.get("matplotlib.pyplot")):
+            pyplot.close("all")
+    return None
+
+
+def _opens_lab(node: ast.stmt, names: Names) -> bool:
+    chains = (attribute_chain(part.func) for part in run_at_once(node) if isinstance(part, ast.Call))
+    roots = (chain[0] for chain in chains if chain and chain[-1] in ("Lab", "improve"))
+    return any(package_of_value(names.get(root)) == __package__.partition(".")[0] for root in roots)
+
+
+class Leniency:
+    """Decides which failures the cells below can do without."""
+
+    def __init__(self) -> None:
+        self._lacking: set[str] = set()
+
+    def excuses(self, statement: CellStatement, error: BaseException, names: Names) -> bool:
+        """Return whether a failed statement only draws or displays, or uses what such a statement has not made."""
+        node = statement.node
+        if isinstance(node, ImportStatement) or isinstance(error, EOFError | SystemExit):
+            return False
+        used = {name.id for name in name_nodes(node)}
+        is_excused = _draws(node, error, names) or _displays(statement, error) or bool(used & self._lacking - {*names})
+        if is_excused or isinstance(error, NestedImprove):
+            self._lacking |= bound_by(node)
+            return True
+        return False
+
+
+class NestedImprove(Exception):
+    """The file that is being run calls `hx.improve` or `hx.Lab` itself. That statement is left out."""
+
+
+def _draws(node: ast.stmt, error: BaseException, names: Names) -> bool:
+    modules = (frame.f_globals.get("__name__", "") for frame, _ in traceback.walk_tb(error.__traceback__))
+    if any(module.partition(".")[0] in PLOTTING for module in modules):
+        return True
+    parts = list(ast.walk(node))
+    words = {part.attr for part in parts if isinstance(part, ast.Attribute)}
+    if "fit" in words:
+        return False
+    called = (part.func for part in parts if isinstance(part, ast.Call))
+    words |= {function.id for function in called if isinstance(function, ast.Name)}
+    if not isinstance(node, ast.Expr):
+        words.discard("print")
+    if any(map(_DRAWS.fullmatch, words)):
+        return True
+    return any(
+        package_of_value(names.get(name.id)) in PLOTTING or name.id in ("plt", "sns") for name in name_nodes(node)
+    )
+
+
+def _displays(statement: CellStatement, error: BaseException) -> bool:
+    node = statement.node
+    if not (
+        statement.is_last
+        and isinstance(node, ast.Expr)
+        and isinstance(node.value, ast.Call | ast.Subscript | ast.Attribute)
+    ):
+        return False
+    changes_something = re.search(r"inplace=True|\.fit\(", ast.unparse(node))
+    return not changes_something and not isinstance(error, NameError | OSError | ImportError)
+
+
+def package_of_value(value: Any) -> str:
+    """Return the package of a module, a function, a class or an instance."""
+    if isinstance(value, ModuleType):
+        return value.__name__.partition(".")[0]
+    owner = value if isinstance(value, type) or type(value).__name__ == "function" else type(value)
+    return str(owner.__module__).partition(".")[0]

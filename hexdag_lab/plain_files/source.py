@@ -1,0 +1,170 @@
+"""Reads a notebook or a script as cells, and as the statements that run one after the other."""
+
+from __future__ import annotations
+
+import ast
+import linecache
+import re
+from bisect import bisect
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from ..core.base.errors import Refused
+from ..core.dag.cells import cells_text, is_notebook, place, statements_of
+from ..core.dag.code.secrets import masked_code
+from ..core.dag.code.syntax import first_line, has_no_effect, lines_of, names_in, run_at_once
+
+_MARKER = re.compile(r"\s*#\s*(%%|In ?\[)")
+
+
+class CellStatement(NamedTuple):
+    """A statement at the top level of a cell.
+
+    Attributes:
+        cell: The number of its cell. A script without `# %%` has a cell for each statement.
+        node: Its syntax tree, with the lines of its cell or its script.
+        filename: What tracebacks call its cell or its script.
+        is_last: Whether it ends its cell, so that a notebook displays its value.
+    """
+
+    cell: int
+    node: ast.stmt
+    filename: str
+    is_last: bool = False
+
+    @property
+    def first(self) -> int:
+        """Its first line."""
+        return first_line(self.node)
+
+    @property
+    def last(self) -> int:
+        """Its last line."""
+        return self.node.end_lineno or self.node.lineno
+
+
+class PlainFile(NamedTuple):
+    """A notebook's code cells by number, or a script as the cell 1."""
+
+    name: str
+    texts: Mapping[int, str]
+
+    def statements(self) -> list[CellStatement]:
+        """Return the statements in the order in which they run. Raises `Refused` for a script that is not Python."""
+        if is_notebook(self.name):
+            return [statement for number, text in self.texts.items() for statement in self._of_cell(number, text)]
+        lines = lines_of(self.texts[1])
+        try:
+            nodes = _flattened([statement.node for statement in cell_statements(self.name, 1, self.texts[1])])
+        except SyntaxError as error:
+            text = f"line {error.lineno} of {self.name} is not valid Python: {error.msg}"
+            raise Refused(text, rule="cell-fails", fix="fix that line") from None
+        starts = [number for number, line in enumerate(lines, 1) if _MARKER.match(line)]
+        if not starts:
+            return [CellStatement(first_line(node), node, self.name) for node in nodes]
+        starts.insert(0, 0)
+        cells = [starts[bisect(starts, first_line(node)) - 1] + 1 for node in nodes]
+        following = [*cells[1:], 0]
+        return [CellStatement(a, node, self.name, a != b) for node, a, b in zip(nodes, cells, following, strict=True)]
+
+    def _of_cell(self, number: int, text: str) -> list[CellStatement]:
+        """A cell that is not Python fails when it is run, as in Jupyter. It may stand below the score."""
+        try:
+            return cell_statements(self.name, number, text)
+        except SyntaxError as error:
+            [raising] = ast.parse("\n" * ((error.lineno or 1) - 1) + f"raise SyntaxError({error.msg!r})").body
+            return [CellStatement(number, raising, place(self.name, number))]
+
+    def above(self, cell: int) -> PlainFile:
+        """Return the code above a cell, without secrets."""
+        if is_notebook(self.name):
+            return self._replace(texts={key: masked_code(text) for key, text in self.texts.items() if key < cell})
+        return self._replace(texts={1: "".join(lines_of(masked_code(self.texts[1]))[: cell - 1])})
+
+    def text(self) -> str:
+        """Return the code as one text. A comment names each cell of a notebook."""
+        return cells_text(self.name, self.texts)
+
+    def number(self, statement: CellStatement) -> int:
+        """Return the number by which the owner finds a statement: its cell, or its line in a script."""
+        return statement.cell if is_notebook(self.name) else statement.first
+
+    def place(self, statement: CellStatement) -> str:
+        """Return "cell 7" or "line 40"."""
+        return place(self.name, self.number(statement))
+
+
+def cell_statements(file: str, number: int, text: str) -> list[CellStatement]:
+    """Return the statements of one cell, and let tracebacks show its lines. Raises `SyntaxError`."""
+    filename, offset = remember_lines(file, number, text)
+    nodes = [ast.increment_lineno(node, offset) for node in statements_of(text)]
+    return [CellStatement(number, node, filename, node is nodes[-1]) for node in nodes]
+
+
+def remember_lines(file: str, number: int, text: str) -> tuple[str, int]:
+    """Let tracebacks show the lines of a cell. Return their file name, and the number of lines before them."""
+    filename, offset = (place(file, number), 0) if is_notebook(file) else (file, number - 1)
+    known = linecache.getlines(filename)[:offset] if filename in linecache.cache else []
+    lines = [*known, *["\n"] * (offset - len(known)), *lines_of(text)]
+    linecache.cache[filename] = (len(text), None, lines, filename)
+    return filename, offset
+
+
+def _flattened(nodes: Sequence[ast.stmt]) -> list[ast.stmt]:
+    """Put the bodies of `if __name__ == "__main__"` and of a plain `main()` in their place."""
+    flat: list[ast.stmt] = []
+    for node in nodes:
+        flat += node.body if isinstance(node, ast.If) and has_no_effect(node) else [node]
+    mains = [node for node in flat if isinstance(node, ast.FunctionDef) and node.name == "main"]
+    if not mains or ast.unparse(flat[-1]) not in ("main()", "sys.exit(main())", "raise SystemExit(main())"):
+        return flat
+    main = mains[-1]
+    body = main.body[:-1] if isinstance(main.body[-1], ast.Return) else main.body
+    returns = any(isinstance(part, ast.Return) for node in body for part in run_at_once(node))
+    has_nonlocal = any(isinstance(part, ast.Nonlocal) for part in ast.walk(main))
+    if returns or has_nonlocal or main.decorator_list or ast.unparse(main.args):
+        return flat
+    return [*(node for node in flat[:-1] if node is not main), *body]
+
+
+def bound_by(node: ast.AST) -> frozenset[str]:
+    """Return the global names that a statement or an assignment's target binds."""
+    if isinstance(node, ast.expr):
+        return frozenset(part.id for part in ast.walk(node) if isinstance(part, ast.Name))
+    try:
+        return names_in(ast.unparse(node)).bound
+    except SyntaxError:
+        return frozenset()
+
+
+def read_by(nodes: Iterable[ast.stmt]) -> set[str]:
+    """Return the global names that some statements read before they bind them."""
+    read, bound = set[str](), set[str]()
+    for node in nodes:
+        read |= _read_by_one(node) - bound
+        if not isinstance(node, ast.If | ast.Try):
+            bound |= bound_by(node)
+    return read
+
+
+def _read_by_one(node: ast.stmt) -> set[str]:
+    match node:
+        case ast.For(target=target, iter=items, body=body, orelse=orelse):
+            return _loaded(items) | (read_by([*body, *orelse]) - bound_by(target))
+        case ast.While(test=test, body=body, orelse=orelse) | ast.If(test=test, body=body, orelse=orelse):
+            return _loaded(test) | read_by(body) | read_by(orelse)
+        case ast.With(items=managers, body=body):
+            return read_by(body).union(*(_loaded(manager.context_expr) for manager in managers))
+        case ast.AugAssign(target=ast.Name(id=name)):
+            return _loaded(node) | {name}
+        case ast.Delete(targets=targets):
+            return _loaded(node).union(*map(bound_by, targets))
+    return _loaded(node)
+
+
+def _loaded(node: ast.AST) -> set[str]:
+    try:
+        names = names_in(ast.unparse(node))
+    except SyntaxError:  # such as `await` outside a function; it fails when it is run
+        return set()
+    return {*names.loaded, *names.mentioned, *names.assigned}

@@ -1,0 +1,46 @@
+"""`hexdag-lab improve FILE`."""
+
+import json
+import signal
+
+import pytest
+
+from tests.plain_files.samples import NEIGHBOURS, write_notebook
+from tests.worker.sandbox.confined import MARKS
+
+pytestmark = [pytest.mark.slow, *MARKS]
+
+
+def test_the_plan_needs_a_yes_and_leaves_no_lab(shell):
+    write_notebook(shell.home)
+    plan = json.loads(shell.run("improve", "circle.ipynb", "--check", "--json", "--score", "6:recall").stdout)["plan"]
+    assert (plan["metric"], plan["cell"], plan["train_rows"], plan["test_rows"]) == ("recall_score", 6, 240, 160)
+    assert "pass --yes" in shell("improve", "circle.ipynb", code=2)
+    assert "is for a notebook or a script" in shell("improve", "r", "loss", "--may-change", "m", "--yes", code=2)
+    assert not (shell.home / ".hexdag").exists()
+
+
+def test_a_study_survives_ctrl_c_and_one_question_approves_and_pulls(shell):
+    path = write_notebook(shell.home)
+    (shell.home / "cell.py").write_text(NEIGHBOURS)
+    before = path.read_text()
+    terminal = shell.on_terminal("improve", "circle.ipynb", "--pool", "inline", "--experiments", "1")
+    terminal.wait_for("Start? [Y/n]")
+    terminal.type("\n")
+    terminal.wait_for("waits for experiments")
+    terminal.child.send_signal(signal.SIGINT)
+    assert terminal.end() == 130
+    assert "`hexdag-lab improve circle.ipynb` continues the study" in terminal.shown
+
+    shell("submit", "circle", "--cell", "6=cell.py", "--pool", "inline")
+    said = shell("improve", "circle.ipynb", "--yes", "--pool", "inline")
+    assert "Verdict: better" in said
+    assert "+model = KNeighborsClassifier()" in said
+    assert "hexdag-lab vote circle/s1 approve" in said
+    assert path.read_text() == before
+
+    terminal = shell.on_terminal("improve", "circle.ipynb", "--pool", "inline")
+    terminal.wait_for("Approve and write it into circle.ipynb? [y/N]")
+    terminal.type("y\n")
+    assert terminal.end() == 0
+    assert "".join(json.loads(path.read_text())["cells"][5]["source"]) == NEIGHBOURS

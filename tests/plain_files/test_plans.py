@@ -1,0 +1,103 @@
+"""What the plain run finds in files with untidy habits, and what it refuses. Each test runs one in a new process."""
+
+import pytest
+
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.plain_files.improve import file_request, planned
+from tests.plain_files.samples import CELLS, CLEAN, LOAD, MODEL, SPLIT, script_text, write_notebook, write_rows
+
+pytestmark = [pytest.mark.slow, pytest.mark.process]
+
+LOAD = LOAD.replace("df.head()", "from sklearn.linear_model import LogisticRegression, Ridge")
+XY = 'X, y = df[["a", "b"]], df["label"]'
+
+
+def prepared(path, score=None, cells=None):
+    """The preparation also checks that the unchanged cells give the plain run's predictions."""
+    with planned(file_request(path, score, cells)) as (_, rest):
+        return rest()
+
+
+def test_labels_may_be_a_column_that_is_encoded_after_the_split_and_scored_in_her_module(tmp_path):
+    (tmp_path / "tools.py").write_text(
+        "from sklearn.metrics import f1_score\n\ndef report(p, y):\n    print(f1_score(p, y, average='macro'))\n"
+    )
+    cells = [
+        LOAD + "\nimport tools\ndf['label'] = df['label'].map({0: 'out', 1: 'in'})",
+        "train, test = train_test_split(df, random_state=1)\nfor part in [train, test]:\n    part['r'] = part.a**2",
+        "truth = test.pop('label') == 'in'\nfeatures = ['a', 'b', 'r']",
+        "class Model(LogisticRegression):\n    def fit(self, rows):\n"
+        "        return super().fit(rows[features], rows.label == 'in')",
+        "first = Model().fit(train)",
+        "guess = first.predict(test[features])",
+        "tools.report(guess, truth)",
+    ]
+    plan, texts, inputs = prepared(write_notebook(tmp_path, cells))
+    assert (plan.metric, plan.cell, list(texts), plan.doubts) == ("f1_score", 7, [4, 5, 6, 7], ())
+    assert inputs["metrics"] == [{"name": "f1_score", "keywords": {"average": "macro"}, "at": 1}]
+    assert (len(inputs["fold_labels"]), len(inputs["true_labels"])) == (300, 100)
+    assert (inputs["test_rows"]["inputs"][0].labels != inputs["true_labels"]).any()
+
+
+def test_test_rows_that_are_split_again_stay_out_of_the_folds_and_her_files_stay(tmp_path):
+    cells = [
+        f"{LOAD}\n{XY}",
+        "X_train, rest, y_train, y_rest = train_test_split(X, y, test_size=0.4)\n"
+        "X_test, X_val, y_test, y_val = train_test_split(rest, y_rest, test_size=0.5)",
+        "y_test.to_csv('new.csv')\ny_test.to_csv('old.csv')\nback = pd.read_csv('old.csv')[['label']]",
+        "model = Ridge().fit(X_train, y_train)\nmodel.score(X_val, y_val)",
+        "model.score(X_test, back)",
+    ]
+    (tmp_path / "old.csv").write_text("hers")
+    plan, texts, inputs = prepared(write_notebook(tmp_path, cells))
+    assert (plan.metric, plan.train_rows, plan.test_rows, list(texts)) == ("r2_score", 240, 80, [4, 5])
+    assert [other.cell for other in plan.others] == [4]
+    assert "no random_state" in str(plan)
+    assert len(inputs["fold_labels"]) == 120
+    assert (tmp_path / "old.csv").read_text() == "hers"
+    written = [int(line[-1]) for line in (tmp_path / "new.csv").read_text().splitlines()[1:]]
+    assert written == inputs["true_labels"].tolist()
+
+
+def test_one_cell_may_have_it_all_and_a_name_with_the_true_labels_and_duplicates_are_named(tmp_path):
+    text = f"{LOAD}\ndf = pd.concat([df, df[:100]])\n{XY}\n{SPLIT}\nprint(y.mean())\n{MODEL}"
+    plan, texts, _ = prepared(write_notebook(tmp_path, [text]))
+    assert texts == {1: text}
+    assert plan.fixed.splitlines()[-1].startswith("X_train, X_test, y_train, y_test =")
+    assert ["duplicates" in plan.doubts[0], "true test labels in y," in plan.doubts[1]] == [True, True]
+
+
+def test_a_script_with_cells_changes_whole_cells_and_she_can_choose_others(tmp_path):
+    write_rows(tmp_path)
+    text = script_text(CELLS, "\n\n# %%\n")
+    (path := tmp_path / "circle.py").write_text(text)
+    line = text.splitlines().index(MODEL.splitlines()[0]) + 1
+    assert prepared(path).texts == {line: MODEL + "\n"}
+    plan, texts, _ = prepared(path, f"{line + 3}:recall", f"{line}-{line + 1}")
+    assert (plan.metric, texts) == ("recall_score", {line: "".join(MODEL.splitlines(keepends=True)[:2])})
+
+
+FIT = "model = LogisticRegression().fit(X_train, y_train)"
+
+
+@pytest.mark.parametrize(
+    ("cells", "said"),
+    [
+        ([XY, "LogisticRegression().fit(X, y).score(X, y)"], r"never calls train_test_split.*cell 3 calls.*@hx.node"),
+        ([XY, SPLIT, f"{FIT}\n(model.predict(X_test) == y_test).mean()"], r"in cell 3, but calls no metric.*add a"),
+        (
+            ["print('so far')\ndf = df.drop(columns='no')", CLEAN],
+            r"cell 2 .* fails: KeyError.*\n.*\nso far",
+        ),
+        (["name = input()"], "cell 2 of circle.ipynb asks for input"),
+        (["more = pd.read_csv('no.csv')"], r"cell 2 .*no\.csv.*put the file there"),
+        (["import not_installed"], "cell 2 .*install not_installed"),
+        (["import os\nos._exit(3)"], "ended with code 3 in cell 2"),
+        ([XY, SPLIT.replace("random_state=0", "shuffle=False"), MODEL], "cell 3 .*forecast"),
+        ([XY + "\nsteps = (n for n in [1, 2])", SPLIT, f"next(steps)\n{MODEL}"], "cell 4 uses steps, which cannot be"),
+        ([XY, SPLIT, MODEL.replace("X_train, y_train", "X_test, y_test")], "cell 4 .*test labels are shuffled"),
+    ],
+)
+def test_a_file_that_does_not_fit_is_refused_with_the_cell_and_the_fix(tmp_path, cells, said):
+    with pytest.raises(Refused, match=said):
+        prepared(write_notebook(tmp_path, [LOAD, *cells]))
