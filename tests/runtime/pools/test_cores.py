@@ -101,7 +101,7 @@ class TestOnOwnWorkers:
 def test_libraries_are_only_searched_again_after_one_was_loaded() -> None:
     program = """
 import threadpoolctl
-from hexdag_lab.worker import thread_limits
+from hexdag_lab.worker.process import thread_limits
 searches = []
 thread_limits.ThreadpoolController = lambda: searches.append(name) or threadpoolctl.ThreadpoolController()
 limits = thread_limits.ThreadLimits(lambda: 1)
