@@ -21,7 +21,7 @@ def test_while_its_vote_waits_a_study_is_not_open(lab):
     run.wait(30)
     study = improved(run)
     assert (study.open, study.experiments, study.opening.kind) == (False, [], "study")
-    with pytest.raises(hx.Refused, match="not open"):
+    with pytest.raises(hx.Refused, match="has not started, because its terms are OPEN"):
         study.submit(**slope(2.0))
     study.opening.vote("marie", "approve")
     assert study.open
