@@ -55,6 +55,7 @@ def test_a_service_stays_for_a_study_and_asks_its_agents_after_the_kernel_is_kil
             service.stdout.readline()
             with subprocess.Popen([sys.executable, "-c", KERNEL, store], **pipes) as kernel:
                 try:
+                    assert kernel.stdout.readline().startswith("Control: ")
                     assert kernel.stdout.readline() == "ready ()\n"
                 finally:
                     kernel.kill()
