@@ -53,9 +53,9 @@ class Unanswered(StoreUnavailable):
     """There was no answer to a command in time. The command is in the inbox, and counts when its run continues."""
 
 
-async def sent(store: Store, run: str, message: Message | LeaderRequest, seal: HmacKey) -> str:
+async def sent(store: Store, run: str, message: Message | LeaderRequest, hmac_key: HmacKey) -> str:
     """The id of a command, once it is in the store's inbox."""
-    id_, data = store_schema.pack_command(run, message, seal)
+    id_, data = store_schema.pack_command(run, message, hmac_key)
     outcome = await store.commit(append={store_schema.INBOX: [data]})
     assert not isinstance(outcome, CommitRefused)
     return id_

@@ -30,7 +30,7 @@ from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.policies.presets import policy_of
-from hexdag_lab.lab.tools.storage_admin import depot_of
+from hexdag_lab.lab.tools.storage_admin import storage_of
 from hexdag_lab.runtime.journal.compaction import Compaction
 from hexdag_lab.runtime.journal.hash_chain import Link
 from hexdag_lab.runtime.journal.hmac_key import HmacKey
@@ -120,9 +120,9 @@ async def write(home: Path, events: int) -> int:
 
 
 async def compact(home: Path) -> None:
-    async with depot_of(f"sqlite:///{home}/lab.db") as depot:
-        assert depot.seal is not None
-        await Compaction(depot.store, depot.blobs, depot.seal).compact("long")
+    async with storage_of(f"sqlite:///{home}/lab.db") as storage:
+        assert storage.hmac_key is not None
+        await Compaction(storage.store, storage.blobs, storage.hmac_key).compact("long")
 
 
 def seconds(script: str, *args: object) -> float:

@@ -15,7 +15,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
 from hexdag_lab.core.base.serial import dumps
 from hexdag_lab.lab.tools.audit import audit
-from hexdag_lab.lab.tools.storage_admin import LabStorage, depot_of
+from hexdag_lab.lab.tools.storage_admin import LabStorage, storage_of
 from hexdag_lab.runtime.journal import compaction, snapshots, store_schema
 from hexdag_lab.runtime.journal.archive import Archive
 from hexdag_lab.runtime.journal.compaction import Compacted, Compaction
@@ -50,19 +50,19 @@ def start(lab: hx.Lab, home: Path, run_id: str) -> hx.Run:
 
 def compact(home: Path, least: int = 10, keep: int = 5) -> Compacted:
     async def work() -> Compacted:
-        async with depot_of(url_of(home)) as depot:
-            assert depot.seal is not None
-            return await Compaction(depot.store, depot.blobs, depot.seal, least).compact("r", keep=keep)
+        async with storage_of(url_of(home)) as storage:
+            assert storage.hmac_key is not None
+            return await Compaction(storage.store, storage.blobs, storage.hmac_key, least).compact("r", keep=keep)
 
     return asyncio.run(work())
 
 
 def asked(home: Path, work: Any) -> Any:
-    """What comes of a coroutine function over a lab's depot."""
+    """What comes of a coroutine function over a lab's storage."""
 
     async def ask() -> Any:
-        async with depot_of(url_of(home)) as depot:
-            return await work(depot)
+        async with storage_of(url_of(home)) as storage:
+            return await work(storage)
 
     return asyncio.run(ask())
 
@@ -93,14 +93,16 @@ def home(written: Path, tmp_path: Path) -> Path:
 
 
 def test_a_run_reads_the_same_whether_its_rows_are_in_the_store_or_in_blobs(home: Path) -> None:
-    before, past = asked(home, lambda depot: depot.journal.state("r"))
+    before, past = asked(home, lambda storage: storage.journal.state("r"))
     done = compact(home)
     assert done.rows > 0
     assert done.saved == before.seq
     assert in_store(home) == [*range(done.rows + 1, before.seq + 1)]
-    assert asked(home, lambda depot: depot.journal.state("r"))[0] == before
-    assert asked(home, lambda depot: depot.journal.events("r", before.seq)) == list(past)
-    assert asked(home, lambda depot: Journal(depot.store, depot.blobs).state("r"))[0] == before, "without the snapshot"
+    assert asked(home, lambda storage: storage.journal.state("r"))[0] == before
+    assert asked(home, lambda storage: storage.journal.events("r", before.seq)) == list(past)
+    assert asked(home, lambda storage: Journal(storage.store, storage.blobs).state("r"))[0] == before, (
+        "without the snapshot"
+    )
 
 
 def test_an_attached_run_goes_on_from_its_snapshot_with_all_its_events_and_its_time_slider(
@@ -130,7 +132,7 @@ def test_the_chain_goes_through_segments_and_a_change_in_the_store_is_found_as_b
 
 def test_a_segment_that_is_gone_or_changed_is_named(home: Path) -> None:
     done = compact(home)
-    (segment,) = asked(home, lambda depot: depot.journal.archive("r")).archive.segments
+    (segment,) = asked(home, lambda storage: storage.journal.archive("r")).archive.segments
     blob = home / "blobs" / segment.blob[:2] / segment.blob
     blob.write_bytes(blob.read_bytes()[:-1] + b"!")
     with pytest.raises(StoreUnavailable, match=f"{segment.blob} at .* is damaged"):
@@ -147,14 +149,14 @@ def test_other_rows_in_a_segment_are_found_by_the_chain(home: Path) -> None:
 
     compact(home)
 
-    async def swap(depot: LabStorage) -> None:
-        archive, rev = await depot.journal.archive("r")
+    async def swap(storage: LabStorage) -> None:
+        archive, rev = await storage.journal.archive("r")
         (segment,) = archive.segments
-        rows, links = unpacked_segment(segment, depot.blobs.get(segment.blob))
+        rows, links = unpacked_segment(segment, storage.blobs.get(segment.blob))
         changed = [rows[0].data.replace(b'"by":"dana"', b'"by":"eve!"'), *(row.data for row in rows[1:])]
-        blob = depot.blobs.put(packed_segment(changed, [row.data for row in links]))
+        blob = storage.blobs.put(packed_segment(changed, [row.data for row in links]))
         other = archive._replace(segments=(segment._replace(blob=blob),))
-        await depot.store.commit({store_schema.archive("r"): rev}, {store_schema.archive("r"): other.pack()})
+        await storage.store.commit({store_schema.archive("r"): rev}, {store_schema.archive("r"): other.pack()})
 
     asked(home, swap)
     assert audit(url_of(home), "r").findings[0].seq == 1
@@ -163,35 +165,35 @@ def test_other_rows_in_a_segment_are_found_by_the_chain(home: Path) -> None:
 def test_a_snapshot_that_was_not_made_with_the_labs_key_is_not_read(
     home: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    before, _ = asked(home, lambda depot: depot.journal.state("r"))
+    before, _ = asked(home, lambda storage: storage.journal.state("r"))
     compact(home)
     monkeypatch.setattr(snapshots, "unpacked", lambda data: pytest.fail("a pickle of a stranger was read"))
-    state, _ = asked(home, lambda depot: Journal(depot.store, depot.blobs, HmacKey()).state("r"))
+    state, _ = asked(home, lambda storage: Journal(storage.store, storage.blobs, HmacKey()).state("r"))
     assert state == before
     assert "is not signed with the lab's key" in caplog.text
 
 
 def test_a_snapshot_of_other_code_is_not_read(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    before, _ = asked(home, lambda depot: depot.journal.state("r"))
+    before, _ = asked(home, lambda storage: storage.journal.state("r"))
     compact(home)
     monkeypatch.setattr(snapshots, "code", lambda: "of a newer hexdag_lab")
     monkeypatch.setattr(snapshots, "unpacked", lambda data: pytest.fail("it would read as something else"))
-    assert asked(home, lambda depot: depot.journal.state("r"))[0] == before
+    assert asked(home, lambda storage: storage.journal.state("r"))[0] == before
 
 
 def test_a_snapshot_that_is_damaged_is_passed_over(home: Path, caplog: pytest.LogCaptureFixture) -> None:
-    before, _ = asked(home, lambda depot: depot.journal.state("r"))
+    before, _ = asked(home, lambda storage: storage.journal.state("r"))
     compact(home)
-    saved = asked(home, lambda depot: depot.journal.archive("r")).archive.saved
+    saved = asked(home, lambda storage: storage.journal.archive("r")).archive.saved
     (home / "blobs" / saved.blob[:2] / saved.blob).write_bytes(b"no snapshot")
-    assert asked(home, lambda depot: depot.journal.state("r"))[0] == before
+    assert asked(home, lambda storage: storage.journal.state("r"))[0] == before
     assert "cannot be used" in caplog.text
 
 
 def test_a_compaction_that_was_killed_between_its_commit_and_the_trim_is_finished_by_the_next(
     home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    before, _ = asked(home, lambda depot: depot.journal.state("r"))
+    before, _ = asked(home, lambda storage: storage.journal.state("r"))
 
     async def killed(self: SqliteStore, stream: str, upto: int) -> None:
         raise StoreUnavailable("killed here")
@@ -201,7 +203,7 @@ def test_a_compaction_that_was_killed_between_its_commit_and_the_trim_is_finishe
         with pytest.raises(StoreUnavailable):
             compact(home)
     assert in_store(home)[0] == 1
-    assert asked(home, lambda depot: depot.journal.state("r"))[0] == before
+    assert asked(home, lambda storage: storage.journal.state("r"))[0] == before
     assert audit(url_of(home), "r").findings == ()
     compact(home)
     assert in_store(home)[0] > 1
@@ -209,9 +211,9 @@ def test_a_compaction_that_was_killed_between_its_commit_and_the_trim_is_finishe
 
 
 def test_of_two_compactions_at_once_one_moves_the_rows(home: Path) -> None:
-    async def both(depot: LabStorage) -> list[Compacted]:
-        assert depot.seal is not None
-        makers = [Compaction(depot.store, depot.blobs, depot.seal, 10) for _ in range(2)]
+    async def both(storage: LabStorage) -> list[Compacted]:
+        assert storage.hmac_key is not None
+        makers = [Compaction(storage.store, storage.blobs, storage.hmac_key, 10) for _ in range(2)]
         return list(await asyncio.gather(*(made.compact("r", keep=5) for made in makers)))
 
     moved = [done.rows for done in asked(home, both)]
@@ -220,13 +222,13 @@ def test_of_two_compactions_at_once_one_moves_the_rows(home: Path) -> None:
 
 
 def test_a_journal_with_a_hole_stays_as_it_is(home: Path) -> None:
-    state, _ = asked(home, lambda depot: depot.journal.state("r"))
+    state, _ = asked(home, lambda storage: storage.journal.state("r"))
     with closing(sqlite3.connect(home / "lab.db")) as db, db:
         db.execute("DELETE FROM log WHERE stream = 'run/r' AND seq = 4")
 
-    async def moved(depot: LabStorage) -> Compacted:
-        assert depot.seal is not None
-        return await Compaction(depot.store, depot.blobs, depot.seal, 10).compact("r", state, keep=5)
+    async def moved(storage: LabStorage) -> Compacted:
+        assert storage.hmac_key is not None
+        return await Compaction(storage.store, storage.blobs, storage.hmac_key, 10).compact("r", state, keep=5)
 
     assert asked(home, moved).rows == 0
     assert in_store(home)[:4] == [1, 2, 3, 5]
@@ -244,9 +246,9 @@ def test_the_leader_compacts_a_run_that_grows_and_who_watches_it_misses_nothing(
         run = start(lab, tmp_path, "r")
         until(lambda: in_store(tmp_path)[0] > 10, "the first rows move")
 
-        async def late(depot: LabStorage) -> list[int]:
+        async def late(storage: LabStorage) -> list[int]:
             seen = []
-            async for row in depot.journal.follow("r", 3):
+            async for row in storage.journal.follow("r", 3):
                 seen.append(row.seq)
                 if row.seq == run.seq:
                     return seen
@@ -262,11 +264,11 @@ def test_a_result_whose_row_has_moved_is_used_again(home: Path) -> None:
     cached = hx.NodeSpec("slow", one, cache=True)
     with hx.Lab(pool="inline", store=url_of(home), owner="dana") as lab:
         lab.start(hx.Dag.of(cached), run_id="first").wait(30)
-        row = asked(home, lambda depot: depot.journal.state("first"))[0].seq
+        row = asked(home, lambda storage: storage.journal.state("first"))[0].seq
 
-    async def move(depot: LabStorage) -> Compacted:
-        assert depot.seal is not None
-        return await Compaction(depot.store, depot.blobs, depot.seal, 2).compact("first", keep=0)
+    async def move(storage: LabStorage) -> Compacted:
+        assert storage.hmac_key is not None
+        return await Compaction(storage.store, storage.blobs, storage.hmac_key, 2).compact("first", keep=0)
 
     assert asked(home, move).rows == row
     with hx.Lab(pool="inline", store=url_of(home), owner="dana") as lab:
@@ -276,10 +278,10 @@ def test_a_result_whose_row_has_moved_is_used_again(home: Path) -> None:
 
 
 def test_an_archive_of_a_newer_version_says_so(home: Path) -> None:
-    async def newer(depot: LabStorage) -> None:
+    async def newer(storage: LabStorage) -> None:
         text = Archive().pack().replace(b'"format": 1', b'"format": 9')
-        await depot.store.commit(puts={store_schema.archive("r"): text})
-        await depot.journal.rows("r")
+        await storage.store.commit(puts={store_schema.archive("r"): text})
+        await storage.journal.rows("r")
 
     with pytest.raises(SchemaError, match=r"format 9.*upgrade"):
         asked(home, newer)

@@ -17,7 +17,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import Refused, SchemaError
 from hexdag_lab.lab.tools.audit import audit
-from hexdag_lab.lab.tools.storage_admin import depot_of
+from hexdag_lab.lab.tools.storage_admin import storage_of
 from hexdag_lab.ports import Limits
 from hexdag_lab.runtime.journal import export_import, store_schema
 from hexdag_lab.runtime.journal.export_import import exported, imported
@@ -76,18 +76,18 @@ def home(written: Path, tmp_path: Path) -> Path:
 
 
 async def write(url: str, file: Path, blobs: Any = None) -> export_import.Moved:
-    async with depot_of(url, blobs) as depot:
-        return await exported(depot.store, depot.journal, depot.blobs, "r", file)
+    async with storage_of(url, blobs) as storage:
+        return await exported(storage.store, storage.journal, storage.blobs, "r", file)
 
 
 async def take(url: str, file: Path, blobs: Any = None) -> export_import.Moved:
-    async with depot_of(url, blobs) as depot:
-        return await imported(depot.store, depot.blobs, file)
+    async with storage_of(url, blobs) as storage:
+        return await imported(storage.store, storage.blobs, file)
 
 
 async def whole(url: str, blobs: Any = None) -> Whole:
-    async with depot_of(url, blobs) as depot:
-        return await depot.journal.whole("r")
+    async with storage_of(url, blobs) as storage:
+        return await storage.journal.whole("r")
 
 
 def other(tmp_path: Path) -> str:
@@ -155,8 +155,8 @@ def test_a_run_id_that_is_taken_is_refused_and_nothing_changes(home: Path) -> No
 
 def test_a_run_that_is_not_there_is_refused_and_makes_no_file(home: Path, tmp_path: Path) -> None:
     async def play() -> None:
-        async with depot_of(f"sqlite:///{home}/lab.db") as depot:
-            await exported(depot.store, depot.journal, depot.blobs, "ghost", tmp_path / "ghost.hexdag")
+        async with storage_of(f"sqlite:///{home}/lab.db") as storage:
+            await exported(storage.store, storage.journal, storage.blobs, "ghost", tmp_path / "ghost.hexdag")
 
     with pytest.raises(Refused, match="no run 'ghost'"):
         asyncio.run(play())
@@ -292,9 +292,9 @@ def test_an_import_that_was_killed_at_any_commit_is_finished_by_the_same_file(
 
 def test_a_part_of_another_import_is_not_gone_on_with(home: Path, tmp_path: Path) -> None:
     async def play() -> None:
-        async with depot_of(other(tmp_path)) as depot:
-            await depot.store.commit(puts={store_schema.importing("r"): b"another file"})
-            await imported(depot.store, depot.blobs, home / "r.hexdag")
+        async with storage_of(other(tmp_path)) as storage:
+            await storage.store.commit(puts={store_schema.importing("r"): b"another file"})
+            await imported(storage.store, storage.blobs, home / "r.hexdag")
 
     with pytest.raises(Refused, match="a partial import of another run r"):
         asyncio.run(play())

@@ -14,7 +14,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
-from hexdag_lab.lab.tools.storage_admin import depot_of, depots_of
+from hexdag_lab.lab.tools.storage_admin import storage_of, storages_of
 from hexdag_lab.runtime.artifacts.shipping import Shipping
 from hexdag_lab.runtime.journal import blob_collection
 from hexdag_lab.runtime.journal.blob_collection import Swept, swept
@@ -47,8 +47,8 @@ def aged(home: Path) -> set[str]:
 
 def gc(home: Path, dry: bool = False, also: Any = (), name: str = "lab") -> Swept:
     async def work() -> Swept:
-        async with depots_of(url_of(home, name), also=also) as found:
-            return await swept(found[0].swept, [(depot.store, depot.journal) for depot in found], DAY, dry)
+        async with storages_of(url_of(home, name), also=also) as found:
+            return await swept(found[0].swept, [(storage.store, storage.journal) for storage in found], DAY, dry)
 
     return asyncio.run(work())
 
@@ -128,9 +128,9 @@ def test_a_snapshot_that_another_has_replaced_goes(tmp_path: Path) -> None:
         lab.attach("r")
 
     async def forget() -> None:
-        async with depot_of(url_of(tmp_path)) as depot:
-            archive, rev = await depot.journal.archive("r")
-            await depot.store.commit({"archive/r": rev}, {"archive/r": archive._replace(saved=None).pack()})
+        async with storage_of(url_of(tmp_path)) as storage:
+            archive, rev = await storage.journal.archive("r")
+            await storage.store.commit({"archive/r": rev}, {"archive/r": archive._replace(saved=None).pack()})
 
     asyncio.run(forget())
     aged(tmp_path)
@@ -138,8 +138,8 @@ def test_a_snapshot_that_another_has_replaced_goes(tmp_path: Path) -> None:
 
 
 async def archived(home: Path) -> Any:
-    async with depot_of(url_of(home)) as depot:
-        return (await depot.journal.archive("r")).archive
+    async with storage_of(url_of(home)) as storage:
+        return (await storage.journal.archive("r")).archive
 
 
 def test_the_code_of_a_draft_and_of_a_proposal_that_nobody_has_decided_stays(tmp_path: Path) -> None:
@@ -226,7 +226,7 @@ def test_blobs_that_cannot_be_listed_are_not_swept(tmp_path: Path) -> None:
             return False
 
     async def work() -> None:
-        async with depots_of(url_of(tmp_path), Plain()):
+        async with storages_of(url_of(tmp_path), Plain()):
             pass
 
     with pytest.raises(SchemaError, match="Plain cannot list its blobs"):

@@ -217,25 +217,25 @@ async def _opened(store: Store, name: str) -> CheckResult:
 
 async def _blobs(url: str) -> list[CheckResult]:
     """One result for each run that lacks blobs, or a single one if there is no such run."""
-    from ...lab.tools.storage_admin import depot_of
+    from ...lab.tools.storage_admin import storage_of
 
     problems = []
     try:
-        async with depot_of(url) as depot:
-            if depot.unknown_place:
-                return [CheckResult("blobs", f"not checked: {depot.unknown_place}")]
-            for run in await listed_runs(depot.store):
+        async with storage_of(url) as storage:
+            if storage.unknown_place:
+                return [CheckResult("blobs", f"not checked: {storage.unknown_place}")]
+            for run in await listed_runs(storage.store):
                 try:
-                    missing = missing_blobs.missing_blobs(await depot.journal.rows(run), depot.blobs)
+                    missing = missing_blobs.missing_blobs(await storage.journal.rows(run), storage.blobs)
                 except HexdagError as error:
                     problems.append(CheckResult("blobs", f"run {run}: {error}", "restore it from a copy"))
                     continue
                 if missing:
-                    text = f"run {run} lacks {len(missing)} of its blobs in {depot.blobs!r}"
+                    text = f"run {run} lacks {len(missing)} of its blobs in {storage.blobs!r}"
                     fix = f"{missing_blobs.FIX}; hexdag-lab audit {run} lists all"
                     lines = tuple(f"run {run}: {blob} is missing" for blob in missing[: missing_blobs.SHOWN])
                     problems.append(CheckResult("blobs", text, fix, lines))
-            return problems or [CheckResult("blobs", f"{depot.blobs!r} has everything that the runs need")]
+            return problems or [CheckResult("blobs", f"{storage.blobs!r} has everything that the runs need")]
     except (HexdagError, OSError, ValueError) as error:
         return [CheckResult("blobs", str(error), "check access to the store and its blobs")]
 

@@ -60,13 +60,13 @@ def add(commands: Commands) -> None:
 
 
 def _export(options: argparse.Namespace) -> int:
-    from ...lab.tools.storage_admin import check_not_own, depot_of
+    from ...lab.tools.storage_admin import check_not_own, storage_of
     from ...runtime.journal.export_import import exported
 
     async def work() -> str:
-        async with depot_of(options.store, options.blobs) as depot:
+        async with storage_of(options.store, options.blobs) as storage:
             moved = await exported(
-                depot.store, depot.journal, depot.blobs, options.run, path, allow_missing=options.allow_missing
+                storage.store, storage.journal, storage.blobs, options.run, path, allow_missing=options.allow_missing
             )
             _warn_of(moved.missing)
             return f"{options.file}: run {moved.run}, {moved.rows} events, {moved.blobs} blobs"
@@ -84,13 +84,13 @@ def _warn_of(missing: Sequence[Reference]) -> None:
 
 
 def _import(options: argparse.Namespace) -> int:
-    from ...lab.tools.storage_admin import depot_of
+    from ...lab.tools.storage_admin import storage_of
     from ...runtime.journal.export_import import imported
 
     async def work() -> str:
-        async with depot_of(options.store, options.blobs) as depot:
-            await depot.place.claim_for_command()
-            moved = await imported(depot.store, depot.blobs, Path(options.file))
+        async with storage_of(options.store, options.blobs) as storage:
+            await storage.place.claim_for_command()
+            moved = await imported(storage.store, storage.blobs, Path(options.file))
             _warn_of(moved.missing)
             return (
                 f"run {moved.run}: {moved.rows} events, {moved.blobs} blobs; to check it: hexdag-lab audit {moved.run}"
@@ -102,18 +102,18 @@ def _import(options: argparse.Namespace) -> int:
 
 def _compact(options: argparse.Namespace) -> int:
     from ...core.base.errors import NotAllowed
-    from ...lab.tools.storage_admin import depot_of
+    from ...lab.tools.storage_admin import storage_of
     from ...runtime.journal.compaction import Compaction
     from ...runtime.journal.run_list import listed_runs
 
     async def work() -> None:
-        async with depot_of(options.store, options.blobs) as depot:
-            if depot.seal is None:
+        async with storage_of(options.store, options.blobs) as storage:
+            if storage.hmac_key is None:
                 text = "this process does not have the lab's key, which is needed to sign snapshots"
                 raise NotAllowed(text, rule="no-key", fix="run the command where the lab is, or copy the key file")
-            await depot.place.claim_for_command()
-            compaction = Compaction(depot.store, depot.blobs, depot.seal)
-            for run in options.run or await listed_runs(depot.store):
+            await storage.place.claim_for_command()
+            compaction = Compaction(storage.store, storage.blobs, storage.hmac_key)
+            for run in options.run or await listed_runs(storage.store):
                 done = await compaction.compact(run)
                 saved = f", snapshot saved at event {done.saved}" if done.saved else ""
                 print(f"{run}: {done.rows} rows moved into blobs{saved}")
@@ -124,13 +124,13 @@ def _compact(options: argparse.Namespace) -> int:
 
 
 def _gc(options: argparse.Namespace) -> int:
-    from ...lab.tools.storage_admin import depots_of
+    from ...lab.tools.storage_admin import storages_of
     from ...runtime.journal.blob_collection import swept
 
     async def work() -> str:
-        labs = depots_of(options.store, options.blobs, options.also, gone=options.forget, dry=options.dry_run)
+        labs = storages_of(options.store, options.blobs, options.also, gone=options.forget, dry=options.dry_run)
         async with labs as (first, *others):
-            stores = [(depot.store, depot.journal) for depot in (first, *others)]
+            stores = [(storage.store, storage.journal) for storage in (first, *others)]
             found = await swept(first.swept, stores, options.older_than * 3600, options.dry_run)
         for blob in found.gone if options.dry_run else ():
             print(f"{blob.sha256}  {blob.size:>12,} bytes")
@@ -152,13 +152,13 @@ def _versions(text: str) -> int:
 
 def _du(options: argparse.Namespace) -> int:
     from ...lab.tools.disk_usage import LabUsage, usage
-    from ...lab.tools.storage_admin import depot_of
+    from ...lab.tools.storage_admin import storage_of
 
     async def work() -> LabUsage:
-        async with depot_of(options.store) as depot:
-            if depot.unknown_place:
-                raise StoreUnavailable(depot.unknown_place)
-            return await usage(depot, options.keep)
+        async with storage_of(options.store) as storage:
+            if storage.unknown_place:
+                raise StoreUnavailable(storage.unknown_place)
+            return await usage(storage, options.keep)
 
     must_exist(options.store)
     found = asyncio.run(work())

@@ -6,8 +6,10 @@ from collections.abc import Collection, Sequence
 from itertools import islice
 
 
-def listed(names: Sequence[str]) -> str:
-    """Return "a", "a and b" or "a, b and c"."""
+def listed(names: Sequence[str], *, most: int | None = None) -> str:
+    """Return "a", "a and b" or "a, b and c". Names beyond `most` are only counted."""
+    if most is not None and len(names) > most:
+        return first_few(names, most)
     return " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))
 
 

@@ -254,22 +254,22 @@ def _digest(path: Path, agent: str) -> str:
 # -- in the store
 
 
-async def _invited(store: Store, seal: HmacKey) -> dict[str, Invited]:
+async def _invited(store: Store, hmac_key: HmacKey) -> dict[str, Invited]:
     value = await store.get(store_schema.INVITED)
     if value is None:
         return {}
     outer = json.loads(value.data)
-    if not seal.good(str(outer["mac"]), "invited", str(outer["body"])):
+    if not hmac_key.good(str(outer["mac"]), "invited", str(outer["body"])):
         text = "the invitations in this store are not signed with the lab's key, so they are ignored"
         raise NotAllowed(text, rule="unsigned", fix="invite the agents again, in a process that can read the key")
     return dict(loads(outer["body"]))
 
 
-async def _changed(store: Store, seal: HmacKey, change: Callable[[dict[str, Invited]], dict[str, Invited]]) -> None:
+async def _changed(store: Store, hmac_key: HmacKey, change: Callable[[dict[str, Invited]], dict[str, Invited]]) -> None:
     for _ in range(10):
         value = await store.get(store_schema.INVITED)
-        body = dumps(FrozenDict(change(await _invited(store, seal)))).decode()
-        data = json.dumps({"mac": seal.mac("invited", body), "body": body}).encode()
+        body = dumps(FrozenDict(change(await _invited(store, hmac_key)))).decode()
+        data = json.dumps({"mac": hmac_key.mac("invited", body), "body": body}).encode()
         guards = {store_schema.INVITED: 0 if value is None else value.rev}
         if not isinstance(await store.commit(guards, {store_schema.INVITED: data}), CommitRefused):
             return

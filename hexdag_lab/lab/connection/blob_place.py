@@ -44,15 +44,15 @@ class BlobPlace:
         store: The lab's store. It must be open when a method is called.
         url: The store's URL without a password, or "" if no other process can open it.
         home: The folder with the lab's key.
-        seal: The lab's key, if this process has it.
+        hmac_key: The lab's key, if this process has it.
         blobs: The result of `initial_blobs`. Unless `explicit`, this object is switched to the store's place.
         explicit: Whether the user has named the blobs.
     """
 
     def __init__(
-        self, store: Store, url: str, home: Path, seal: HmacKey | None, blobs: Blobs, *, explicit: bool
+        self, store: Store, url: str, home: Path, hmac_key: HmacKey | None, blobs: Blobs, *, explicit: bool
     ) -> None:
-        self._store, self._url, self._home, self._seal = store, url, home, seal
+        self._store, self._url, self._home, self._hmac_key = store, url, home, hmac_key
         self.blobs, self._explicit = blobs, explicit
         self._default = FileBlobs(home / "blobs")
 
@@ -140,7 +140,7 @@ class BlobPlace:
         if self._explicit and self._url and not await self.is_recorded():
             old = await self._old_place()
             in_use = old is not None and await self._has_runs() and await asyncio.to_thread(old.exists)
-            keyless = self._seal is None and await self._store.get(store_schema.LAB) is not None
+            keyless = self._hmac_key is None and await self._store.get(store_schema.LAB) is not None
             if in_use or keyless or await led(self._store):
                 text = f"this lab does not keep its blobs in {self.blobs!r}, and would not find new ones there"
                 fix = "leave out --blobs, or move the lab's blobs first with hx.Lab(blobs=…) or hexdag-lab up --blobs"
@@ -246,7 +246,7 @@ class BlobPlace:
         return self._at(path) if await self._trusts(mac, "blobs-path", path) else None
 
     async def _trusts(self, mac: str, what: str, text: str) -> bool:
-        if self._seal is not None and self._seal.good(mac, what, text):
+        if self._hmac_key is not None and self._hmac_key.good(mac, what, text):
             return True
         # `import` creates an SQLite store before its key is copied there.
         return sqlite_path(self._url) is not None and await self._store.get(store_schema.LAB) is None
@@ -274,7 +274,7 @@ class BlobPlace:
         return FileBlobs(os.path.normpath(self._home / path))
 
     def _signed(self, what: str, text: str) -> bytes:
-        return f"{self._seal.mac(what, text) if self._seal else '-'} {text}".encode()
+        return f"{self._hmac_key.mac(what, text) if self._hmac_key else '-'} {text}".encode()
 
     async def _is_ours(self, place: FileBlobs) -> bool:
         """Whether this lab has registered in a place."""

@@ -49,8 +49,8 @@ class InStore(Protocol):
 class SharedSurroundings:
     """The holder's side of `artifacts.surroundings`. `client` returns the lab's current client."""
 
-    def __init__(self, in_store: InStore, client: Callable[[], LabClient], seal: HmacKey, held: HeldRuns) -> None:
-        self._in_store, self._client, self._seal, self._held = in_store, client, seal, held
+    def __init__(self, in_store: InStore, client: Callable[[], LabClient], hmac_key: HmacKey, held: HeldRuns) -> None:
+        self._in_store, self._client, self._hmac_key, self._held = in_store, client, hmac_key, held
         self._disk = DiskNotice()
         self._process = owner_id()
         self._runs: set[str] = set()  # started or attached here
@@ -101,7 +101,7 @@ class SharedSurroundings:
     async def _share(self, run: str, surroundings: Surroundings, take_over: bool, store: Store) -> Surroundings | None:
         """Return the surroundings as they are stored, or None if the run is another process's."""
         while True:
-            old, revision = await holder_of(store, run, self._seal)
+            old, revision = await holder_of(store, run, self._hmac_key)
             if old is not None and old.process != self._process and not take_over and await old.is_alive(store):
                 return None
             new = Holder(self._process, await self._client().presence(), surroundings)
@@ -114,7 +114,7 @@ class SharedSurroundings:
 
     def _fitted(self, holder: Holder, run: str, limit: int) -> tuple[Holder, bytes]:
         """Leave out the longest variables, and then the settings, until the store takes the rest."""
-        while len(data := holder.encrypted(run, self._seal)) > limit:
+        while len(data := holder.encrypted(run, self._hmac_key)) > limit:
             found = holder.surroundings
             sizes = {name: len(value) for name, value in found.environment.items()}
             if sum(sizes.values()) > limit // 2:

@@ -110,5 +110,4 @@ def _names(paths: Iterable[str], terms: StudyTerms) -> list[str]:
 
 
 def _some(names: list[str]) -> str:
-    more = [f"{len(names) - MOST_NAMED:,} more"] if len(names) > MOST_NAMED else []
-    return listed([*names[:MOST_NAMED], *more])
+    return listed(names, most=MOST_NAMED)

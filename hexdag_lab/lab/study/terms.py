@@ -272,8 +272,7 @@ def _also_readable(terms: StudyTerms, readable: Readable) -> Iterator[str]:
     if own:
         yield f"Experiments can import {listed(own)}, so they can read that code, but not the other files there."
     if targets := [os.path.relpath(path, here) for path in readable.link_targets()]:
-        more = [f"{len(targets) - 3:,} more"] if len(targets) > 3 else []
-        yield f"Links in the allowed folders let experiments read {listed([*targets[:3], *more])}."
+        yield f"Links in the allowed folders let experiments read {listed(targets, most=3)}."
 
 
 def _not_plain(view: RunView, name: str) -> str:

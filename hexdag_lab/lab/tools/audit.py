@@ -13,7 +13,7 @@ from ...runtime.journal.agent_keys import public_half
 from ...runtime.journal.audit import Report, audited
 from ...runtime.journal.hash_chain import packed_head, unpacked_head
 from ...text_files import read_text
-from .storage_admin import depot_of
+from .storage_admin import storage_of
 
 
 def audit(store: Any, run: str, head: Path | str | None = None, blobs: Any = None) -> Report:
@@ -29,12 +29,12 @@ def audit(store: Any, run: str, head: Path | str | None = None, blobs: Any = Non
 
 
 async def _audit(store: Any, run: str, saved: Proof | None, blobs: Any) -> Report:
-    async with depot_of(store, blobs) as depot:
-        lab_key = None if depot.seal is None else public_half(depot.seal.signer)
-        report = await audited(depot.store, run, lab_key, saved, depot.blobs)
-    if depot.unknown_place and report.missing:  # they may well exist where the lab has them
+    async with storage_of(store, blobs) as storage:
+        lab_key = None if storage.hmac_key is None else public_half(storage.hmac_key.signer)
+        report = await audited(storage.store, run, lab_key, saved, storage.blobs)
+    if storage.unknown_place and report.missing:  # they may well exist where the lab has them
         findings = tuple(finding for finding in report.findings if finding not in report.missing)
-        note = f"the blobs were not checked: {depot.unknown_place}"
+        note = f"the blobs were not checked: {storage.unknown_place}"
         return report._replace(findings=findings, missing=(), notes=(*report.notes, note))
     return report
 

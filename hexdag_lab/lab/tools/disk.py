@@ -18,7 +18,7 @@ from ...runtime.journal.run_list import deletions
 from ...runtime.leader.housekeeping import without_leader
 from ...runtime.stores import owner_id
 from ..connection.connection import Connection
-from ..connection.depot import LabStorage, sharing_with
+from ..connection.storage import LabStorage, sharing_with
 from ..run_index import run_rows
 from ..waiting import answer
 
@@ -36,7 +36,7 @@ def mark_pruned(connection: Connection, run: str, keep: int, by: str) -> None:
     """Journal which results of a run are pruned. `collect` then frees their blobs."""
     if type(keep) is not int or keep < 1:
         raise ValueError(f"keep must be the number of recent versions whose results to keep, at least 1, not {keep!r}")
-    _depot(connection)
+    _storage(connection)
     _await_writes(connection, run)
     connection.unread.load(lambda id_, version: id_ == run and version <= connection.feed(run).state.version - keep)
     while _asked(connection, run, store_schema.PruneRun(by, keep)):
@@ -47,7 +47,7 @@ def mark_pruned(connection: Connection, run: str, keep: int, by: str) -> None:
 
 def delete(connection: Connection, run: str, by: str) -> int:
     """Delete a run, and return the freed bytes of its blobs."""
-    _depot(connection)
+    _storage(connection)
     _await_writes(connection, run)
     connection.unread.load(lambda id_, version: id_ == run)
     _asked(connection, run, store_schema.DeleteRun(by))
@@ -57,11 +57,11 @@ def delete(connection: Connection, run: str, by: str) -> int:
     return collect(connection, f"run {run} is deleted")
 
 
-def _depot(connection: Connection) -> LabStorage:
+def _storage(connection: Connection) -> LabStorage:
     """The lab's store and blobs. Raises `SchemaError` if blobs cannot be removed, so call it before journaling."""
     connection.check_open()
-    depot = LabStorage(connection.store, connection.shipping.blobs, connection.shipping.key, connection.place)
-    return depot._replace(blobs=depot.swept)
+    storage = LabStorage(connection.store, connection.shipping.blobs, connection.shipping.key, connection.place)
+    return storage._replace(blobs=storage.swept)
 
 
 def _await_writes(connection: Connection, run: str) -> None:
@@ -87,7 +87,7 @@ def _asked(connection: Connection, run: str, request: store_schema.PruneRun | st
 def collect(connection: Connection, done: str) -> int:
     """Remove the released blobs, and return their bytes. `done` says in messages what is journaled already."""
     try:
-        freed, left = connection.run(_swept(_depot(connection)))
+        freed, left = connection.run(_swept(_storage(connection)))
     except StoreUnavailable as error:
         raise StoreUnavailable(f"{done}, but `hexdag-lab gc` has to free its disk space: {error}") from error
     if left:
@@ -100,11 +100,11 @@ def collect(connection: Connection, done: str) -> int:
 
 async def _swept(first: LabStorage) -> tuple[int, int]:
     """Collect the blobs. Returns the bytes that were freed, and those of released blobs that stay."""
-    async with sharing_with(first) as depots:
-        stores = [(depot.store, depot.journal) for depot in depots]
+    async with sharing_with(first) as storages:
+        stores = [(storage.store, storage.journal) for storage in storages]
         found = await swept(first.swept, stores, GRACE, dry=False)
         gone = found.gone
-        if found.rewritten and not await _at_work(depots):  # copied with a later time, or written in vain
+        if found.rewritten and not await _at_work(storages):  # copied with a later time, or written in vain
             await asyncio.sleep(SETTLE)
             found = await swept(first.swept, stores, GRACE, dry=False, settled=found.rewritten)
             gone += found.gone
@@ -112,12 +112,12 @@ async def _swept(first: LabStorage) -> tuple[int, int]:
     return sum(blob.size for blob in gone), sum(blob.size for blob in found.rewritten)
 
 
-async def _at_work(depots: Sequence[LabStorage]) -> bool:
+async def _at_work(storages: Sequence[LabStorage]) -> bool:
     """Whether a worker of any of these labs may have written a result that is not journaled yet."""
-    for depot in depots:
-        for row in await run_rows(depot.store, None, studies=True):
+    for storage in storages:
+        for row in await run_rows(storage.store, None, studies=True):
             if row.led:
-                state, _ = await depot.journal.state(row.id)
+                state, _ = await storage.journal.state(row.id)
                 if not state.resting or being_stored(state):
                     return True
     return False

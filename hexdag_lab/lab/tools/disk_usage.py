@@ -52,27 +52,27 @@ class _Names(NamedTuple):
     journal: int
 
 
-async def usage(depot: LabStorage, keep: int) -> LabUsage:
+async def usage(storage: LabStorage, keep: int) -> LabUsage:
     """Measure a lab. Results are replaced if only versions before the latest `keep` have them."""
-    sizes = {blob.sha256: blob.size for blob in await asyncio.to_thread(lambda: list(depot.swept.listed()))}
-    total, ids = sum(sizes.values()), await listed_runs(depot.store)
-    runs = {run: await _names(depot, run, ids, keep) for run in ids if not is_study(run)}
+    sizes = {blob.sha256: blob.size for blob in await asyncio.to_thread(lambda: list(storage.swept.listed()))}
+    total, ids = sum(sizes.values()), await listed_runs(storage.store)
+    runs = {run: await _names(storage, run, ids, keep) for run in ids if not is_study(run)}
 
     def take(names: Iterable[str]) -> int:
         return sum(sizes.pop(name, 0) for name in names)
 
     current = {run: take(names.current) for run, names in runs.items()}
     other = {run: take(names.other) for run, names in runs.items()}
-    take(await names_outside_runs(depot.store))
+    take(await names_outside_runs(storage.store))
     rows = [
         RunUsage(run, names.versions, current[run], take(names.replaced), other[run], names.journal)
         for run, names in runs.items()
     ]
-    return LabUsage(rows, sum(sizes.values()), total, _file_size(depot.place.url))
+    return LabUsage(rows, sum(sizes.values()), total, _file_size(storage.place.url))
 
 
-async def _names(depot: LabStorage, run: str, ids: list[str], keep: int) -> _Names:
-    store, journal = depot.store, depot.journal
+async def _names(storage: LabStorage, run: str, ids: list[str], keep: int) -> _Names:
+    store, journal = storage.store, storage.journal
     try:
         state, _ = await journal.state(run)
     except Damaged:  # it cannot be pruned

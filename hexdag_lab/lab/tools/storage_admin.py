@@ -14,13 +14,13 @@ from ...runtime.journal.hmac_key import HmacKey
 from ...runtime.stores import open_store
 from ..connection.blob_place import BlobPlace, initial_blobs
 from ..connection.blob_users import sqlite_path
-from ..connection.depot import LabStorage as LabStorage
-from ..connection.depot import sharing_with
 from ..connection.paths import home_of, key_of
+from ..connection.storage import LabStorage as LabStorage
+from ..connection.storage import sharing_with
 
 
 @asynccontextmanager
-async def depot_of(store: Any, blobs: Any = None) -> AsyncIterator[LabStorage]:
+async def storage_of(store: Any, blobs: Any = None) -> AsyncIterator[LabStorage]:
     """Open a lab for maintenance.
 
     Args:
@@ -35,20 +35,20 @@ async def depot_of(store: Any, blobs: Any = None) -> AsyncIterator[LabStorage]:
         if temporary is not None:
             stack.callback(temporary.cleanup)
         opened = await stack.enter_async_context(open_store(store))
-        seal, unknown = await _seal(opened, home), ""
+        hmac_key, unknown = await _seal(opened, home), ""
         url = "" if temporary else key_of(store)
-        place = BlobPlace(opened, url, home, seal, initial_blobs(blobs, home), explicit=blobs is not None)
+        place = BlobPlace(opened, url, home, hmac_key, initial_blobs(blobs, home), explicit=blobs is not None)
         try:
             await place.find()
         except StoreAway:
             raise
         except (NotAllowed, StoreUnavailable) as error:
             unknown = str(error)
-        yield LabStorage(opened, place.blobs, seal, place, unknown)
+        yield LabStorage(opened, place.blobs, hmac_key, place, unknown)
 
 
 @asynccontextmanager
-async def depots_of(
+async def storages_of(
     store: Any, blobs: Any = None, also: Iterable[str] = (), *, gone: Iterable[str] = (), dry: bool = False
 ) -> AsyncIterator[list[LabStorage]]:
     """Open all labs that share one place for blobs, that of `store` first.
@@ -64,8 +64,8 @@ async def depots_of(
         StoreUnavailable: If one of the labs cannot be read, because it may need any of the blobs.
         Refused: If a lab of `gone` still exists, or is not registered.
     """
-    async with depot_of(store, blobs) as first, sharing_with(first, also, gone=gone, dry=dry) as depots:
-        yield depots
+    async with storage_of(store, blobs) as first, sharing_with(first, also, gone=gone, dry=dry) as storages:
+        yield storages
 
 
 def check_not_own(path: Path, store: str) -> None:
@@ -79,8 +79,8 @@ def check_not_own(path: Path, store: str) -> None:
 async def _seal(store: Store, home: Path) -> HmacKey | None:
     """The key in the lab's folder, unless it is missing, damaged, or that of another lab."""
     try:
-        seal = HmacKey.of_file(home / "key") if (home / "key").exists() else None
+        hmac_key = HmacKey.of_file(home / "key") if (home / "key").exists() else None
     except SchemaError:
         return None
     known = await store.get(store_schema.LAB)
-    return seal if seal and (known is None or known.data == seal.fingerprint) else None
+    return hmac_key if hmac_key and (known is None or known.data == hmac_key.fingerprint) else None

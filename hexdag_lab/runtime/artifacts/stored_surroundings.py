@@ -35,26 +35,26 @@ class Holder(NamedTuple):
         """Return whether its lab is still open."""
         return (await store.holder(self.lease) or "").startswith(self.process)
 
-    def encrypted(self, run: str, seal: HmacKey) -> bytes:
+    def encrypted(self, run: str, hmac_key: HmacKey) -> bytes:
         """Return it as the store keeps it."""
         nonce = secrets.token_bytes(NONCE)
-        return nonce + _cipher(seal).encrypt(nonce, zlib.compress(pickle.dumps(tuple(self)), 1), run.encode())
+        return nonce + _cipher(hmac_key).encrypt(nonce, zlib.compress(pickle.dumps(tuple(self)), 1), run.encode())
 
 
-async def holder_of(store: Store, run: str, seal: HmacKey) -> tuple[Holder | None, int]:
+async def holder_of(store: Store, run: str, hmac_key: HmacKey) -> tuple[Holder | None, int]:
     """Return the holder of a run, and the revision of its key. None if there is none that this lab can read."""
     value = await store.get(store_schema.surroundings(run))
     if value is None:
         return None, 0
     try:
-        data = _cipher(seal).decrypt(value.data[:NONCE], value.data[NONCE:], run.encode())
+        data = _cipher(hmac_key).decrypt(value.data[:NONCE], value.data[NONCE:], run.encode())
         return Holder(*pickle.loads(zlib.decompress(data))), value.rev  # only the lab's key can have written it
     except (InvalidTag, ValueError, TypeError):
         return None, value.rev
 
 
-def _cipher(seal: HmacKey) -> AESGCM:
-    return AESGCM(bytes.fromhex(seal.mac("aes-gcm", "surroundings")))
+def _cipher(hmac_key: HmacKey) -> AESGCM:
+    return AESGCM(bytes.fromhex(hmac_key.mac("aes-gcm", "surroundings")))
 
 
 def pack_notices(process: str, notices: Iterable[RunNotice]) -> bytes:

@@ -39,9 +39,9 @@ class Compacted(NamedTuple):
 class Compaction:
     """Moves journal rows of a lab's runs to its blobs. `least`: the minimum number of rows for a segment."""
 
-    def __init__(self, store: Store, blobs: Blobs, seal: HmacKey, least: int = SEGMENT) -> None:
-        self._store, self._blobs, self._seal, self._least = store, blobs, seal, least
-        self._journal = Journal(store, blobs, seal)
+    def __init__(self, store: Store, blobs: Blobs, hmac_key: HmacKey, least: int = SEGMENT) -> None:
+        self._store, self._blobs, self._hmac_key, self._least = store, blobs, hmac_key, least
+        self._journal = Journal(store, blobs, hmac_key)
 
     async def compact(self, run: str, state: RunState | None = None, keep: int = KEEP) -> Compacted:
         """Move all rows but the last `keep` ones, and save the state, which is read from the journal if not given. Does
@@ -105,7 +105,7 @@ class Compaction:
     async def _saved(self, run: str, state: RunState) -> Saved:
         blob = await asyncio.to_thread(lambda: self._blobs.put(snapshots.packed(state)))
         saved = Saved(state.seq, blob, snapshots.code(), "")
-        return saved._replace(mac=self._seal.mac("snapshot", signed(run, saved)))
+        return saved._replace(mac=self._hmac_key.mac("snapshot", signed(run, saved)))
 
 
 def _saved_at(saved: Saved | None) -> int:

@@ -62,10 +62,10 @@ def unpack(row: bytes) -> Link:
     return link
 
 
-def signed_head(run: str, link: Link, at: float, seal: HmacKey) -> Proof:
+def signed_head(run: str, link: Link, at: float, hmac_key: HmacKey) -> Proof:
     """The head of a run's chain at a time (unix seconds), signed with the lab's key."""
     said: Claims = {"type": HEAD, "run": run, "seq": link.seq, "hash": link.hash, "at": round(at)}
-    return sign(seal.signer, canonical_text(said))
+    return sign(hmac_key.signer, canonical_text(said))
 
 
 def packed_head(head: Proof) -> dict[str, str]:

@@ -58,10 +58,10 @@ class Damaged(SchemaError):
 
 class Journal:
     """Reads the journals of one lab. Without `blobs`, it can only read rows that are still in the store. Without
-    `seal`, it ignores snapshots and folds all rows. Raises `StoreUnavailable` if something cannot be read."""
+    `hmac_key`, it ignores snapshots and folds all rows. Raises `StoreUnavailable` if something cannot be read."""
 
-    def __init__(self, store: Store, blobs: Blobs | None = None, seal: HmacKey | None = None) -> None:
-        self._store, self._blobs, self._seal = store, blobs, seal
+    def __init__(self, store: Store, blobs: Blobs | None = None, hmac_key: HmacKey | None = None) -> None:
+        self._store, self._blobs, self._hmac_key = store, blobs, hmac_key
         self._cached: OrderedDict[str, tuple[list[Row], list[Row]]] = OrderedDict()  # blob -> rows and links
 
     # -- rows
@@ -171,9 +171,9 @@ class Journal:
 
     async def _snapshot(self, run: str, saved: Saved) -> RunState:
         """The state of a snapshot. If it cannot be used, or is not signed with the lab's key, the initial state."""
-        if self._blobs is None or self._seal is None or saved.code != snapshots.code():
+        if self._blobs is None or self._hmac_key is None or saved.code != snapshots.code():
             return RunState()
-        if not self._seal.good(saved.mac, "snapshot", signed(run, saved)):
+        if not self._hmac_key.good(saved.mac, "snapshot", signed(run, saved)):
             _log.warning("the snapshot of run %s is not signed with the lab's key, reading its journal instead", run)
             return RunState()
         try:

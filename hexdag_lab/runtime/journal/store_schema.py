@@ -212,14 +212,14 @@ class Command(NamedTuple):
     message: Message | LeaderRequest | Refused
 
 
-def pack_command(run: str, message: Message | LeaderRequest, seal: HmacKey) -> tuple[str, bytes]:
+def pack_command(run: str, message: Message | LeaderRequest, hmac_key: HmacKey) -> tuple[str, bytes]:
     """A command's id, and its signed text for the inbox."""
     id_ = secrets.token_hex(ID_BYTES)
     body = json.dumps({"id": id_, "run": run, "message": dumps(message).decode()})
-    return id_, json.dumps({"mac": seal.mac("command", body), "body": body}).encode()
+    return id_, json.dumps({"mac": hmac_key.mac("command", body), "body": body}).encode()
 
 
-def unpack_command(data: bytes, seal: HmacKey) -> Command:
+def unpack_command(data: bytes, hmac_key: HmacKey) -> Command:
     """The command in a row of the inbox. Its message is a refusal if it is damaged or not authenticated."""
     id_ = ""
     try:
@@ -229,7 +229,7 @@ def unpack_command(data: bytes, seal: HmacKey) -> Command:
         if _ID.fullmatch(str(inner["id"])):
             id_ = str(inner["id"])  # so that the sender gets an answer
         message = loads(inner["message"])
-        if not seal.good(mac, "command", body) and not _by_agent(message):
+        if not hmac_key.good(mac, "command", body) and not _by_agent(message):
             text = "this command is not signed with the lab's key, so it is not executed"
             return Command(
                 id_, "", NotAllowed(text, rule="unsigned-command", fix="use the same key file in both processes")

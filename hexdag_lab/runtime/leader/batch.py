@@ -91,13 +91,13 @@ class Batch:
         return {run: [*self._effects.get(run, ()), *last.get(run, ())] for run in {**self._effects, **last}}
 
     def writes(
-        self, leader: str, links: Mapping[str, hash_chain.Link], seal: HmacKey
+        self, leader: str, links: Mapping[str, hash_chain.Link], hmac_key: HmacKey
     ) -> tuple[dict[str, bytes | None], dict[str, list[bytes]]]:
         """The keys to put and the rows to append. `links`: the last links of the runs' hash chains."""
         append, puts = dict[str, list[bytes]](), dict[str, bytes | None]()
         for run, rows in self.rows.items():
             link = self.links[run] = hash_chain.linked(links.get(run) or hash_chain.begin(run), rows)
-            head = hash_chain.signed_head(run, link, self.states[run].at, seal)
+            head = hash_chain.signed_head(run, link, self.states[run].at, hmac_key)
             append |= {store_schema.journal(run): rows, store_schema.chain(run): [hash_chain.pack(link)]}
             row = {**summary(self.states[run]), "leader": leader, "head": hash_chain.packed_head(head)}
             puts[store_schema.summary(run)] = json.dumps(row).encode()

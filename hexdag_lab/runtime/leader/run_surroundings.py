@@ -23,8 +23,8 @@ LONGEST_TEXT = 600  #: characters of a notice
 class RunSurroundings:
     """The leader's side of `artifacts.surroundings`."""
 
-    def __init__(self, store: Store, pool: Pool, seal: HmacKey) -> None:
-        self._store, self._seal = store, seal
+    def __init__(self, store: Store, pool: Pool, hmac_key: HmacKey) -> None:
+        self._store, self._hmac_key = store, hmac_key
         self._pool = pool if isinstance(pool, Surrounding) else None
         self._read_at: dict[str, float] = {}
         self._holders: dict[str, str] = {}
@@ -43,7 +43,7 @@ class RunSurroundings:
             return
         self._read_at[run] = now
         with suppress(StoreUnavailable):
-            holder, _ = await holder_of(self._store, parent_of(run), self._seal)
+            holder, _ = await holder_of(self._store, parent_of(run), self._hmac_key)
             if holder is not None:
                 if self._holders.get(run) != holder.process:
                     self._holders[run], self._notices[run] = holder.process, {}

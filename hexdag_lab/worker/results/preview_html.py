@@ -7,6 +7,7 @@ from html import escape
 from typing import Any
 
 from ...core.base.safe_text import safe
+from ...core.base.wording import and_more
 
 
 def html_of(kind: str, text: str, data: Any) -> str:
@@ -20,7 +21,7 @@ def html_of(kind: str, text: str, data: Any) -> str:
             f"<p><b>{_escaped(part['name'])}</b></p>{html_of(part['kind'], part['text'], part['data'])}"
             for part in data["parts"]
         ]
-        return "".join(parts) + (f"<p>and {data['more']:,} more</p>" if data["more"] else "")
+        return "".join(parts) + (f"<p>{and_more(data['more'])}</p>" if data["more"] else "")
     return f"<pre>{_escaped(text)}</pre>" if text else ""
 
 

@@ -28,21 +28,21 @@ class LabStorage(NamedTuple):
     """A lab's store, blobs and key.
 
     Attributes:
-        seal: None if the lab's key is not here.
+        hmac_key: None if the lab's key is not here.
         place: Finds and changes the place of the blobs. Call `claim_for_command` before you add blobs.
         unknown_place: Why the place cannot be taken from the store, if so. `blobs` is then the default place.
     """
 
     store: Store
     blobs: Blobs
-    seal: HmacKey | None
+    hmac_key: HmacKey | None
     place: BlobPlace
     unknown_place: str = ""
 
     @property
     def journal(self) -> Journal:
         """The remembered data of its runs."""
-        return Journal(self.store, self.blobs, self.seal)
+        return Journal(self.store, self.blobs, self.hmac_key)
 
     @property
     def swept(self) -> ListedBlobs:
@@ -56,7 +56,7 @@ class LabStorage(NamedTuple):
 async def sharing_with(
     first: LabStorage, also: Iterable[str] = (), *, gone: Iterable[str] = (), dry: bool = False
 ) -> AsyncIterator[list[LabStorage]]:
-    """Open the labs that share the blobs of an open one, itself first. `depots_of` describes the arguments."""
+    """Open the labs that share the blobs of an open one, itself first. `storages_of` describes the arguments."""
     given, forgotten = {key_of(url): url for url in also}, {_name_of(url) for url in gone}
     async with AsyncExitStack() as stack:
         users = await _users(first)
@@ -68,7 +68,7 @@ async def sharing_with(
                 if url in given:
                     raise StoreUnavailable(f"nothing is deleted, because {url} cannot be read: {error}") from error
                 errors[url] = error
-        entries = {url: await user_of(depot.store) for url, depot in others.items()}
+        entries = {url: await user_of(storage.store) for url, storage in others.items()}
         unread = [user for user in users if not _is_read(user, entries, first.blobs)]
         if wrong := sorted(forgotten - {_name(user) for user in unread}):
             text = f"{wrong[0]} can still be read, or does not use these blobs"
@@ -84,24 +84,24 @@ async def sharing_with(
 
 async def discard(first: LabStorage, names: Collection[str]) -> None:
     """Remove those of some released blobs that no lab uses. Raises `StoreUnavailable` if a lab cannot be read."""
-    async with sharing_with(first) as depots:
-        stores = [(depot.store, depot.journal) for depot in depots]
+    async with sharing_with(first) as storages:
+        stores = [(storage.store, storage.journal) for storage in storages]
         await swept(first.swept, stores, GRACE, dry=False, only=names)
 
 
-async def _users(depot: LabStorage) -> list[BlobUser]:
-    """The labs that use the blobs of a depot. The depot's own entry is brought up to date first."""
-    blobs = depot.swept
-    await depot.place.find()
+async def _users(storage: LabStorage) -> list[BlobUser]:
+    """The labs that use the blobs of a storage. The storage's own entry is brought up to date first."""
+    blobs = storage.swept
+    await storage.place.find()
     await asyncio.to_thread(users_of, blobs)  # a damaged entry may be that of another lab
     there = await asyncio.to_thread(lambda: any(True for _ in blobs.listed()))
-    if there and await depot.place.is_recorded():
-        await blob_users.register(depot.store, depot.place.url, blobs)
+    if there and await storage.place.is_recorded():
+        await blob_users.register(storage.store, storage.place.url, blobs)
     users = await asyncio.to_thread(users_of, blobs)
-    if there and not users and depot.place.url:
+    if there and not users and storage.place.url:
         text = f"nothing is deleted, because no lab is registered as a user of {blobs!r}"
         raise Refused(text, rule="other-blobs", fix="open each lab that keeps its blobs there once")
-    others = (user for user in users if user != depot.place.private_user())
+    others = (user for user in users if user != storage.place.private_user())
     return [user for user in others if user.store or not process_gone(user.id)]
 
 
@@ -146,4 +146,4 @@ async def _sharing(url: str, first: LabStorage) -> AsyncIterator[LabStorage]:
         known = await store.get(store_schema.LAB) or await user_of(store) or await store.read(store_schema.RUNS, 0, 1)
         if not known:
             raise StoreUnavailable("it is empty")
-        yield first._replace(store=store, seal=None)
+        yield first._replace(store=store, hmac_key=None)
