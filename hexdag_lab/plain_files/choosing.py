@@ -141,6 +141,7 @@ def chosen_score(run: PlainRun, candidates: list[ScoreCandidate], cell: int | No
     if chosen.seen.is_repeated:  # a loop that draws a learning curve ends with the model that was scored before
         same = (one for one in matching if one.seen.call.metric == chosen.seen.call.metric)
         chosen = next(one for one in same if are_equal(one.predictions, chosen.predictions))
+    run.excuse_side_branches(chosen.seen.statement)
     if failures := run.failures(chosen.seen.statement):
         raise run.refusal(failures[0])
     _check_fits(run, chosen)
@@ -213,7 +214,7 @@ def chosen_cells(run: PlainRun, score: ScoreCandidate, asked: tuple[int, int] | 
     statements, at = run.statements, score.seen.statement
     earliest = run.splits[score.lineage[0].split].statement + 1
     end = at + 1
-    while end < len(statements) and statements[end].cell == statements[at].cell and end - 1 not in run.failures():
+    while end < len(statements) and statements[end].cell == statements[at].cell:
         end += 1
     if asked is None:
         start, changeable_end = _model_creation(run, earliest, at), end

@@ -21,6 +21,7 @@ RowNumbers = NDArray[np.intp]
 FIRST_ROWS = 200  #: are compared first, because nearly all columns differ there
 DEPTH = 4  #: of the containers and objects in which labels are looked for
 MOST_MEMBERS = 100
+THREADS = 1e-4  #: the share by which predictions can differ with the number of threads
 
 
 class LabelPlace(NamedTuple):
@@ -65,13 +66,15 @@ def column_of(value: Any, column: int | None, rows: int | None = None) -> Array:
     return as_array(value.iloc[:, column] if hasattr(value, "iloc") else value[:, column])
 
 
-def are_equal(one: Array, other: Array) -> bool:
-    """Return whether two arrays have the same values, up to the rounding of float32."""
+def are_equal(one: Array, other: Array, tolerance: float = 1e-6) -> bool:
+    """Return whether two arrays have the same values, by default up to the rounding of float32."""
     if one.shape != other.shape:
         return False
     if one.dtype.kind in "biuf" and other.dtype.kind in "biuf":
-        rounding = 1e-6 * float(np.abs(one.astype(float)).mean()) if "f" in one.dtype.kind + other.dtype.kind else 0
-        return bool(np.allclose(one, other, rtol=1e-6 * bool(rounding), atol=rounding, equal_nan=True))
+        rounding = (
+            tolerance * float(np.abs(one.astype(float)).mean()) if "f" in one.dtype.kind + other.dtype.kind else 0
+        )
+        return bool(np.allclose(one, other, rtol=tolerance * bool(rounding), atol=rounding, equal_nan=True))
     return bool((one.astype(str) == other.astype(str)).all())
 
 

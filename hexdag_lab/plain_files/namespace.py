@@ -80,13 +80,14 @@ def _unpicklable(names: Names, value: Any) -> str:
 
 def without_data(names: Names, given: Collection[str] = ()) -> set[str]:
     """Return the names of imports, of settings, and of functions and classes that read only those and the `given`."""
-    plain = {name for name, value in names.items() if _is_import(value) or _is_setting(name, value)}
+    plain = {name for name, value in names.items() if is_import(value) or _is_setting(name, value)}
     plain -= {"__builtins__", "__doc__"}
     helpers = {name for name, value in names.items() if is_helper(value, names)}
     return plain | {name for name in helpers if reached([name], names) <= {*plain, *helpers, *given}}
 
 
-def _is_import(value: Any) -> bool:
+def is_import(value: Any) -> bool:
+    """Return whether a value is an installed module, or one of its functions or classes."""
     if isinstance(value, type | FunctionType | BuiltinFunctionType) or type(value).__module__ == "__future__":
         value = sys.modules.get(value.__module__ or "")
     if not isinstance(value, ModuleType) or value.__name__ == "__main__":

@@ -16,7 +16,7 @@ from typing import Any
 
 import numpy as np
 
-from ..core.dag.cells import numbered
+from ..core.dag.cells import CELLS, numbered
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
 from ..core.machine.studies.control import SECOND_RUN
@@ -24,7 +24,7 @@ from ..worker import context
 from ..worker.scores.score import score as score_with_interval
 from .child import Sender, cell_process
 from .fitting import fit, inspected
-from .labels import are_equal
+from .labels import THREADS, are_equal
 from .private_files import forbid_writing
 from .watching import direction_of_metric
 
@@ -35,8 +35,8 @@ Result = dict[str, Any]
 def graph(file: str, texts: Mapping[int, str]) -> Dag:
     """Return the graph for the changeable cells of a file."""
     params = {"file": file, "texts": {str(number): text for number, text in texts.items()}, "look": ""}
-    others = (predictions, score, test_predictions, test_labels, test_score, reshuffled, whole_file, checks, look)
-    return Dag.of(NodeSpec("cells", cells, params=params), *(NodeSpec(node.__name__, node) for node in others))
+    others = (predictions, score, test_predictions, test_labels, test_score, reshuffled, whole_file, look, checks)
+    return Dag.of(NodeSpec(CELLS, cells, params=params), *(NodeSpec(node.__name__, node) for node in others))
 
 
 def cells(file: str, texts: dict[str, str], look: str) -> Result:
@@ -79,8 +79,12 @@ def whole_file(cells: Result, true_rows: Result) -> Result:
     return _fitted(cells, true_rows)
 
 
-def checks(cells: Result, test_predictions: Any, reshuffled: Result, whole_file: Result, leaks: Result) -> Result:
-    """Why the test score may be a leak, and what else a reviewer should know."""
+def checks(
+    cells: Result, test_predictions: Any, reshuffled: Result, whole_file: Result, leaks: Result, look: Any
+) -> Result:
+    """Why the test score may be a leak, and what else a reviewer should know.
+
+    It takes `look` so that the study computes every node, and an approval has nothing left to run."""
     remarks = [str(text)[:200] for text in whole_file["broken"][:MOST_REMARKS]]
     fits = [{"predictions": test_predictions, "loaded": []}, reshuffled, whole_file]
     return {"unchecked": leak_in(cells["texts"], fits, leaks), "remarks": remarks}
@@ -102,7 +106,7 @@ def leak_in(texts: Mapping[str, str], fits: list[Result], leaks: Result) -> str:
         if name in loaded or text.count(name) > leaks["unchanged"].count(name):
             return f"The changed code uses {name}, which also gives the test rows and their labels. Do without it."
     first, *others = (result["predictions"][0] for result in fits)
-    if not all(are_equal(first, other) for other in others):
+    if not all(are_equal(first, other, THREADS) for other in others):
         return (
             "The predictions change with the order of the test labels, so the changed code uses these labels to fit or "
             "to choose, or it is random in a way that no seed fixes. Let it use only the training labels."

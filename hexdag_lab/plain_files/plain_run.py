@@ -14,7 +14,7 @@ from ..core.dag.code.own_code import is_library_file
 from ..worker.failures import message_of
 from .generators import PINNED, generator_states, seed_unseeded, watch_seeding
 from .labels import length
-from .namespace import FrozenNames, frozen, reached
+from .namespace import FrozenNames, frozen, is_import, reached
 from .private_files import private_files
 from .running import Leniency, Names, attempt, enter
 from .source import CellStatement, PlainFile, bound_by, read_by
@@ -48,6 +48,7 @@ class StatementFacts:
 
     Attributes:
         reads: The variables that it reads, also through the cells' functions.
+        variables: Those of them that are no imports.
         models: The variables that it binds to a model.
         trains: Whether it reads a value with the length of a split's training rows.
         files: The files that it has read.
@@ -57,6 +58,7 @@ class StatementFacts:
     """
 
     reads: set[str] = field(default_factory=set)
+    variables: set[str] = field(default_factory=set)
     models: set[str] = field(default_factory=set)
     trains: bool = False
     files: list[str] = field(default_factory=list)
@@ -89,7 +91,7 @@ class PlainRun:
         return list(self._scores.values())
 
     def run(self, report: Callable[[int, int, str], None]) -> None:
-        """Run the statements. Before any score, a failure that matters ends the run; after one, only its cell."""
+        """Run the statements. Before any score, a failure that surely matters ends the run; later, only its cell."""
         calls, leniency, broken = watcher(), Leniency(), None
         calls.on_split, calls.on_metric = self._split, self._score
         private_files().may_create = True
@@ -107,15 +109,18 @@ class PlainRun:
                 del self.statements[self._index :]
             elif facts.error is not None:
                 facts.is_excused = leniency.excuses(statement, facts.error, self._names)
-                if not facts.is_excused and not self._scores:
+                if facts.is_excused or _may_be_aside(facts):
+                    continue
+                if not self._scores:
                     break
-                broken = None if facts.is_excused else statement.cell
+                broken = statement.cell
         self.used = set(calls.seen)
         self._names.clear()
 
     def _run_one(self, statement: CellStatement) -> StatementFacts:
         names, facts, files = self._names, self.facts[self._index], private_files()
         facts.reads = reached(read_by([statement.node]), names)
+        facts.variables = {name for name in facts.reads if not is_import(names[name])}
         training = {len(split.call.rows[TRAIN]) for split in self.splits}
         facts.trains = any(length(names[name]) in training for name in facts.reads)
         self._generators = generator_states()
@@ -144,6 +149,17 @@ class PlainRun:
         is_repeated = self._scores.pop(key, None) is not None
         self._scores[key] = SeenScore(call, self._index, len(self.splits), is_repeated)
 
+    def excuse_side_branches(self, score: int) -> None:
+        """Excuse the failures above a statement that concern only variables which do not lead to it."""
+        needed = set(self.facts[score].variables)
+        for index in reversed(range(score)):
+            facts, bound = self.facts[index], bound_by(self.statements[index].node)
+            matters = not needed.isdisjoint(bound | facts.variables)  # what it reads, it may change
+            if facts.error is not None:
+                facts.is_excused |= _may_be_aside(facts) and not matters
+            elif matters:
+                needed = needed - bound | facts.variables
+
     def failures(self, end: int | None = None, *, excused: bool = False) -> list[int]:
         """Return the indexes of the statements before `end` that have failed."""
         facts = self.facts[:end]
@@ -156,11 +172,18 @@ class PlainRun:
         if isinstance(error, EOFError) or type(error).__name__ == "StdinNotImplementedError":
             return Refused(f"{where} asks for input", rule="cell-fails", fix="write the answer into the code")
         fix = "fix it, so that the file runs from top to bottom"
-        if isinstance(error, ModuleNotFoundError):
-            fix = f"install {(error.name or 'it').partition('.')[0]} in this environment, or remove the import"
+        if isinstance(error, ModuleNotFoundError) and error.name and "." not in error.name:
+            fix = f"install {error.name} in this environment, or remove the import"
         elif isinstance(error, FileNotFoundError):
             fix = "put the file there, or correct its path, which is relative to the folder of " + self.file.name
         return Refused(f"{where} fails: {error_text(error)}", rule="cell-fails", fix=fix)
+
+
+def _may_be_aside(facts: StatementFacts) -> bool:
+    """Whether a statement has failed at some variables, which the score may do without."""
+    return bool(facts.variables) and not isinstance(
+        facts.error, NameError | OSError | ImportError | EOFError | SystemExit
+    )
 
 
 def error_text(error: BaseException) -> str:

@@ -22,13 +22,25 @@ from ..core.base.wording import listed
 from ..core.dag.cells import is_notebook
 from ..core.dag.code.own_code import is_library_file
 from ..core.dag.code.secrets import masked_code
+from ..core.dag.code.syntax import ImportStatement
 from ..core.votes.file_plan import FilePlan
 from ..pickling.module_files import NEVER_OWN
 from .child import CellProgress, Sender
 from .choosing import candidates_in, chosen_cells, chosen_score, found_score, plain_keyword
 from .fitting import CellInput, CellProgram, keywords_text, run_cells
 from .generators import generator_states
-from .labels import Array, RowNumbers, TrueLabels, are_equal, codes_of, determines, repeated_rows, shuffled, take
+from .labels import (
+    THREADS,
+    Array,
+    RowNumbers,
+    TrueLabels,
+    are_equal,
+    codes_of,
+    determines,
+    repeated_rows,
+    shuffled,
+    take,
+)
 from .namespace import FrozenNames, described, frozen, is_helper, reached, without_data
 from .plain_run import PlainRun, error_text
 from .private_files import forbid_writing, private_files
@@ -38,6 +50,7 @@ from .watching import TEST, TRAIN, SplitCall, direction_of_metric, is_data_set, 
 
 FOLDS = 4
 SLOW = 15.0  #: seconds of the changeable cells from which an experiment uses one fold
+FEWEST_ROWS = 100  #: training rows of which one fold says something
 MOST_FILES = 100 * 2**20  #: bytes of the files that later cells read, which go into the sandbox with them
 
 
@@ -115,9 +128,10 @@ class Preparation:
         """The plan, as far as the plain run tells it."""
         run, cells, call = self._run, self._range, self._score.seen.call
         first, last = min(cells.texts), max(cells.texts)
-        seconds = sum(facts.seconds for facts in run.facts[cells.start : cells.end])
-        score_cell = run.statements[self._score.seen.statement].cell
+        scoring, train_rows = run.statements[self._score.seen.statement], len(self._split.call.rows[TRAIN])
+        score_cell, line = scoring.cell, 0
         if not is_notebook(self._file.name):
+            line = scoring.first
             last = run.statements[cells.changeable_end - 1].last
             score_cell = first if self._score.seen.statement < cells.changeable_end else score_cell
         return FilePlan(
@@ -130,15 +144,21 @@ class Preparation:
             call=masked_code(call.text),
             best=direction_of_metric(call.metric),
             may_change=(first, last),
-            train_rows=len(self._split.call.rows[TRAIN]),
+            train_rows=train_rows,
             test_rows=len(call.arguments[0]),
-            folds=self._request.folds or (1 if seconds > SLOW else FOLDS),
+            folds=self._request.folds or (1 if self._seconds() > SLOW and train_rows >= FEWEST_ROWS else FOLDS),
             others=tuple(found_score(run, other) for other in self._candidates if other is not self._score),
             notes=tuple(self._notes()),
             doubts=tuple(self._duplicates()),
             above=self._above.text(),
             fixed=cells.fixed,
+            line=line,
         )
+
+    def _seconds(self) -> float:
+        """How long the changeable cells have run, without their imports."""
+        run, indexes = self._run, range(self._range.start, self._range.end)
+        return sum(run.facts[i].seconds for i in indexes if not isinstance(run.statements[i].node, ImportStatement))
 
     @cached_property
     def _above(self) -> PlainFile:
@@ -151,7 +171,7 @@ class Preparation:
         excused = run.failures(self._range.end, excused=True)
         if excused := [index for index in excused if not isinstance(run.facts[index].error, NestedImprove)]:
             places = dict.fromkeys(self._file.place(run.statements[index]) for index in excused)
-            yield f"a plot or display fails in {listed(list(places))}; the study does without"
+            yield f"code that the score does not need, such as a plot, fails in {listed(list(places))}"
         for index in run.failures()[:1]:
             yield f"{run.refusal(index).message}; that is below the score"
         if data_sets := sorted(filter(is_data_set, run.used)):
@@ -161,8 +181,8 @@ class Preparation:
         call = self._split.call
         if count := repeated_rows(*call.sides):
             yield (
-                f"{count:,} of the {len(call.rows[TEST]):,} test rows are duplicates of training rows, so a model that "
-                "memorises rows looks better than it is. If they are copies, drop the duplicates before the split."
+                f"The training rows have duplicates of {count:,} of the {len(call.rows[TEST]):,} test rows, so a model "
+                "that memorises rows looks better than it is. If they are copies, drop them before the split."
             )
 
     # -- the inputs
@@ -320,7 +340,7 @@ class Preparation:
         if not are_equal(test.truth, labels):
             text = "the split gives other test rows when it runs again, or its labels are changed as a whole"
             raise Refused(text, rule="baseline", fix="give train_test_split a random_state, and call it in a cell")
-        if not are_equal(test.predictions, self._score.predictions):
+        if not are_equal(test.predictions, self._score.predictions, THREADS):
             text = (
                 f"{self.plan.changeable} of {self._file.name} predicts otherwise when the test labels are "
                 "shuffled, so its score is not that of unseen rows, or it is random in a way that no seed fixes"

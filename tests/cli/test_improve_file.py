@@ -1,6 +1,7 @@
 """`hexdag-lab improve FILE`."""
 
 import json
+import shutil
 import signal
 
 import pytest
@@ -38,6 +39,12 @@ def test_a_study_survives_ctrl_c_and_one_question_approves_and_pulls(shell):
     assert "+model = KNeighborsClassifier()" in said
     assert "hexdag-lab vote circle/s1 approve" in said
     assert path.read_text() == before
+
+    shutil.copytree(shell.home / ".hexdag", shell.home / "saved")
+    shell("vote", "circle/s1", "approve")
+    assert "+model = KNeighborsClassifier()" in shell("pull", "circle", "circle.ipynb", "--check", code=1)
+    shutil.rmtree(shell.home / ".hexdag")
+    (shell.home / "saved").rename(shell.home / ".hexdag")
 
     terminal = shell.on_terminal("improve", "circle.ipynb", "--pool", "inline")
     terminal.wait_for("Approve and write it into circle.ipynb? [y/N]")

@@ -4,7 +4,7 @@ import pytest
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.plain_files.improve import file_request, planned
-from tests.plain_files.samples import CELLS, CLEAN, LOAD, MODEL, SPLIT, script_text, write_notebook, write_rows
+from tests.plain_files.samples import CELLS, LOAD, MODEL, SPLIT, script_text, write_notebook, write_rows
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 
@@ -41,7 +41,7 @@ def test_labels_may_be_a_column_that_is_encoded_after_the_split_and_scored_in_he
 
 def test_test_rows_that_are_split_again_stay_out_of_the_folds_and_her_files_stay(tmp_path):
     cells = [
-        f"{LOAD}\n{XY}",
+        f"{LOAD}\nscratch = df.copy()\nscratch['a'] = scratch['no such column']\n{XY}",
         "X_train, rest, y_train, y_rest = train_test_split(X, y, test_size=0.4)\n"
         "X_test, X_val, y_test, y_val = train_test_split(rest, y_rest, test_size=0.5)",
         "y_test.to_csv('new.csv')\ny_test.to_csv('old.csv')\nback = pd.read_csv('old.csv')[['label']]",
@@ -53,6 +53,7 @@ def test_test_rows_that_are_split_again_stay_out_of_the_folds_and_her_files_stay
     assert (plan.metric, plan.train_rows, plan.test_rows, list(texts)) == ("r2_score", 240, 80, [4, 5])
     assert [other.cell for other in plan.others] == [4]
     assert "no random_state" in str(plan)
+    assert "does not need, such as a plot, fails in cell 1" in str(plan)
     assert len(inputs["fold_labels"]) == 120
     assert (tmp_path / "old.csv").read_text() == "hers"
     written = [int(line[-1]) for line in (tmp_path / "new.csv").read_text().splitlines()[1:]]
@@ -85,10 +86,8 @@ FIT = "model = LogisticRegression().fit(X_train, y_train)"
     [
         ([XY, "LogisticRegression().fit(X, y).score(X, y)"], r"never calls train_test_split.*cell 3 calls.*@hx.node"),
         ([XY, SPLIT, f"{FIT}\n(model.predict(X_test) == y_test).mean()"], r"in cell 3, but calls no metric.*add a"),
-        (
-            ["print('so far')\ndf = df.drop(columns='no')", CLEAN],
-            r"cell 2 .* fails: KeyError.*\n.*\nso far",
-        ),
+        (["df = df.drop(columns='no')", XY, SPLIT, MODEL], r"cell 2 of circle.ipynb fails: KeyError"),
+        (["print('so far')\nratio = 1 / 0", XY, SPLIT, MODEL], r"cell 2 .* fails: ZeroDivisionError.*\n.*\nso far"),
         (["name = input()"], "cell 2 of circle.ipynb asks for input"),
         (["more = pd.read_csv('no.csv')"], r"cell 2 .*no\.csv.*put the file there"),
         (["import not_installed"], "cell 2 .*install not_installed"),

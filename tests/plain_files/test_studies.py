@@ -34,7 +34,7 @@ def test_a_notebook_is_improved_and_pulled_and_agents_see_only_her_cells(lab, tm
     assert (study.plan.metric, study.plan.cell, study.cells) == ("accuracy_score", 6, {6: MODEL})
     printed = capsys.readouterr().out
     assert "cell 6   accuracy_score(y_test, model.predict(X_test)) = " in printed
-    assert "a plot or display fails in cell 3" in printed
+    assert "such as a plot, fails in cell 3" in printed
     assert "accuracy 0." not in printed
     assert hx.improve(path, lab=lab) == study
     labels = (tmp_path / "labels.csv").read_bytes()
@@ -156,3 +156,33 @@ def test_an_unseeded_script_is_judged_by_fresh_fits_and_prints_the_holdouts_numb
     study.run.pull(path)
     done = subprocess.run([sys.executable, path], cwd=tmp_path, capture_output=True, text=True, check=True)
     assert float(done.stdout) == pytest.approx(proposal.evidence.holdout_after)
+
+
+def test_a_large_table_is_mapped_and_no_experiment_changes_it_for_the_next(lab, tmp_path):
+    table = (
+        "import numpy as np\nfrom sklearn.linear_model import Ridge\n"
+        "from sklearn.model_selection import train_test_split\n"
+        "X = np.random.default_rng(0).normal(size=(4000, 300))\nA, B, a, b = train_test_split(X, X[:, 0] ** 3)"
+    )
+    model = "Ridge().fit(A, a).score(B, b)"
+    study = hx.improve(write_notebook(tmp_path, [table, model]), lab=lab, folds=1)
+    assert study.submit(cells={2: f"A[:] = 0\n{model}"}).wait().score < 0.01
+    assert study.submit(cells={2: f"{model}  # again"}).wait().score == pytest.approx(study.baseline.score)
+    assert "hexdag-result" in study.inspect("print(open('/proc/self/maps').read())").text
+
+
+@pytest.mark.kernel
+def test_in_a_notebook_the_saved_cells_above_are_studied(tmp_path, monkeypatch):
+    import nbclient
+    import nbformat
+
+    lab = 'import hexdag_lab as hx\nlab = hx.Lab(pool="inline", store="memory://")'
+    own = "study = hx.improve(lab=lab)\nprint(study.cells.keys(), study.plan.notes)\nstudy"
+    path = write_notebook(tmp_path, [*CELLS[:6], lab, own, "model.score(X_test, y_test)"])
+    path.write_text(path.read_text().replace('df.plot(kind=\\"no such kind\\")', "").replace("!pip", "# !pip"))
+    monkeypatch.setenv("JPY_SESSION_NAME", str(path))
+    notebook = nbformat.read(path, 4)
+    nbclient.NotebookClient(notebook, kernel_name="python3", resources={"metadata": {"path": tmp_path}}).execute()
+    outputs = notebook.cells[7].outputs
+    assert "dict_keys([6]) ()" in "".join(output.get("text", "") for output in outputs)
+    assert "application/vnd.jupyter.widget-view+json" in outputs[-1].data

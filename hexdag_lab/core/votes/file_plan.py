@@ -6,7 +6,7 @@ from dataclasses import asdict
 from typing import Any
 
 from ..base.codec import record
-from ..dag.cells import is_notebook, place
+from ..dag.cells import place
 from ..runs.metrics import Direction
 
 MOST_OTHERS = 6  #: other scores that a plan lists
@@ -55,6 +55,7 @@ class FilePlan:
         gets: The names that the changeable cells get, each with its shape and types.
         packages: The installed modules that these cells need.
         earlier_studies: The number of the file's earlier studies that have used its test rows.
+        line: In a script, the line that computes the score.
     """
 
     file: str
@@ -77,6 +78,7 @@ class FilePlan:
     gets: tuple[tuple[str, str], ...] = ()
     packages: tuple[str, ...] = ()
     earlier_studies: int = 0
+    line: int = 0
 
     @property
     def changeable(self) -> str:
@@ -87,7 +89,7 @@ class FilePlan:
         """Return the plan as pairs of a heading and a text.
 
         :meta private:"""
-        where = place(self.file, self.cell) if is_notebook(self.file) else self.changeable
+        where = place(self.file, self.line or self.cell)
         way = "lower" if self.best == "min" else "higher"
         rows = [("Score", f"{where}   {self.call} = {_rounded(self.value)}, {way} is better")]
         for other in self.others[-MOST_OTHERS:]:

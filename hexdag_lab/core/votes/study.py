@@ -122,7 +122,7 @@ class StudyTerms:
     @property
     def holdout_label(self) -> str:
         """The name of the holdout; "" if there is none."""
-        return self.holdout if self.plan is None else "test rows"
+        return self.holdout if self.plan is None else "on the test rows"
 
     @property
     def holdout_node(self) -> str:

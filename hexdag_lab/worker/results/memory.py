@@ -81,6 +81,12 @@ def sealed(buffers: Sequence[Any]) -> tuple[Any, ...]:
     return tuple(made)
 
 
+def sealed_in(path: str, places: Sequence[tuple[int, int]]) -> tuple[Sealed, ...]:
+    """Return the buffers at some offsets and sizes of a file that another process has sealed."""
+    file = _Descriptor(os.open(path, os.O_RDONLY | os.O_CLOEXEC))
+    return tuple(Sealed(file, offset, size) for offset, size in places)
+
+
 _mappings: weakref.WeakSet[Block] = weakref.WeakSet()
 
 

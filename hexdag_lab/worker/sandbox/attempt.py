@@ -8,6 +8,7 @@ import pickle
 import sys
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache
 from hashlib import sha256
@@ -20,7 +21,7 @@ from ...core.base.errors import HexdagError, SchemaError
 from ...core.base.safe_text import safe
 from ...core.dag.node import SOURCE
 from ...core.machine import messages as ms
-from ...core.runs.attempt import Task
+from ...core.runs.attempt import Input, Task
 from ...core.runs.files import NO_FILES, Files, Stamp
 from ...core.runs.fingerprint import Fingerprint
 from ...core.runs.run import Failure
@@ -33,6 +34,7 @@ from ..failures import MAX_MESSAGE, failure_of
 from ..files.stamps import working_directory
 from ..process.thread_limits import ALL
 from ..results import plain, stored, values
+from ..results.original import Original
 from ..scores.comparison import Values, compared
 from ..scores.measure import measured, with_reported
 from ..surroundings import settings
@@ -46,6 +48,7 @@ from .libraries import well_known
 from .limits import default_memory
 from .reply import ChildReply, failure_without_reply, reply_of, with_disk_hint
 from .servers import variables_for, warm_server
+from .shared_inputs import SharedInput, sealed_input, shared
 
 _MAY_BE_DENIED = (
     "the sandbox may have denied that program a file, a variable or the network, which hx.Sandbox(…) can allow; "
@@ -94,6 +97,7 @@ class _ConfinedAttempt:
         self._directory = self._confined.directory or working_directory()
         self._home = os.path.abspath(self._environment.get("HOME") or Path.home())  # noqa: PTH100 (links stay)
         self._variables = variables_for(self._sandbox, self._environment)
+        self._shared: list[tuple[SharedInput, Original]] = []  # keeps their files open
         self._withheld = None if self._sandbox is None else self._withheld_by(self._sandbox)
 
     def _withheld_by(self, sandbox: Sandbox) -> Restrictions:
@@ -184,11 +188,7 @@ class _ConfinedAttempt:
 
     def _job(self, code: bytes) -> Job:
         task, confined, around = self._task, self._confined, self._surroundings
-        inputs = tuple(
-            wanted._replace(kept=self._inline(wanted.kept, f"the input {wanted.up or wanted.param!r}"))
-            for wanted in task.inputs
-            if wanted.param is not None
-        )
+        inputs = tuple(self._input(wanted) for wanted in task.inputs if wanted.param is not None)
         modules = self._inline(confined.modules, "the project's modules")
         for_child = confined._replace(modules=None, against=None, directory=self._directory)
         return Job(
@@ -201,7 +201,16 @@ class _ConfinedAttempt:
             readable=None if self._withheld is None else self._withheld.readable,
             home=self._home,
             threads=self._world.threads.share() if self._world.threads else ALL,
+            shared=tuple(given for given, _ in self._shared),
         )
+
+    def _input(self, wanted: Input) -> Input:
+        with suppress(HexdagError, OSError):  # `_inline` says what is wrong
+            original = sealed_input(wanted.kept, self._world.fetch, self._world.recent)
+            if wanted.kept and original and (given := shared(wanted.kept, original)):
+                self._shared.append((given, original))
+                return wanted
+        return wanted._replace(kept=self._inline(wanted.kept, f"the input {wanted.up or wanted.param!r}"))
 
     def _inline(self, kept: Kept | None, what: str) -> Kept | None:
         try:

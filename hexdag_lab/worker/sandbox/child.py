@@ -50,6 +50,7 @@ from .libc import PR_SET_PDEATHSIG, prctl
 from .limits import MOST_FILE, MOST_RESULT
 from .observer import RequestLog, RequestObserver, log_missing_variables, log_writes, stop_logging_variables
 from .project_modules import ProjectFinder, SentFinder
+from .shared_inputs import SharedInputs
 from .stand_in import StandInFolder
 
 CHANNEL = 3  #: the descriptor on which the job arrives and the reply leaves
@@ -201,6 +202,7 @@ class _Reply:
     def __init__(self, job: Job) -> None:
         assert job.task.confined is not None
         self._job, self._confined = job, job.task.confined
+        self._shared = SharedInputs(job.shared)
         self._report: dict[str, Any] = {}
         self._preview: Kept | None = None
         self._output: Kept | None = None
@@ -213,6 +215,7 @@ class _Reply:
         import_clock.install()
         run_code.set(RunCode("", _remember_source))
         world = Services("", self._blobs.__getitem__, self._keep, _no_graph, lambda work: None, hold=self._hold)
+        world = world._replace(recent=self._shared)
         if self._job.threads != ALL:
             world = world._replace(threads=ThreadLimits(lambda: self._job.threads))
         task = self._job.task._replace(timeout=None, durable=False, in_notebook=True)

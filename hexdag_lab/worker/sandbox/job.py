@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from ...core.runs.attempt import Task
 from .access import Readable
+from .shared_inputs import SharedInput
 
 SMALL = 2048  #: bytes; a larger result, preview or output goes to the blob store
 #: A reply begins with the sizes of its parts: the `ChildReport` as JSON, the preview, the output, the `Numbers` of
@@ -20,7 +21,7 @@ class Job(NamedTuple):
     """An attempt for a child. It is pickled, which is safe in this direction only.
 
     Attributes:
-        task: The task, with the bytes of all inputs inline.
+        task: The task, with the bytes of its inputs inline, except those that are `shared`.
         code: The node's code.
         modules: The text of the owner's modules, by relative path.
         environment: Variables to set. Without a sandbox, they replace all others.
@@ -29,6 +30,7 @@ class Job(NamedTuple):
         readable: The files that it can read; None without a sandbox.
         home: The owner's home folder.
         threads: Its share of the cores, as in `ThreadLimits`.
+        shared: The large inputs.
     """
 
     task: Task
@@ -40,3 +42,4 @@ class Job(NamedTuple):
     readable: Readable | None
     home: str
     threads: int
+    shared: tuple[SharedInput, ...] = ()

@@ -146,13 +146,15 @@ def describe_change(terms: StudyTerms, control: Control) -> str:
     """Return how the sandbox changes the unchanged code, and the fix."""
     failure, again = control.record.failure, "Open the study again once that is fixed."
     if failure is not None:
-        seen = f"the unchanged code fails in an experiment, in {control.record.node}: {str(failure).rstrip('.')}."
+        where = control.record.node if terms.plan is None else terms.changeable
+        seen = f"the unchanged code fails in an experiment, in {where}: {str(failure).rstrip('.')}."
         if failure.kind == "TimeoutError":
             return f"{seen} Open the study again with a timeout= that the baseline fits in."
     else:
         run, sandbox = rounded_pair(terms.baseline.mean, control.scores[0], None)
+        where = control.node if terms.plan is None else "code"
         scores = f"{terms.label} is {run} in the run, and {sandbox} there"
-        seen = f"the unchanged {control.node} gives another result in an experiment; {scores}."
+        seen = f"the unchanged {where} gives another result in an experiment; {scores}."
     if control.denied:
         explanation = explain_denials(control.denied, terms.sandbox)
         return f"{seen} {again}" if explanation in seen else f"{seen} {sentence(explanation)} {again}"
@@ -165,7 +167,8 @@ def describe_change(terms: StudyTerms, control: Control) -> str:
 def _describe_random(terms: StudyTerms, control: Control) -> str:
     spread = spread_of(terms, control)
     scores = listed([rounded(score, spread) for score in (terms.baseline.mean, *control.scores)])
-    text = f"Control: the code is random, as {control.node} differs from fit to fit. Unchanged, it scored {scores}"
+    what = control.node if terms.plan is None else "its result"
+    text = f"Control: the code is random, as {what} differs from fit to fit. Unchanged, it scored {scores}"
     text += f", so a score varies by about ±{rounded(spread, spread)}." if spread else "."
     if terms.repeats == 1:
         return f"{text} With repeats=1 the verdict is unchecked: seed the code, or pass repeats=5."

@@ -225,8 +225,10 @@ def _failure(state: RunState, fits: list[ExperimentFit]) -> str:
     for experiment, fit in fits:
         if fit.failed is not None:
             whose = "the baseline" if experiment.id == BASELINE else experiment.id
-            what = "The holdout" if fit.target == study_of(state).terms.holdout_node else "A fresh fit"
-            return f"{what} failed for {whose}, in {fit.failed.node}: {fit.failed.failure}"
+            terms = study_of(state).terms
+            what = "The holdout" if fit.target == terms.holdout_node else "A fresh fit"
+            where = fit.failed.node if terms.plan is None else terms.changeable
+            return f"{what} failed for {whose}, in {where}: {fit.failed.failure}"
     return ""
 
 

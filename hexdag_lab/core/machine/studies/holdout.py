@@ -92,7 +92,7 @@ def unchecked(dag: Dag, terms: StudyTerms, baseline: Measure | None) -> str:
 def without_interval(terms: StudyTerms, measure: Measure) -> str:
     """Return why a score of the holdout has no interval, and the fix; "" if it has one."""
     if measure.why:
-        return f"The holdout {terms.holdout} has no interval: {measure.why}."
+        return f"The holdout {terms.holdout_label} has no interval: {measure.why}."
     if measure.units < 2:
         return (
             f"The holdout {terms.holdout} gives one number, so there is no interval. Let it return "
@@ -107,7 +107,7 @@ def too_small(terms: StudyTerms, baseline: Measure) -> str:
     if not 2 <= baseline.units < FEWEST_DIFFERENCES:
         return ""
     return (
-        f"The holdout {terms.holdout} has only {baseline.units} {baseline.unit}, and a verdict needs "
+        f"The holdout {terms.holdout_label} has only {baseline.units} {baseline.unit}, and a verdict needs "
         f"{FEWEST_DIFFERENCES} that differ. Score more, with hx.score(metric, labels, predictions)."
     )
 
