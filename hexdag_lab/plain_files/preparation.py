@@ -388,7 +388,7 @@ class Preparation:
 
     def _packages(self, names: Names) -> tuple[str, ...]:
         """The installed modules that the file imports down to the score, and those of the values that it passes on."""
-        modules = {"sklearn.metrics", "sklearn.model_selection", "hexdag_lab.plain_files.fitting"}
+        modules = {"sklearn.metrics", "sklearn.model_selection"}
         for node in (part for one in self._run.statements[: self._range.end] for part in ast.walk(one.node)):
             if isinstance(node, ast.Import):
                 modules.update(alias.name for alias in node.names)
@@ -396,7 +396,8 @@ class Preparation:
                 modules.update([node.module, *(f"{node.module}.{alias.name}" for alias in node.names)])
         modules.update(type(value).__module__ for value in names.values())
         files = {name: getattr(sys.modules.get(name), "__file__", None) for name in modules}
-        return tuple(sorted(name for name, file in files.items() if file and is_library_file(file)))
+        installed = sorted(name for name, file in files.items() if file and is_library_file(file))
+        return (*installed, f"{__package__}.nodes")
 
 
 def _folded(call: SplitCall, fold: RowNumbers) -> SplitCall:
