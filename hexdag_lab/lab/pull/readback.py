@@ -105,7 +105,7 @@ class _NodeCheck:
         effects, entry = Effects(self._text, hers), self._code.function.name
         for statement in self._text:
             unseen = names - statement.changes  # each node compares the direct changes of its names
-            if problem := shared_effect(statement, effects, entry, imported=imported, hers=unseen):
+            if problem := shared_effect(statement, effects, entry, imported=imported, owner_names=unseen):
                 yield f"{self._name}: {problem}, with run.rewrite(…)"
 
     def _foreign_effects(self, file: str) -> Iterator[str]:

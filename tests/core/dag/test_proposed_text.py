@@ -10,7 +10,7 @@ from hexdag_lab.core.dag.code.proposed_text.parsing import checked_parameters, e
 from hexdag_lab.core.dag.code.proposed_text.pullable import check_one_namespace, check_takes_effect
 from hexdag_lab.core.dag.code.source.capture import source_of_node
 from hexdag_lab.core.dag.code.source.definitions import Definition, NodeSource, file_text, import_of
-from hexdag_lab.core.dag.code.source.pieces import same_function
+from hexdag_lab.core.dag.code.source.pieces import code_in, same_function
 from hexdag_lab.worker.source import SourceText
 
 KNOWN = {
@@ -159,3 +159,21 @@ def test_the_source_of_a_node_has_its_constants_without_their_secrets():
 def test_a_function_is_the_same_under_another_name():
     assert same_function(DAG.nodes["fit"], hx.NodeSpec("fit", renamed_fit))
     assert not same_function(DAG.nodes["fit"], hx.NodeSpec("fit", load))
+
+
+def test_a_chain_of_helpers_is_kept_whole_in_any_order():
+    texts = {
+        "fit": "a()",
+        "a": "b()",
+        "b": "a() + c()",
+        "c": "b() + d()",
+        "d": "c() + e()",
+        "e": "d()",
+        "unused": "a()",
+    }
+    definitions = [
+        Definition("pipe", name, "function", f"def {name}():\n    return {text}") for name, text in texts.items()
+    ]
+    for order in (definitions, definitions[::-1]):
+        code = code_in(NodeSource("pipe", "fit", tuple(order)))
+        assert sorted(piece.name for piece in code.pieces) == ["a", "b", "c", "d", "e"]

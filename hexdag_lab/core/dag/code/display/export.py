@@ -1,7 +1,8 @@
 """Writes a graph as one Python module that needs no store.
 
 The nodes of a version can have seen different values of one name, such as a helper before and after an edit. Such
-nodes get a copy of their module.
+nodes get a copy of their module. The exported file stands for the "top" module, and holds the others as strings, which
+it unpacks into a temporary folder. A `part` is a `Definition`: the statements that bind one name.
 """
 
 from __future__ import annotations
@@ -76,6 +77,7 @@ def module_text(
         items = [f"{quoted(name)}: {text}" for name, text in sorted(inputs.items())]
         statements.append(bracketed("inputs = {", items, "}", 0))
 
+    # The sources of nodes from earlier releases carry a note on what is missing.
     for note, what in ((NO_SOURCE, "the code"), (ONLY_FUNCTION, "the helpers, constants and imports")):
         noted = {source for source in modules if any(part.text == note for part in source.definitions)}
         if names := [entry.spec.name for entry, source in zip(entries, sources, strict=True) if source in noted]:
@@ -85,16 +87,23 @@ def module_text(
 
 
 def _top_module(sources: Sequence[NodeSource]) -> str:
-    """Return the module of most nodes, which the file stands for; "" if other code has to import that module."""
-    home = next((module for module, _ in Counter(source.module for source in sources).most_common(1)), "__main__")
+    """Return the module that the exported file stands for: the one with the most nodes.
+
+    If other code imports that module, it needs a file of its own, and the top module is a new one without a name."""
+    node_counts = Counter(source.module for source in sources)
+    commonest = max(node_counts, key=node_counts.__getitem__, default="__main__")
     parts = [part for source in sources for part in source.definitions]
-    imported = {part.origin[0] for part in parts if part.origin}
-    imported |= {part.module for part in parts if part.kind == "module"}
-    imported |= {name for part in parts if part.kind == "proposed" for name in packages_in(parsed(part.text))}
-    return "" if home in imported else home
+    imported = {
+        *(part.origin[0] for part in parts if part.origin),  # by an import at the top of a module
+        *(part.module for part in parts if part.kind == "module"),  # inside a function
+        *(name for part in parts if part.kind == "proposed" for name in packages_in(parsed(part.text))),
+    }
+    return "" if commonest in imported else commonest
 
 
 def _graph(dag: Dag, entries: Sequence[Entry], calls: Sequence[str], project: _Project) -> str:
+    """Return the statement `dag = …`. `calls` has the expression that makes the node of each entry."""
+    # `Dag.of` wires each node by the names of its parameters. It will do if that gives the same edges.
     if all(wire(spec, [up for up, _ in wires], dag.__contains__) == wires for spec, wires in entries):
         return "dag = hx.Dag.of(\n" + "".join(f"    {call},\n" for call in calls) + ")"
     # Later changes have left edges that the names of the parameters would not give.
@@ -105,11 +114,18 @@ def _graph(dag: Dag, entries: Sequence[Entry], calls: Sequence[str], project: _P
 
 
 def _head(title: str, lacks: Sequence[str], packages: Sequence[str], files: Sequence[str], has_inputs: bool) -> str:
+    """Return the docstring of the exported file: how to run it, what it needs, and what it lacks."""
     start = "lab.start(dag, inputs=inputs)" if has_inputs else "lab.start(dag)"
-    lines = [title, "", f"Import `dag` from this file, and run it: {start}.wait()"]
-    lines += [f"It needs the packages {', '.join(packages)}."]
-    lines += [f"It reads {first_few(files, 10)}."] * bool(files)
-    lines += ["", "It lacks:", *(f"- {what}" for what in dict.fromkeys(lacks))] if lacks else []
+    lines = [
+        title,
+        "",
+        f"Import `dag` from this file, and run it: {start}.wait()",
+        f"It needs the packages {', '.join(packages)}.",
+    ]
+    if files:
+        lines += [f"It reads {first_few(files, 10)}."]
+    if lacks:
+        lines += ["", "It lacks:", *(f"- {what}" for what in dict.fromkeys(lacks))]
     text = "\n".join(safe_line(line).replace("\\", "\\\\").replace('"', "'") for line in lines)
     return f'"""{text}\n"""'
 
@@ -120,39 +136,43 @@ class _Project:
     def __init__(self, top: str) -> None:
         self._top = top
         self._modules: dict[str, dict[str, Definition]] = {top: {}}  # definitions by their text
-        self._bound: dict[tuple[str, str], str] = {}
+        self._bound: dict[tuple[str, str], str] = {}  # the text that binds each name, by module and name
         self.lacks: list[str] = []
 
     def add(self, source: NodeSource) -> str:
-        """Add the definitions of a node, and return the name of its module. A module that clashes is copied."""
-        new_names = {"__main__": "main"} if self._top != "__main__" else {}
+        """Add the definitions of a node, and return the name of the module that has its function.
+
+        If a definition clashes with that of an earlier node, all of its module's definitions go into a copy."""
+        new_names = {"__main__": "main"} if self._top != "__main__" else {}  # `__main__` cannot be imported
         if all(part.kind == "import" and part.origin is None for part in source.definitions):
-            new_names = {source.module: self._top}  # a function of a package
+            new_names = {source.module: self._top}  # a function of a package needs no module of its own
         own_modules = {part.module for part in source.definitions}
-        while True:
-            parts = [(part.module, _renamed(part, new_names)) for part in source.definitions]
-            clashing = {module for module, part in parts if self._clashes(part)}
-            if not (movable := {module for module in clashing if "." not in module}):
+        while True:  # a copy changes the imports of it, which may clash in turn
+            clashing = {part.module for part in source.definitions if self._clashes(_renamed(part, new_names))}
+            if not (copyable := {module for module in clashing if "." not in module}):  # a submodule keeps its name
                 break
-            for module in movable:
-                new_names[module] = self._copy_of(module, {*own_modules, *new_names.values()})
+            for module in copyable:
+                new_names[module] = self._name_for_copy(module, taken={*own_modules, *new_names.values()})
         self.lacks += [f"the other version of {module} that some nodes use" for module in sorted(clashing)]
-        for _, part in parts:
-            self._define(part)
+        for part in source.definitions:
+            self._define(_renamed(part, new_names))
         return new_names.get(source.module, source.module)
 
     def _clashes(self, part: Definition) -> bool:
-        return any(self._bound.get((part.module, name), text) != text for name, text in _bound_by(part).items())
+        """Return whether a definition binds a name that its module already binds with another text."""
+        return any(self._bound.get((part.module, name), text) != text for name, text in _texts_by_name(part).items())
 
-    def _copy_of(self, module: str, taken: Iterable[str]) -> str:
-        used = {*self._modules, *taken}
-        return next(name for number in count(2) if (name := f"{module.strip('_')}_{number}") not in used)
+    def _name_for_copy(self, module: str, taken: set[str]) -> str:
+        names = (f"{module.strip('_')}_{number}" for number in count(2))
+        return next(name for name in names if name not in self._modules and name not in taken)
 
     def _define(self, part: Definition) -> None:
+        """Add a definition to its module, and note in `lacks` what keeps it from running."""
         self._modules.setdefault(part.module, {}).setdefault(part.text, part)
-        self._bound |= {(part.module, name): text for name, text in _bound_by(part).items()}
+        self._bound |= {(part.module, name): text for name, text in _texts_by_name(part).items()}
         if part.lacks and part.text not in (NO_SOURCE, ONLY_FUNCTION):
             self.lacks.append(f"{part.name or part.module}: {part.lacks}")
+        # A closure with `nonlocal` does not compile without the function around it.
         if part.kind == "function" and "nonlocal" in part.text and not compiled(ast.Module(body_of(part.text), [])):
             self.lacks.append(f"{part.name}: the function around it, whose variables it changes")
 
@@ -160,13 +180,13 @@ class _Project:
         self._define(Definition(self._top, name, "import", text))
 
     def call(self, entry: Entry, source: NodeSource, module: str) -> str:
-        """Return the call that makes a node whose definitions are in a module."""
+        """Return the text `hx.NodeSpec(…)` for the top module, for a node whose definitions are in `module`."""
 
-        def in_module(expression: str) -> str:
+        def seen_from_top(expression: str) -> str:
             if module == self._top:
                 return expression
             self._define(import_of(self._top, module, (module, "")))
-            if not expression.isidentifier():
+            if not expression.isidentifier():  # it needs its module's names, so it is assigned to a name there
                 name = f"_expression_{len(self._modules.setdefault(module, {}))}"
                 self._define(Definition(module, name, "constant", f"{name} = {expression}"))
                 expression = name
@@ -174,17 +194,17 @@ class _Project:
 
         def name_of(value: Any) -> str | None:
             if isinstance(value, Typed):
-                return in_module(value.name)
+                return seen_from_top(value.name)
             return self._imported(value) if isinstance(value, type | ModuleType) else None
 
-        given = own_data(entry.spec)
-        params = {name: masked(name, value) for name, value in given.items()}
-        secrets = [name for name in given if params[name] is not given[name]]
+        unmasked = own_data(entry.spec)
+        params = {name: masked(name, value) for name, value in unmasked.items()}
+        secrets = [name for name in unmasked if params[name] is not unmasked[name]]
         self.lacks += [f"the parameter {name} of {entry.spec.name}: a secret" for name in secrets]
-        options = {name: in_module(text) for name, text in source.options}
+        options = {name: seen_from_top(text) for name, text in source.options}
         return node_call(
             entry.spec,
-            in_module(source.call),
+            seen_from_top(source.call),
             params=params,
             options=options,
             wires=entry.wires,
@@ -193,13 +213,15 @@ class _Project:
         )
 
     def _imported(self, value: Any) -> str:
-        """Return a name for a class of the standard library or of a package, and import it."""
-        module = value.__name__ if isinstance(value, ModuleType) else value.__module__.partition("._")[0]
-        origin = (module, "" if isinstance(value, ModuleType) else value.__name__)
-        name = origin[1] or module
-        if module != "builtins" and hasattr(builtins, name):  # as NumPy's `bool`
+        """Import a library's class or module into the top module, and return the name that it has there."""
+        if isinstance(value, ModuleType):
+            module, member = value.__name__, ""
+        else:
+            module, member = value.__module__.partition("._")[0], value.__name__  # without private submodules
+        name = member or module
+        if module != "builtins" and hasattr(builtins, name):  # NumPy's `bool` would hide Python's
             name += "_"
-        while self._clashes(part := import_of(self._top, name, origin)._replace(origin=None)):
+        while self._clashes(part := import_of(self._top, name, (module, member))._replace(origin=None)):
             name += "_"
         self._define(part)
         return name
@@ -212,49 +234,53 @@ class _Project:
         return sorted(imported - own - sys.stdlib_module_names)
 
     def blocks(self) -> Iterator[str]:
-        """Yield the other modules as texts that the file unpacks, and then its own definitions."""
-        others = {
-            module: list(parts.values()) for module, parts in sorted(self._modules.items()) if module != self._top
-        }
-        parents = {module.rsplit(".", up)[0] for module in others for up in range(1, module.count(".") + 1)}
-        files = [
-            f"{quoted(module.replace('.', '/') + ('/__init__.py' if module in parents else '.py'))}: "
-            + quoted(f"{_LAZY}\n\n{_text(others.get(module, ()))}\n")
-            for module in sorted({*others, *parents})
-        ]
+        """Yield the blocks of the exported file: the code that unpacks the other modules, then its own definitions."""
+        others = self._modules.keys() - {self._top}
+        packages = {module.rsplit(".", up)[0] for module in others for up in range(1, module.count(".") + 1)}
+        files = []
+        for module in sorted(others | packages):
+            path = module.replace(".", "/") + ("/__init__.py" if module in packages else ".py")
+            text = _text(self._modules[module].values() if module in others else ())
+            files.append(f"{quoted(path)}: " + quoted(f"{_LAZY}\n\n{text}\n"))
         if files:
             yield _UNPACK
             yield bracketed("_folder = _unpack({", files, "})", 0)
         yield _text(self._modules[self._top].values())
 
 
-def _text(parts: Iterable[Definition]) -> str:
-    """Return the text of a module. Constants follow its whole file, since they may have changed since its import."""
-    listed = list(parts)
-    whole = [part for part in listed if part.kind == "module"]
-    shown = whole + [part for part in listed if part.kind == "constant"] if whole else _with_registries(listed)
-    return _FUTURE.sub("", file_text(shown))
+def _text(definitions: Iterable[Definition]) -> str:
+    """Return the text of a module with these definitions, without `__future__` imports.
+
+    If its whole file is among them, only the constants are added, since they may have changed after its import."""
+    parts = list(definitions)
+    if whole_file := [part for part in parts if part.kind == "module"]:
+        return _FUTURE.sub("", file_text(whole_file + [part for part in parts if part.kind == "constant"]))
+    return _FUTURE.sub("", file_text(_with_registries(parts)))
 
 
 def _with_registries(parts: list[Definition]) -> list[Definition]:
-    """Let a container that decorators fill begin empty, and have its value when its functions are defined."""
-    known = {part.name: part for part in parts}
-    by_place = {place: known[place[1]] for part in parts for place in part.uses if place[1] in known}
-    empty, late = [], []
+    """Return definitions in an order that runs, with each registry first as an empty container and last in full.
+
+    A registry is a dict or list that needs itself: it holds functions whose decorators add them to it."""
+    by_name = {part.name: part for part in parts}
+    used = {(module, name): by_name[name] for part in parts for module, name in part.uses if name in by_name}
+    empty, registries = [], []
     for part in parts:
         bracket = part.text.removeprefix(f"{part.name} = ")[:1]
-        if part.kind == "constant" and bracket in ("{", "[") and part in needed(part.uses, by_place):
+        if part.kind == "constant" and bracket in ("{", "[") and part in needed(part.uses, used):
             empty.append(part._replace(text=f"{part.name} = {'{}' if bracket == '{' else '[]'}"))
-            late.append(part)
-    return [*empty, *(part for part in parts if part not in late), *late]
+            registries.append(part)
+    return [*empty, *(part for part in parts if part not in registries), *registries]
 
 
-def _bound_by(part: Definition) -> Mapping[str, str]:
+def _texts_by_name(part: Definition) -> Mapping[str, str]:
     return bindings(part.text) if part.kind == "proposed" else {part.name: part.text}
 
 
-def _renamed(part: Definition, names: Mapping[str, str]) -> Definition:
-    module = names.get(part.module, part.module)
-    if part.origin is not None and part.origin[0] in names:
-        return import_of(module, part.name, (names[part.origin[0]], part.origin[1]))
+def _renamed(part: Definition, new_names: Mapping[str, str]) -> Definition:
+    """Return a definition as it reads once some modules have new names: its own, or the one that it imports from."""
+    module = new_names.get(part.module, part.module)
+    match part.origin:
+        case (from_module, member) if from_module in new_names:
+            return import_of(module, part.name, (new_names[from_module], member))
     return part._replace(module=module)

@@ -42,6 +42,7 @@ class Hidden(NamedTuple):
         return [self._definition(part) for part in definitions]
 
     def _definition(self, part: Definition) -> Definition:
+        """Return a placeholder for a hidden definition, a file without its hidden statements, or else `part` itself."""
         if part.place in self.names:
             return withheld(part.place, self.names[part.place])
         return file_without(part, self.names) if part.kind == "module" and self.names else part

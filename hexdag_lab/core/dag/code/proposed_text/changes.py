@@ -40,7 +40,10 @@ def text_params(source: str, replaced: str) -> dict[str, str]:
 
 
 def texts_by_node(dag: Dag, code: Mapping[str, str], *, by_owner: bool) -> dict[str, str]:
-    """Return the text for each node. A text that also defines the function of another node changes that node, too."""
+    """Return the new text of each node, from the texts in `code`. Raises `SchemaError` for one that is not valid.
+
+    Unless it is the owner's, a text that also defines the functions of other nodes changes those nodes, too. Each of
+    them gets the text without the functions of the others, except for those that the text calls."""
     texts = dict(code)
     for name, source in code.items():
         if not isinstance(source, str):
@@ -58,40 +61,45 @@ def checked_removals(dag: Dag, removed: set[str], *, texts: AbstractSet[str], pa
 
     `texts` and `params` are the nodes that get a new text, and new values."""
     changed = {*texts, *params}
-    for name in sorted({*removed, *(params - texts)} - set(dag)):
-        raise unknown_node(name, dag)
+    if unknown := {*removed, *(params - texts)} - set(dag):  # only a text may add a node
+        raise unknown_node(min(unknown), dag)
     outputs = {part for name in removed for part in dag.dependents(name) if part_of(dag.nodes[part]) == name}
     for name in sorted(changed.intersection(dag)):
         check_changeable(dag.nodes[name])
-    for name in sorted(changed & (removed | outputs)):
-        raise DagError(f"{name} is both changed and removed; leave out one of the two")
+    if conflicts := changed & (removed | outputs):
+        raise DagError(f"{min(conflicts)} is both changed and removed; leave out one of the two")
     return removed | outputs
 
 
 def change_to(
     dag: Dag, specs: Mapping[str, NodeSpec], removed: set[str], after: Mapping[str, Sequence[str]], *, rerun: bool
 ) -> Changeset:
-    """Return the change that sets some nodes and removes others. `after` has the upstreams of new nodes."""
+    """Return the change that sets some nodes and removes others.
+
+    `after` has the upstreams of new nodes. `rerun` says whether changed nodes that have finished run again."""
     for name in (name for name in after if name in dag and after[name]):
         raise SchemaError(
             f"{name} is already in the graph, after {', '.join(dag.dependencies(name)) or 'nothing'}; leave out after, "
             "and change its edges separately from its code"
         )
-    names = {*dag, *specs} - removed
+    remaining = {*dag, *specs} - removed
     entries = []
-    for name in sorted(names):
-        kept = tuple(old for old in dag.wires(name) if old.up in names) if name in dag else ()
+    for name in sorted(remaining):
+        kept_wires = tuple(old for old in dag.wires(name) if old.up in remaining) if name in dag else ()
         if name in specs:
-            entries.append(Entry(specs[name], _rewired(specs[name], kept, after.get(name, ()), names)))
+            entries.append(Entry(specs[name], _rewired(specs[name], kept_wires, after.get(name, ()), remaining)))
         else:
-            entries.append(Entry(dag.nodes[name], kept))
+            entries.append(Entry(dag.nodes[name], kept_wires))
     change = Changeset.between(dag, Dag.from_entries(entries, dag.version))
     handling = {name: Handling("finish_old", "rerun" if rerun else "keep") for name in change.touches if name in dag}
-    return replace(change, handling=FrozenDict(handling | dict.fromkeys(removed, Handling("restart", "keep"))))
+    handling |= dict.fromkeys(removed, Handling("restart", "keep"))  # stops a running attempt at once
+    return replace(change, handling=FrozenDict(handling))
 
 
 def _rewired(spec: NodeSpec, wires: Iterable[Wire], after: Iterable[str], nodes: set[str]) -> tuple[Wire, ...]:
     """Return the wires of a node with new code. An upstream is dropped with the parameter that it filled."""
     parameters, _, collector = spec.code.shape
-    free = {None, *(name for name in parameters if name not in spec.params), *([MANY] if collector else [])}
-    return wire(spec, after, nodes.__contains__, [old for old in wires if old.param in free])
+    unfilled = {name for name in parameters if name not in spec.params}
+    # A wire to None only sets the order. One to MANY needs a parameter that collects any number of upstreams.
+    still_valid = {None, MANY, *unfilled} if collector else {None, *unfilled}
+    return wire(spec, after, nodes.__contains__, [old for old in wires if old.param in still_valid])

@@ -21,7 +21,11 @@ ENTRY = "run"  #: the function that the text defines
 
 
 class TextParam(NamedTuple):
-    """A parameter of a function that is text. `kind` is that of `inspect`, as a number; `default`: if it is plain."""
+    """A parameter of a function that is text.
+
+    Attributes:
+        kind: Its `inspect.Parameter.kind`, as a number.
+        default: Its default value if that is a literal; else None."""
 
     name: str
     kind: int
@@ -33,7 +37,12 @@ def checked_tree(source: str) -> ast.Module:
     """Return the syntax tree of proposed text. Raises `SchemaError` if it is too long, misleading or invalid."""
     if len(source) > MOST_SOURCE:
         raise SchemaError(f"the text has {len(source)} characters; the limit is {MOST_SOURCE}")
-    check_characters(source)
+    if character := _MISLEADING.search(source):
+        line, code = len(python_lines(source[: character.start()])), ord(character[0])
+        raise SchemaError(
+            f"line {line} has the invisible character U+{code:04X}, which makes code look different from how it runs; "
+            f"remove it, or write \\u{code:04x} inside a string"
+        )
     try:
         compile(source, "<text>", "exec")  # finds errors that the parser accepts, such as a return outside a function
         return ast.parse(source)
@@ -41,21 +50,11 @@ def checked_tree(source: str) -> ast.Module:
         raise SchemaError(f"invalid Python: {str(error) or type(error).__name__}") from error
 
 
-def check_characters(source: str) -> None:
-    """Raise `SchemaError` for a character which makes code look different from how it runs."""
-    if character := _MISLEADING.search(source):
-        line, code = len(python_lines(source[: character.start()])), ord(character[0])
-        raise SchemaError(
-            f"line {line} has the invisible character U+{code:04X}, which makes code look different from how it runs; "
-            f"remove it, or write \\u{code:04x} inside a string"
-        )
-
-
 def without(source: str, functions: set[str]) -> str:
-    """Return a text without some of its functions."""
+    """Return a text without the top-level functions of the given names."""
     removed = [part for part in ast.parse(source).body if isinstance(part, Function) and part.name in functions]
-    numbers = {number for part in removed for number in range(first_line(part), (part.end_lineno or 0) + 1)}
-    kept = (line for number, line in enumerate(python_lines(source), 1) if number not in numbers)
+    removed_lines = {number for part in removed for number in range(first_line(part), (part.end_lineno or 0) + 1)}
+    kept = (line for number, line in enumerate(python_lines(source), 1) if number not in removed_lines)
     return "\n".join(kept).strip("\n") + "\n" if removed else source
 
 
@@ -76,8 +75,10 @@ def entry_function(source: str, node: str, old: NodeSpec | None) -> Function:
     function = find_entry(tree, node, old)
     if function is None:
         names = ", ".join(dict.fromkeys(part.name for part in tree.body if isinstance(part, Function)))
-        there = f"only {names}" if names else "no function"
-        raise SchemaError(f"the text must define the function {_entry_names(node, old)[0]}(…), but it defines {there}")
+        defined = f"only {names}" if names else "no function"
+        raise SchemaError(
+            f"the text must define the function {_entry_names(node, old)[0]}(…), but it defines {defined}"
+        )
     for decorator in filter(is_node, function.decorator_list):
         raise SchemaError(
             f"leave out the decorator @{ast.unparse(decorator)} of {function.name}; the node keeps the options that it "
@@ -87,7 +88,9 @@ def entry_function(source: str, node: str, old: NodeSpec | None) -> Function:
 
 
 def checked_parameters(node: str, function: Function, values: Iterable[str]) -> list[TextParam]:
-    """Return the parameters of a function, which must take all `values`. Raises `SchemaError`, `UnboundParameter`."""
+    """Return the parameters of a node's new function. `values` names those for which the node has a value.
+
+    Raises `SchemaError` for a reserved name, and `UnboundParameter` if the function does not take one of the values."""
     parameters = _parameters(function.args)
     names = {parameter.name for parameter in parameters}
     if reserved := TEXT_PARAMS & names:
@@ -101,14 +104,18 @@ def checked_parameters(node: str, function: Function, values: Iterable[str]) -> 
 
 
 def _parameters(args: ast.arguments) -> list[TextParam]:
-    kinds = [int(Parameter.POSITIONAL_ONLY)] * len(args.posonlyargs)
-    kinds += [int(Parameter.POSITIONAL_OR_KEYWORD)] * len(args.args)
-    kinds += [int(Parameter.KEYWORD_ONLY)] * len(args.kwonlyargs)
-    named = [
-        TextParam(name, kind, has_default=default is not None, default=_literal(default))
+    kinds = [
+        *(Parameter.POSITIONAL_ONLY for _ in args.posonlyargs),
+        *(Parameter.POSITIONAL_OR_KEYWORD for _ in args.args),
+        *(Parameter.KEYWORD_ONLY for _ in args.kwonlyargs),
+    ]
+    parameters = [
+        TextParam(name, int(kind), has_default=default is not None, default=_literal(default))
         for kind, (name, default) in zip(kinds, written_defaults(args).items(), strict=True)
     ]
-    return [*named, TextParam(args.kwarg.arg, int(Parameter.VAR_KEYWORD), has_default=False)] if args.kwarg else named
+    if args.kwarg:
+        parameters.append(TextParam(args.kwarg.arg, int(Parameter.VAR_KEYWORD), has_default=False))
+    return parameters
 
 
 def _literal(default: ast.expr | None) -> Any:

@@ -1,4 +1,7 @@
-"""`NodeSource`: the text of a node's function and of all that it reaches, as the journal keeps it."""
+"""`NodeSource`: the text of a node's function and of all that it reaches, as the journal keeps it.
+
+The text is split into a `Definition` for each global name. Its "place" is its module and its name.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ DefinitionKind = Literal["import", "constant", "function", "class", "module", "p
 GlobalName = tuple[str, str]
 """A module and a name in it."""
 
-_SHORT = ("import", "constant", "data", "unknown", "withheld")
+_SHORT_KINDS = ("import", "constant", "data", "unknown", "withheld")  #: written without blank lines between
 
 
 class Definition(NamedTuple):
@@ -62,18 +65,19 @@ class NodeSource(NamedTuple):
 
 
 def import_of(module: str, name: str, origin: GlobalName) -> Definition:
-    """Return the import of one of the user's own modules, or of a name in it."""
-    source, member = origin
-    text = f"from {source} import {member}" if member else f"import {source}"
-    alias = "" if name == (member or source) else f" as {name}"
-    return Definition(module, name, "import", text + alias, (origin,) if member else (), origin=origin)
+    """Return the import that binds `name` in `module`. `origin` is a module and its member, or "" for all of it."""
+    from_module, member = origin
+    text = f"from {from_module} import {member}" if member else f"import {from_module}"
+    alias = "" if name == (member or from_module) else f" as {name}"
+    return Definition(module, name, "import", text + alias, uses=(origin,) if member else (), origin=origin)
 
 
 def needed(places: Iterable[GlobalName], known: Mapping[GlobalName, Definition]) -> list[Definition]:
     """Return the known definitions at some places and all that they need, each after what it needs."""
     ordered: list[Definition] = []
     seen: set[GlobalName] = set()
-    stack = [(place, False) for place in reversed(list(places))]  # True once its own needs are on the stack
+    # Each place is on the stack twice: first to push what it needs, and then, marked as ready, to be listed.
+    stack = [(place, False) for place in reversed(list(places))]
     while stack:
         place, is_ready = stack.pop()
         if is_ready:
@@ -89,15 +93,15 @@ def file_text(definitions: Iterable[Definition]) -> str:
     listed = list(definitions)
     imports = {part.text for part in listed if part.kind == "import" and part.origin is None}
     blocks = ["\n".join(sorted(imports, key=lambda line: (line.startswith("from"), line)))]
-    follows_short = False
+    previous_is_short = False
     for part in listed:
         if part.text in imports:
             continue
-        if follows_short and part.kind in _SHORT:
+        if previous_is_short and part.kind in _SHORT_KINDS:
             blocks[-1] += f"\n{part.text}"
         else:
             blocks.append(part.text)
-        follows_short = part.kind in _SHORT
+        previous_is_short = part.kind in _SHORT_KINDS
     return "\n\n\n".join(filter(None, blocks))
 
 
@@ -105,7 +109,6 @@ class SourceTable:
     """The sources of the nodes in one record of the journal, each definition once."""
 
     def __init__(self) -> None:
-        self._definitions: dict[Definition, int] = {}
         self._sources: dict[NodeSource, int] = {}
 
     def index(self, source: NodeSource) -> int:
@@ -113,34 +116,31 @@ class SourceTable:
         return self._sources.setdefault(source, len(self._sources))
 
     def to_data(self) -> dict[str, Any]:
-        """Return the field that the record gets; nothing if no node has a source."""
-        numbers = self._definitions
-        sources = [
-            [
-                source.module,
-                source.call,
-                [numbers.setdefault(part, len(numbers)) for part in source.definitions],
-                *source[3:],
-            ]
-            for source in self._sources
-        ]
-        return {"sources": {"definitions": [list(part) for part in numbers], "nodes": sources}} if sources else {}
+        """Return the field "sources" for the record, in which sources refer to definitions by number; {} if empty."""
+        numbers: dict[Definition, int] = {}
+        rows = []
+        for source in self._sources:
+            own_numbers = [numbers.setdefault(definition, len(numbers)) for definition in source.definitions]
+            rows.append([source.module, source.call, own_numbers, source.options, source.uses])
+        return {"sources": {"definitions": list(map(list, numbers)), "nodes": rows}} if rows else {}
 
 
 def sources_in(data: Mapping[str, Any]) -> Sequence[NodeSource]:
     """Return the sources that a `SourceTable` has added to a record."""
     if "sources" not in data:
         return ()
-    known = [_definition(*row) for row in data["sources"]["definitions"]]
+    known = [_definition_from_row(*row) for row in data["sources"]["definitions"]]
     return [
         NodeSource(str(module), str(call), tuple([known[number] for number in numbers]), _pairs(options), _pairs(uses))
         for module, call, numbers, options, uses in data["sources"]["nodes"]
     ]
 
 
-def _definition(module: str, name: str, kind: Any, text: str, uses: Any, lacks: str, origin: Any) -> Definition:
-    shared = sys.intern(text)  # most versions of a run repeat most texts
-    return Definition(str(module), str(name), kind, shared, _pairs(uses), str(lacks), origin and _pairs([origin])[0])
+def _definition_from_row(
+    module: str, name: str, kind: Any, text: str, uses: Any, lacks: str, origin: Any
+) -> Definition:
+    text = sys.intern(text)  # saves memory, since most versions of a run repeat most texts
+    return Definition(str(module), str(name), kind, text, _pairs(uses), str(lacks), origin and _pairs([origin])[0])
 
 
 def _pairs(data: Iterable[Sequence[str]]) -> tuple[tuple[str, str], ...]:

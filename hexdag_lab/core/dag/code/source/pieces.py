@@ -1,6 +1,7 @@
 """A node's code as single statements, which can be compared with those of a file whatever their layout.
 
-By them, `same_source` recognises approved code once it is in the owner's file, where it has another digest.
+Each statement is a `Piece`. A "stored" node comes from the journal, and a "live" one from the owner's present code.
+Approved text gets another digest once it is in the owner's file, so `same_source` compares pieces to recognise it.
 """
 
 from __future__ import annotations
@@ -8,7 +9,7 @@ from __future__ import annotations
 import ast
 import operator
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import Any, Literal, NamedTuple
 
@@ -31,13 +32,14 @@ from ..syntax import (
     tree_bytes,
 )
 from .capture import source_of_node
-from .definitions import Definition, NodeSource
+from .definitions import Definition, GlobalName, NodeSource
 from .literals import literal
 from .text_nodes import full_source, is_text, own_params
 
 Constants = Callable[[str], ast.expr | None]
 """Returns the expression that a global name is assigned, if that is certain."""
 
+_NODE_MODULE = ""  #: the `Piece.module` of all that is in the same module as the node's function
 _OPERATORS: Mapping[type, Callable[[Any, Any], Any]] = {
     ast.Add: operator.add,
     ast.Sub: operator.sub,
@@ -83,78 +85,100 @@ class NodeCode(NamedTuple):
 
 @lru_cache(maxsize=1000)
 def code_in(source: NodeSource) -> NodeCode:
-    """Split a source into pieces, without those that nothing uses."""
-    pieces: dict[tuple[str, str | int], Piece] = {}
-    for definition in source.definitions:
-        for piece in _pieces(definition, "" if definition.module == source.module else definition.module):
-            key = (piece.module, piece.name or len(pieces))
-            pieces.pop(key, None)  # a later definition of a name also takes the later place
-            pieces[key] = piece
-    if ("", source.call) in pieces and pieces["", source.call].kind == "function":
-        function = pieces.pop(("", source.call))
-    else:
-        function = Piece("", "", "constant", source.call, tree_bytes(parsed(source.call)))
+    """Split a source into the node's function and its other pieces. Captured pieces that nothing uses are left out."""
+    pieces = [piece for definition in source.definitions for piece in _pieces(definition, source.module)]
+    # Of several pieces that bind one name, only the last counts.
+    last = {(piece.module, piece.name): piece for piece in pieces}
+    pieces = [piece for piece in pieces if not piece.name or piece is last[piece.module, piece.name]]
 
-    used = {name for _, name in source.uses}.union(*map(global_names, (function.text, *dict(source.options).values())))
-    needed = set()
-    for piece in [*reversed(pieces.values())] * 2:  # twice, for helpers that call each other
-        if piece.module or piece.proposed or package_of(piece.name) in used:
-            used |= global_names(piece.text)
-            needed.add(piece)
-    return NodeCode(function, tuple(piece for piece in pieces.values() if piece in needed))
+    if (function := last.get((_NODE_MODULE, source.call))) and function.kind == "function":
+        pieces.remove(function)
+    else:  # an expression, such as a lambda or a `partial`
+        function = Piece(_NODE_MODULE, "", "constant", source.call, tree_bytes(parsed(source.call)))
+
+    always_kept = {piece for piece in pieces if piece.proposed or piece.module != _NODE_MODULE}
+    texts = [function.text, *dict(source.options).values(), *(piece.text for piece in always_kept)]
+    names = [name for text in texts for name in global_names(text)] + [name for _, name in source.uses]
+    kept = always_kept | _reached(names, pieces)
+    return NodeCode(function, tuple(piece for piece in pieces if piece in kept))
 
 
-def _pieces(definition: Definition, module: str) -> Iterator[Piece]:
-    """Yield a piece for each statement of a definition, and for each name of an import."""
+def _reached(names: Iterable[str], pieces: Iterable[Piece]) -> set[Piece]:
+    """Return the pieces of the node's module that some names lead to, directly or through other pieces."""
+    unvisited: dict[str, list[Piece]] = {}
+    for piece in pieces:
+        if piece.module == _NODE_MODULE:
+            unvisited.setdefault(package_of(piece.name), []).append(piece)  # `import a.b` binds a
+    reached, todo = set[Piece](), list(names)
+    while todo:
+        for piece in unvisited.pop(todo.pop(), ()):
+            reached.add(piece)
+            todo += global_names(piece.text)
+    return reached
+
+
+def _pieces(definition: Definition, node_module: str) -> Iterator[Piece]:
+    """Yield a piece for each statement of a definition, and for each name of an import. A whole file is one piece."""
     if definition.kind == "module" or not definition.name:
         yield Piece(definition.module, "", "module", definition.text, definition.text.encode(), lacks=definition.lacks)
         return
+    module = _NODE_MODULE if definition.module == node_module else definition.module
     proposed = definition.kind == "proposed"
     by_value = definition.kind not in ("proposed", "function", "class")
     origin = definition.origin[0] if definition.origin else ""
     body = [statement for statement in parsed(definition.text).body if not has_no_effect(statement)]
     constants = {name: value for statement in body for name in bound_by(statement) if (value := assigned(statement))}
-    bound: set[str] = set()
+    bound_earlier: set[str] = set()
     for statement in body:
         if isinstance(statement, ImportStatement):
             for name, text in single_imports(statement).items():
-                identity = identity_of(statement, name)
-                yield Piece(module, name, "import", text, identity, proposed, by_value=not proposed, origin=origin)
+                yield Piece(
+                    module,
+                    name,
+                    "import",
+                    text,
+                    identity_of(statement, name),
+                    proposed,
+                    by_value=not proposed,
+                    origin=origin,
+                )
             continue
-        kind = _kind_of(statement, bound)
-        bound.update(bound_by(statement))
+        kind = _kind_of(statement, bound_earlier)
+        bound_earlier.update(bound_by(statement))
         text = _text_of(statement, definition.text)
         name = "" if kind == "statement" else bound_by(statement)[0]
         identity = identity_of(statement, name, constants.get) if name else tree_bytes(statement)
-        if by_value and definition.kind != "constant":  # only its comment describes data
+        if by_value and definition.kind != "constant":  # all data reads `name = ...`, so its comment has to count
             identity += text.encode()
         yield Piece(module, name, kind, text, identity, proposed, by_value, definition.lacks)
 
 
-def _kind_of(statement: ast.stmt, bound: set[str]) -> Literal["constant", "function", "class", "statement"]:
-    """Return the kind of a piece. Assigning a name that is `bound` already makes no new constant."""
+def _kind_of(statement: ast.stmt, bound_earlier: set[str]) -> Literal["constant", "function", "class", "statement"]:
+    """Return the kind of piece that a statement is. Only the first assignment to a name is a "constant"."""
     if isinstance(statement, Function | ast.ClassDef):
         return "class" if isinstance(statement, ast.ClassDef) else "function"
     names = bound_by(statement)
-    return "constant" if names and bound.isdisjoint(names) else "statement"
+    return "constant" if names and bound_earlier.isdisjoint(names) else "statement"
 
 
 def _text_of(statement: ast.stmt, text: str) -> str:
-    """Return a statement of a text with the comments above it, unless it shares its line with another."""
+    """Return a statement's part of a text. If it has its lines to itself, the comments above it are included."""
     lines = lines_of(text)
     rest_of_line = lines[(statement.end_lineno or 0) - 1].encode()[statement.end_col_offset :]
-    if statement.col_offset or rest_of_line.lstrip().startswith(b";"):
+    if statement.col_offset > 0 or rest_of_line.lstrip().startswith(b";"):  # as in `a = 1; b = 2`
         return ast.get_source_segment(text, statement) or ast.unparse(statement)
     start = first_line(statement) - 1
-    while start and lines[start - 1].startswith("#") and not lines[start - 1].rstrip().endswith(('"""', "'''")):
+    # A line that ends in triple quotes is the end of a string, even if it begins like a comment.
+    while start > 0 and lines[start - 1].startswith("#") and not lines[start - 1].rstrip().endswith(('"""', "'''")):
         start -= 1
     return "".join(lines[start : last_line(statement, lines)]).rstrip()
 
 
 def identity_of(statement: ast.stmt, name: str, constants: Constants = lambda name: None) -> bytes:
-    """Return what a statement binds a name to: an import, a plain value, or a syntax tree.
+    """Return bytes that are equal for statements which give `name` the same meaning, whatever their layout.
 
-    A function's own name and its `@node` are left out."""
+    They hold the path of an import, the value of a plain constant, or else the syntax tree. A function's own name and
+    its `@node` are left out, so that a renamed function is the same."""
     if isinstance(statement, ImportStatement):
         alias = statement.names[bound_by(statement).index(name)]
         parent = f"{'.' * statement.level}{statement.module or ''}." if isinstance(statement, ast.ImportFrom) else ""
@@ -169,7 +193,7 @@ def identity_of(statement: ast.stmt, name: str, constants: Constants = lambda na
 
 
 def value_identity(expression: ast.expr, constants: Constants = lambda name: None) -> bytes:
-    """Return the value of an expression if it is plain, else its syntax tree."""
+    """Return bytes to compare expressions by: "=" and the value if `value_of` knows it, else the syntax tree."""
     try:
         return b"=" + literal(value_of(expression, constants)).encode("utf-8", "surrogatepass")
     except ValueError:
@@ -192,14 +216,14 @@ def value_of(expression: ast.expr, constants: Constants) -> Any:
                 return {ast.List: list, ast.Tuple: tuple, ast.Set: set}[type(node)](map(value, items))
             case ast.Dict(keys=keys, values=values):
                 return dict(zip(map(value, keys), map(value, values), strict=True))
-            case ast.Call(func=ast.Name(id="dict"), args=[], keywords=given) if all(item.arg for item in given):
-                return {item.arg: value(item.value) for item in given}
+            case ast.Call(func=ast.Name(id="dict"), args=[], keywords=keywords) if all(item.arg for item in keywords):
+                return {item.arg: value(item.value) for item in keywords}
             case ast.Call(func=ast.Name(id="range"), args=args, keywords=[]):
                 return range(*map(value, args))
             case ast.BinOp(left=left, op=op, right=right) if type(op) in _OPERATORS:
                 first, second = value(left), value(right)
-                small = not isinstance(op, ast.Pow) or (abs(second) <= 64 and abs(first) < 2**64)
-                if small and isinstance(first, int | float) and isinstance(second, int | float):
+                is_cheap = not isinstance(op, ast.Pow) or (abs(second) <= 64 and abs(first) < 2**64)
+                if is_cheap and isinstance(first, int | float) and isinstance(second, int | float):
                     return _OPERATORS[type(op)](first, second)
             case ast.Constant() | ast.UnaryOp():
                 return ast.literal_eval(node)
@@ -215,73 +239,71 @@ def value_of(expression: ast.expr, constants: Constants) -> Any:
 
 
 def same_source(stored: NodeSpec, live: NodeSpec) -> bool:
-    """Return whether a function is a stored node's text, or its function under another name.
+    """Return whether a live node is a stored one whose text was pulled into a file, or whose function was renamed.
 
-    Helpers, constants, parameters and options must be the same, too. In doubt it is not."""
-    if is_text(live) or not (is_text(stored) or stored.code.name != live.code.name):
+    Helpers, constants, parameters and options must be the same, too. In doubt, the answer is no."""
+    is_pulled_or_renamed = is_text(stored) or stored.code.name != live.code.name
+    if is_text(live) or not is_pulled_or_renamed:
         return False
     try:
-        if stored.but(params=own_params(stored), code=live.code).digest != live.digest:
+        if stored.but(params=own_params(stored), code=live.code).digest != live.digest:  # more than the code differs
             return False
-    except DagError:
+    except DagError:  # the stored parameters do not fit the live function
         return False
-    then, now = _code(stored), _code(live)
-    if then is None or now is None or not _same_function(then, now):
+    old, new = _code(stored), _code(live)
+    if old is None or new is None or not _same_function(old, new):
         return False
-    # Digests also cover a package's release, data and secrets, which have no text.
+    # Where both sides have a digest for a name, it decides: it also covers data, secrets and a package's release.
     old_digests, new_digests = dict(stored.code.reached), dict(live.code.reached)
-    hashed = (old_digests.keys() & new_digests.keys()) - {piece.name for piece in then.pieces if piece.proposed}
-    return all(old_digests[name] == new_digests[name] for name in hashed) and _same_pieces(then, now, hashed)
+    hashed = (old_digests.keys() & new_digests.keys()) - {piece.name for piece in old.pieces if piece.proposed}
+    return all(old_digests[name] == new_digests[name] for name in hashed) and _same_pieces(old, new, hashed)
 
 
-def _same_pieces(then: NodeCode, now: NodeCode, known_same: set[str]) -> bool:
-    """Return whether each new piece was there before, and each old piece that is in use is still there."""
-    old, new = ({(piece.module, piece.name): piece for piece in code.pieces} for code in (then, now))
-    for key, piece in new.items():
-        if piece.name not in known_same and not _same(old.get(key), piece) and not _is_submodule(piece, old):
-            return False
-    used = _in_use(then)
-    return all(key in new or _is_submodule(piece, new) for key, piece in old.items() if piece in used)
+def _same_pieces(old: NodeCode, new: NodeCode, known_same: set[str]) -> bool:
+    """Return whether each new piece was there before, and each old piece that is in use is still there.
+
+    New pieces with a name in `known_same` are not compared."""
+    old_pieces, new_pieces = _by_place(old), _by_place(new)
+    differing = [piece for place, piece in new_pieces.items() if not _same(old_pieces.get(place), piece)]
+    if not all(piece.name in known_same or _imports_same_package(piece, old_pieces.values()) for piece in differing):
+        return False
+    reached = _reached(global_names(old.function.text), old.pieces)
+    gone = [piece for place, piece in old_pieces.items() if place not in new_pieces]
+    missed = [piece for piece in gone if piece in reached or piece.kind == "statement"]  # it may have had an effect
+    return all(_imports_same_package(piece, new_pieces.values()) for piece in missed)
+
+
+def _by_place(code: NodeCode) -> dict[GlobalName, Piece]:
+    return {(piece.module, piece.name): piece for piece in code.pieces}
 
 
 def same_function(stored: NodeSpec, live: NodeSpec) -> bool:
     """Return whether two nodes have the same function, whatever its helpers are."""
-    then, now = _code(stored), _code(live)
-    return then is not None and now is not None and _same_function(then, now)
+    old, new = _code(stored), _code(live)
+    return old is not None and new is not None and _same_function(old, new)
 
 
 def changed_pieces(stored: NodeSpec, live: NodeSpec) -> tuple[str, ...]:
-    """Return the helpers and constants that differ between two nodes with the same function and parameters."""
-    then, now = _code(stored), _code(live)
-    if then is None or now is None or not _same_function(then, now) or own_params(stored) != own_params(live):
+    """Return the sorted names of the helpers and constants that two nodes both have, but define differently.
+
+    The result is empty if their functions or their parameters differ, too."""
+    old, new = _code(stored), _code(live)
+    if old is None or new is None or not _same_function(old, new) or own_params(stored) != own_params(live):
         return ()
-    old = {(piece.module, piece.name): piece.identity for piece in then.pieces if piece.kind != "import"}
-    return tuple(
-        sorted(
-            piece.name for piece in now.pieces if old.get((piece.module, piece.name), piece.identity) != piece.identity
-        )
-    )
+    old_pieces = {place: piece for place, piece in _by_place(old).items() if piece.kind != "import"}
+    pairs = [(old_pieces.get((piece.module, piece.name)), piece) for piece in new.pieces]
+    return tuple(sorted(after.name for before, after in pairs if before and before.identity != after.identity))
 
 
-def _in_use(code: NodeCode) -> set[Piece]:
-    """Return the pieces that a function reaches, and the statements that may act on them."""
-    used = {part for part in code.pieces if part.kind == "statement"}
-    names = list(global_names(code.function.text))
-    for name in names:  # grows during the loop
-        for piece in code.pieces:
-            if piece.name.partition(".")[0] == name and not piece.module and piece not in used:
-                used.add(piece)
-                names += global_names(piece.text)
-    return used
-
-
-def _same_function(then: NodeCode, now: NodeCode) -> bool:
-    return bool(then.function.name) and not now.function.lacks and then.function.identity == now.function.identity
+def _same_function(old: NodeCode, new: NodeCode) -> bool:
+    # An expression has no name, and a text that lacks something may hide a difference.
+    return bool(old.function.name) and not new.function.lacks and old.function.identity == new.function.identity
 
 
 def _code(spec: NodeSpec) -> NodeCode | None:
     """Return the pieces of a stored or a live node; None if it has no valid source."""
-    source = full_source(spec) if spec.blob or is_text(spec) or spec.fn is None else source_of_node(spec)
+    is_stored = spec.blob or is_text(spec) or spec.fn is None
+    source = full_source(spec) if is_stored else source_of_node(spec)
     try:
         return None if source is None else code_in(source)
     except SyntaxError:  # the text of a catalog's `python_source` is not checked before it runs
@@ -292,23 +314,24 @@ def _same(old: Piece | None, new: Piece) -> bool:
     """Return whether two pieces certainly mean the same."""
     if old is None or old.lacks or new.lacks:
         return False
-    if old.kind == new.kind == "import" and old.identity != new.identity:  # two paths to one object
+    if old.kind == new.kind == "import" and old.identity != new.identity:  # two modules may offer the same object
         imported = _imported(old)
         return imported is not None and imported is _imported(new)
     return old.identity == new.identity
 
 
 def _imported(piece: Piece) -> Any:
-    """Return the object that an import piece stands for, if its module is loaded."""
+    """Return the member or module that a piece imports; None if it is not loaded. Nothing gets imported."""
     path = piece.identity.decode().removeprefix("import ")
-    module, _, name = path.rpartition(".")
-    return getattr(sys.modules.get(module), "__dict__", {}).get(name, sys.modules.get(path))
+    parent, _, name = path.rpartition(".")
+    return getattr(sys.modules.get(parent), "__dict__", {}).get(name, sys.modules.get(path))
 
 
-def _is_submodule(piece: Piece, others: dict[tuple[str, str], Piece]) -> bool:
-    """Return whether a piece is `import a` or `import a.b`, and the other side binds `a` in one of these ways."""
+def _imports_same_package(piece: Piece, others: Iterable[Piece]) -> bool:
+    """Return whether a piece is `import a` or `import a.b`, and one of the others binds `a` in such a way, too."""
+    packages = {package_of(other.name) for other in others if _is_import_without_alias(other)}
+    return _is_import_without_alias(piece) and package_of(piece.name) in packages
 
-    def package(candidate: Piece) -> str:
-        return candidate.name.partition(".")[0] if candidate.identity == f"import {candidate.name}".encode() else ""
 
-    return bool(package(piece)) and any(package(other) == package(piece) for other in others.values())
+def _is_import_without_alias(piece: Piece) -> bool:
+    return piece.identity == f"import {piece.name}".encode()

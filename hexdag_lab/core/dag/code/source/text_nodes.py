@@ -1,8 +1,12 @@
-"""Nodes whose code is text that somebody has proposed. The text is a parameter, so that a vote is for exactly that."""
+"""Nodes whose code is text that somebody has proposed.
+
+The text is the node's parameter `SOURCE`, so that a vote is for exactly that text. `REPLACED` has the text that it
+replaces, if the journal lacks that.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from difflib import unified_diff
 from hashlib import sha256
 from typing import Any
@@ -19,7 +23,7 @@ def is_text(spec: NodeSpec) -> bool:
 
 
 def own_params(spec: NodeSpec) -> dict[str, Any]:
-    """Return the parameters of a node's function, without those that have its text."""
+    """Return the parameters of a node's function, without those that carry its proposed text."""
     return {name: value for name, value in spec.params.items() if not (is_text(spec) and name in TEXT_PARAMS)}
 
 
@@ -32,7 +36,8 @@ def full_source(spec: NodeSpec) -> NodeSource | None:
     """Return the source of a node, with its proposed text as the last definition; None if it was stored without one."""
     if not is_text(spec):
         return spec.source
-    entry = spec.code.name if REPLACED in spec.code.names() else "run"  # `python_source` has no other
+    # A catalog's `python_source` node replaces no text, and its function is always called "run".
+    entry = spec.code.name if REPLACED in spec.code.names() else "run"
     source = (spec.source or NodeSource("__main__", ""))._replace(call=entry)
     used = tuple(part.place for part in source.definitions)
     proposed = Definition(source.module, entry, "proposed", str(spec.params.get(SOURCE, "")).rstrip(), used)
@@ -40,30 +45,41 @@ def full_source(spec: NodeSpec) -> NodeSource | None:
 
 
 def changed_definitions(old: NodeSpec, new: NodeSpec) -> tuple[str, ...]:
-    """Return the helpers and constants that differ between two nodes with the same text, sorted."""
+    """Return the sorted names that two nodes both define, but differently; none if their proposed texts differ."""
     if old.source is None or new.source is None or old.params.get(SOURCE) != new.params.get(SOURCE):
         return ()
-    before = {part.place: part.text for part in old.source.definitions}
-    return tuple(sorted(part.name for part in new.source.definitions if before.get(part.place, part.text) != part.text))
+    old_texts = {part.place: part.text for part in old.source.definitions}
+    in_both = [part for part in new.source.definitions if part.place in old_texts]
+    return tuple(sorted(part.name for part in in_both if part.text != old_texts[part.place]))
 
 
 def source_diff(new: NodeSpec, old: NodeSpec | None) -> Iterator[str]:
-    """Yield the diff of each parameter that is code or has several lines, after the SHA-256 of the new text."""
-    for key, value in new.params.items():
-        code = is_text(new) and key == SOURCE
-        if not isinstance(value, str) or ("\n" not in value and not code) or (is_text(new) and key == REPLACED):
+    """Yield the lines of a diff for each changed parameter that is code, or text of several lines.
+
+    Each diff begins with the parameter's name and the SHA-256 of its new text."""
+    for name, text in new.params.items():
+        if not isinstance(text, str) or (is_text(new) and name == REPLACED):
             continue
-        before = (old.params.get(key) if old is not None else None) or (_replaced_text(new, old) if code else "")
-        if value != before:
-            yield f"{new.name}.{key}, SHA-256 {sha256(value.encode()).hexdigest()}:"
-            was = python_lines(before.rstrip()) if isinstance(before, str) and before else []
-            yield from list(unified_diff(was, python_lines(value.rstrip()), lineterm="", n=3))[2:]
+        before = old.params.get(name) if old else None
+        if is_text(new) and name == SOURCE:
+            before = before or _replaced_text(new, old)
+        elif "\n" not in text:
+            continue
+        if text != before:
+            yield f"{new.name}.{name}, SHA-256 {sha256(text.encode()).hexdigest()}:"
+            old_lines = python_lines(before.rstrip()) if isinstance(before, str) and before else []
+            yield from list(unified_diff(old_lines, python_lines(text.rstrip()), lineterm=""))[2:]  # no "---", "+++"
 
 
 def _replaced_text(new: NodeSpec, old: NodeSpec | None) -> str:
+    """Return the text of the old node's function. If that was not stored, the new node may carry a copy."""
     source = None if old is None else old.source
-    parts = [part.text for part in source.definitions if part.place == (source.module, source.call)] if source else []
-    return parts[0] if parts else str(new.params.get(REPLACED, ""))
+    texts = [part.text for part in source.definitions if part.place == (source.module, source.call)] if source else []
+    return texts[0] if texts else str(new.params.get(REPLACED, ""))
+
+
+def distinct_sources(specs: Iterable[NodeSpec]) -> Iterable[NodeSource]:
+    return {id(spec.source): spec.source for spec in specs if spec.source}.values()  # nodes share the same objects
 
 
 def undecorated(source: str) -> str:
