@@ -6,12 +6,13 @@ of a module, and `is_library_file` by a path, as a frame has it. Digests depend 
 
 from __future__ import annotations
 
+import json
 import sys
-import sysconfig
 
 THIS = __name__.partition(".")[0]
 _SEPARATOR = "\\" if sys.platform == "win32" else "/"
-_FOLDERS = (*map(sysconfig.get_path, ("stdlib", "platstdlib", "purelib", "platlib")), *sys.modules[THIS].__path__)
+_STANDARD_LIBRARY = json.__path__[0].rpartition(_SEPARATOR)[0]  # sysconfig would read files to tell
+_FOLDERS = (_STANDARD_LIBRARY, *sys.modules[THIS].__path__)
 _LIBRARIES = ("<frozen ", *(folder + _SEPARATOR for folder in _FOLDERS))
 
 
