@@ -1,4 +1,7 @@
-"""What code looks up beyond the names that it loads: imports, `getattr`, `globals()[…]`, names in strings."""
+"""What code looks up beyond the names that it loads: imports, `getattr`, `globals()[…]`, names in strings.
+
+`nodes` is always a flat list of all nodes of a syntax tree, with parents before their children, as from `ast.walk`.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +17,7 @@ from .syntax import QUERIED, Function, attribute_access, attribute_chain, string
 
 ANY_NAME = ".*"  #: the pattern of a name that is computed as a whole
 IMPORTED = ("",)  #: the path of a module that is imported, whether or not anything of it is used
+WHOLE = ()  #: the path of a module of which any member may be used
 
 WORD = re.compile(r"(?<![\w.])[^\W\d]\w*")
 _TABLE = re.compile(r"\b(?:from|join)\s+(\w+)", re.IGNORECASE)  # DuckDB reads frames by their variables
@@ -29,6 +33,7 @@ class Import(NamedTuple):
     path: tuple[str, ...]
 
     def then(self, path: tuple[str, ...]) -> Import:
+        """Return this use with more attributes at the end of its path."""
         return self._replace(path=self.path + path)
 
 
@@ -55,38 +60,40 @@ class Lookups(NamedTuple):
 
     @property
     def any(self) -> bool:
-        """Whether there is more than `chains`."""
+        """Whether the code imports anything, or may name globals in strings. `chains` alone do not count."""
         return bool(self.imports or self.names or self.guesses or self.evaluates or self.queries)
 
 
 def lookups_in(tree: ast.AST) -> Lookups:
     """Return the lookups of a tree. The decorators of an outermost function do not run with it, and are left out."""
     decorators = tree.decorator_list if isinstance(tree, Function) else []
-    parts = [part for child in ast.iter_child_nodes(tree) if child not in decorators for part in ast.walk(child)]
-    chains = sorted(set(_chains(parts)))
-    imports = {*modules_imported(parts), *_imported_by_call(parts)}
-    imports |= {target.then(chain[1:]) for name, target in aliases_in(parts) for chain in chains if chain[0] == name}
+    nodes = [node for child in ast.iter_child_nodes(tree) if child not in decorators for node in ast.walk(child)]
+    chains = sorted(set(_chains(nodes)))
+    imports = {*modules_imported(nodes), *_imported_by_call(nodes)}
+    for alias, target in aliases_in(nodes):  # add what is used of each imported name
+        imports |= {target.then(chain[1:]) for chain in chains if chain[0] == alias}
+    outside_stdlib = [use for use in imports if use.level or package_of(use.module) not in sys.stdlib_module_names]
 
-    keys = list(_keys(parts))  # as in globals()[key]
-    evaluated = [string_of(part) for part in _evaluated(parts)]  # None stands for a computed string
+    # A literal string in `globals()[…]` or `eval(…)` names globals for certain. For others, `string_of` gives None.
+    keys = list(_keys_of_globals(nodes))
+    evaluated = [string_of(node) for node in _evaluated(nodes)]
     names = {name for name in map(string_of, keys) if name is not None}
     names |= {word for text in evaluated for word in WORD.findall(text or "")}
     patterns = sorted({_pattern(key) for key in keys if string_of(key) is None})
     evaluates = bool(patterns) or None in evaluated
 
-    docstrings = {part.value for part in parts if isinstance(part, ast.Expr)}
-    strings = [text for part in parts if part not in docstrings and (text := string_of(part))]
+    # Any other string may name globals: by any word if the code evaluates computed strings, else by "@word".
+    docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+    strings = [text for node in nodes if node not in docstrings and (text := string_of(node))]
     guesses = {word for text in strings for word in (WORD if evaluates else QUERIED).findall(text)}
     return Lookups(
         chains=tuple(chains),
-        imports=tuple(
-            sorted(use for use in imports if use.level or package_of(use.module) not in sys.stdlib_module_names)
-        ),
+        imports=tuple(sorted(outside_stdlib)),
         names=frozenset(names),
-        guesses=frozenset({*guesses, *_in_other_languages(parts, strings)}),
+        guesses=frozenset({*guesses, *_in_other_languages(nodes, strings)}),
         patterns=tuple(patterns),
         evaluates=evaluates,
-        queries=None in map(string_of, _queried(parts)),
+        queries=any(string_of(query) is None for query in _queried(nodes)),
     )
 
 
@@ -98,77 +105,85 @@ def absolute(target: Import, package: str) -> str:
         return ""
 
 
-def aliases_in(parts: list[ast.AST]) -> Iterator[tuple[str, Import]]:
+def aliases_in(nodes: list[ast.AST]) -> Iterator[tuple[str, Import]]:
     """Yield the names that import statements bind, with what each stands for; "*" for an import of all names."""
-    for part in parts:
-        if isinstance(part, ast.Import):
-            for alias in part.names:
-                module = alias.name if alias.asname else alias.name.partition(".")[0]
-                yield alias.asname or module, Import(module, 0, ())
-        elif isinstance(part, ast.ImportFrom):
-            for alias in part.names:
-                path = () if alias.name == "*" else (alias.name,)
-                yield alias.asname or alias.name, Import(part.module or "", part.level, path)
+    for node in nodes:
+        if isinstance(node, ast.Import):
+            for alias in node.names:
+                module = alias.name if alias.asname else package_of(alias.name)  # `import a.b` binds `a`
+                yield alias.asname or module, Import(module, level=0, path=WHOLE)
+        elif isinstance(node, ast.ImportFrom):
+            for alias in node.names:
+                path = WHOLE if alias.name == "*" else (alias.name,)
+                yield alias.asname or alias.name, Import(node.module or "", node.level, path)
 
 
-def modules_imported(parts: list[ast.AST]) -> Iterator[Import]:
+def modules_imported(nodes: list[ast.AST]) -> Iterator[Import]:
     """Yield the modules that import statements run."""
-    for part in parts:
-        if isinstance(part, ast.Import):
-            yield from (Import(alias.name, 0, IMPORTED) for alias in part.names)
-        elif isinstance(part, ast.ImportFrom):
-            yield Import(part.module or "", part.level, IMPORTED)
+    for node in nodes:
+        if isinstance(node, ast.Import):
+            yield from (Import(alias.name, 0, IMPORTED) for alias in node.names)
+        elif isinstance(node, ast.ImportFrom):
+            yield Import(node.module or "", node.level, IMPORTED)
 
 
-def _imported_by_call(parts: list[ast.AST]) -> Iterator[Import]:
-    for call in _calls(parts):
+def _imported_by_call(nodes: list[ast.AST]) -> Iterator[Import]:
+    """Yield the modules that `import_module("name")` and `__import__("name")` import by a literal name."""
+    for call in _calls_with_arguments(nodes):
         name = string_of(call.args[0])
-        if name and attribute_chain(call.func, by_getattr=True)[-1:] in (("import_module",), ("__import__",)):
+        function = attribute_chain(call.func, by_getattr=True)
+        if name and function and function[-1] in ("import_module", "__import__"):
             module = name.lstrip(".")
-            yield Import(module, len(name) - len(module), ())
+            yield Import(module, level=len(name) - len(module), path=WHOLE)  # the level is the number of leading dots
 
 
-def _calls(parts: list[ast.AST]) -> Iterator[ast.Call]:
-    return (part for part in parts if isinstance(part, ast.Call) and part.args)
+def _calls_with_arguments(nodes: list[ast.AST]) -> Iterator[ast.Call]:
+    return (node for node in nodes if isinstance(node, ast.Call) and node.args)
 
 
-def _chains(parts: list[ast.AST]) -> Iterator[tuple[str, ...]]:
-    """Yield each use of a name with all its attributes: `a.b.c`, but not also `a.b`. It ends before `__dict__`."""
-    owners = {access[0] for part in parts if (access := attribute_access(part, by_getattr=True))}
-    for part in parts:
-        if part not in owners and (chain := attribute_chain(part, by_getattr=True)):
+def _chains(nodes: list[ast.AST]) -> Iterator[tuple[str, ...]]:
+    """Yield each use of a name with all its attributes: ("a", "b", "c") for `a.b.c`, but not also ("a", "b")."""
+    accesses = filter(None, (attribute_access(node, by_getattr=True) for node in nodes))
+    inside_longer_chain = {owner for owner, _ in accesses}
+    for node in nodes:
+        if node not in inside_longer_chain and (chain := attribute_chain(node, by_getattr=True)):
+            # `a.__dict__` may reach any attribute, so the chain is cut there, and counts as a use of `a` itself.
             yield chain[: chain.index("__dict__", 1)] if "__dict__" in chain[1:] else chain
 
 
 def _is_globals(node: ast.AST) -> bool:
     """Return whether an expression is `globals()` or `sys.modules[__name__]`."""
     match node:
-        case ast.Call(func=ast.Name(id="globals")):
-            return True
-        case ast.Subscript(value=ast.Attribute(attr="modules"), slice=ast.Name(id="__name__")):
+        case (
+            ast.Call(func=ast.Name(id="globals"))
+            | ast.Subscript(value=ast.Attribute(attr="modules"), slice=ast.Name(id="__name__"))
+        ):
             return True
     return False
 
 
-def _keys(parts: list[ast.AST]) -> Iterator[ast.AST]:
-    """Yield each `key` of `globals()[key]` and the like, and `globals()` itself where it is used as a whole."""
-    handled = set()
-    for part in parts:  # parents come before their children
-        match part:
+def _keys_of_globals(nodes: list[ast.AST]) -> Iterator[ast.AST]:
+    """Yield the expression of each key that is looked up in `globals()`.
+
+    Where `globals()` is used in any other way, yield that call itself: it stands for a key that may be anything."""
+    explained = set()  # the `globals()` whose use is understood
+    for node in nodes:
+        match node:
             case ast.Subscript(value=owner, slice=key) if _is_globals(owner):
-                handled.add(id(owner))
-                yield from [key] if isinstance(part.ctx, ast.Load) else []
+                explained.add(owner)
+                if isinstance(node.ctx, ast.Load):  # globals()[key], but no assignment to it
+                    yield key
             case (
-                ast.Call(func=ast.Attribute(value=owner, attr="get"), args=[key, *_])
-                | ast.Call(func=ast.Name(id="getattr"), args=[owner, key, *_])
-                | ast.Compare(left=key, comparators=[owner])
+                ast.Call(func=ast.Attribute(value=owner, attr="get"), args=[key, *_])  # globals().get(key)
+                | ast.Call(func=ast.Name(id="getattr"), args=[owner, key, *_])  # getattr(sys.modules[__name__], key)
+                | ast.Compare(left=key, comparators=[owner])  # key in globals()
             ) if _is_globals(owner):
-                handled.add(id(owner))
+                explained.add(owner)
                 yield key
-            case ast.Call(func=ast.Name(id="eval" | "exec"), args=[_, owner, *_]):
-                handled.add(id(owner))
-            case _ if _is_globals(part) and id(part) not in handled:
-                yield part
+            case ast.Call(func=ast.Name(id="eval" | "exec"), args=[_, owner, *_]):  # left to `_evaluated`
+                explained.add(owner)
+            case _ if _is_globals(node) and node not in explained:
+                yield node
 
 
 def _pattern(node: ast.AST) -> str:
@@ -182,28 +197,31 @@ def _pattern(node: ast.AST) -> str:
             pattern = _pattern(left) + _pattern(right)
         case _:
             return ANY_NAME
-    return pattern if pattern.replace(ANY_NAME, "") else ANY_NAME
+    return pattern if pattern.replace(ANY_NAME, "") else ANY_NAME  # ".*.*" has no fixed text, and is just ".*"
 
 
-def _evaluated(parts: list[ast.AST]) -> Iterator[ast.AST]:
-    """Yield the expressions for strings that are evaluated with the globals of the code."""
-    for call in _calls(parts):
-        called = attribute_chain(call.func, by_getattr=True)
-        if called in _EVALUATORS or (called in (("eval",), ("exec",)) and all(map(_is_globals, call.args[1:2]))):
+def _evaluated(nodes: list[ast.AST]) -> Iterator[ast.AST]:
+    """Yield the first argument of each call that runs a string with the code's globals: `eval`, `exec`, `pd.eval`."""
+    for call in _calls_with_arguments(nodes):
+        function = attribute_chain(call.func, by_getattr=True)
+        has_own_namespace = len(call.args) > 1 and not _is_globals(call.args[1])  # as in eval(text, {})
+        if function in _EVALUATORS or (function in (("eval",), ("exec",)) and not has_own_namespace):
             yield call.args[0]
 
 
-def _queried(parts: list[ast.AST]) -> Iterator[ast.AST]:
+def _queried(nodes: list[ast.AST]) -> Iterator[ast.AST]:
     """Yield the expressions for the strings that are passed to `query` or `eval` of some object."""
-    for part in parts:
-        match part:
-            case ast.Call(func=ast.Attribute(attr="query" | "eval"), args=given, keywords=keywords):
-                yield from [*given[:1], *(keyword.value for keyword in keywords if keyword.arg == "expr")]
+    for node in nodes:
+        match node:
+            case ast.Call(func=ast.Attribute(attr="query" | "eval"), args=arguments, keywords=keywords):
+                yield from [*arguments[:1], *(keyword.value for keyword in keywords if keyword.arg == "expr")]
 
 
-def _in_other_languages(parts: list[ast.AST], texts: list[str]) -> Iterator[str]:
-    """Yield the variables that SQL for DuckDB and formulas of models may name."""
-    sql = any(getattr(part, "id", "") == "duckdb" or getattr(part, "attr", "") == "sql" for part in parts)
-    for text in texts:
-        yield from _TABLE.findall(text) if sql else ()
-        yield from _CALLED.findall(text) if "~" in text else ()
+def _in_other_languages(nodes: list[ast.AST], strings: list[str]) -> Iterator[str]:
+    """Yield the words in some strings that may be variables: tables in DuckDB's SQL, and functions in formulas."""
+    uses_sql = any(getattr(node, "id", "") == "duckdb" or getattr(node, "attr", "") == "sql" for node in nodes)
+    for text in strings:
+        if uses_sql:
+            yield from _TABLE.findall(text)
+        if "~" in text:  # a formula, such as "y ~ scale(x)"
+            yield from _CALLED.findall(text)

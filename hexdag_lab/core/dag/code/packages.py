@@ -18,15 +18,15 @@ def spec_of_module(name: str) -> ModuleSpec | None:
     if name in sys.modules:
         loaded = getattr(sys.modules[name], "__spec__", None)
         return loaded if isinstance(loaded, ModuleSpec) else None
-    parent = name.rpartition(".")[0]
-    if not parent:
+    if not (parent := name.rpartition(".")[0]):  # a top-level module
         try:
             return find_spec(name)
         except (ImportError, ValueError):
             return None
-    above = spec_of_module(parent)  # `find_spec` would import it
-    finders = map(get_importer, (above and above.submodule_search_locations) or ())
-    return next((spec for finder in finders if finder and (spec := finder.find_spec(name))), None)
+    parent_spec = spec_of_module(parent)  # `find_spec(name)` would import the parent, so search its folders instead
+    folders = parent_spec.submodule_search_locations if parent_spec else None
+    specs = (finder.find_spec(name) for finder in map(get_importer, folders or ()) if finder)
+    return next(filter(None, specs), None)  # the first that is found
 
 
 def not_installed(packages: Iterable[str]) -> list[str]:
@@ -58,12 +58,15 @@ def installed_release(package: str) -> str:
         return metadata.version(package) or ""
     except (metadata.PackageNotFoundError, ValueError):  # it is distributed under another name, as sklearn is
         pass
-    starts = (f"\n{package}/", f"\n{package}.", f"\n{package}\n")
+    # Find the distributions whose list of packages or files has a line that begins with this package.
+    line_starts = (f"\n{package}/", f"\n{package}.", f"\n{package}\n")
     releases = set()
     for distribution in metadata.distributions():
-        listed = f"\n{distribution.read_text('top_level.txt') or distribution.read_text('RECORD') or ''}\n"
-        if any(start in listed for start in starts):
+        listing = f"\n{distribution.read_text('top_level.txt') or distribution.read_text('RECORD') or ''}\n"
+        if any(start in listing for start in line_starts):
             releases.add(distribution.version or "")
-    spec = None if releases else spec_of_module(package)
-    file = spec and file_of(spec)
-    return digest(file).hex() if file else " ".join(sorted(releases))
+    if releases:
+        return " ".join(sorted(releases))
+    spec = spec_of_module(package)
+    content = file_of(spec) if spec else None
+    return digest(content).hex() if content else ""

@@ -32,7 +32,7 @@ class ReachedValue(NamedTuple):
 
 
 def plain_function(value: Any) -> Any:
-    """Return the function under a `@node`."""
+    """Return the function under a `@node`; any other value as it is."""
     inner = getattr(value, "__hexdag_fn__", None)
     return value if inner is None else inner
 
@@ -89,7 +89,7 @@ def globals_of(fn: FunctionType) -> dict[str, Any]:
 def own_variables(fn: FunctionType) -> dict[str, Any]:
     """Return the values that a function holds itself, by name: its closure and its defaults."""
     parameters = fn.__code__.co_varnames[: fn.__code__.co_argcount]
-    defaults = zip(reversed(parameters), reversed(fn.__defaults__ or ()), strict=False)
+    defaults = zip(reversed(parameters), reversed(fn.__defaults__ or ()), strict=False)  # they belong to the last ones
     return {**cells_of(fn), **dict(defaults), **(fn.__kwdefaults__ or {})}
 
 
@@ -114,43 +114,55 @@ def reachable(roots: Iterable[Any], *, opens: Callable[[Any], bool], most: int) 
         yield reached
         if type(reached.value) not in (str, int, float, bool) and id(reached.value) not in entered:
             entered.add(id(reached.value))
-            todo += islice(_parts(reached, opens), max(0, most - len(todo)) // 2)
+            todo += islice(_referred_to_by(reached, opens), max(0, most - len(todo)) // 2)  # half of the room left
 
 
-def _parts(whole: ReachedValue, opens: Callable[[Any], bool]) -> Iterable[ReachedValue]:
-    """Return what a value refers to directly."""
-    name, value, nested = whole
+def _referred_to_by(owner: ReachedValue, opens: Callable[[Any], bool]) -> Iterable[ReachedValue]:
+    """Return the values that a value refers to directly. `opens` says whether to look into a container or object."""
+    name, value, nested = owner
     kind = type(value)  # not `isinstance`, which can run the code of a proxy
     if kind is FunctionType:
-        return (ReachedValue(key, part) for key, part in _used_by(value))
-    if kind in (MethodType, BuiltinMethodType, staticmethod, classmethod):
+        return _used_by(value)
+    if kind in (MethodType, BuiltinMethodType, staticmethod, classmethod):  # its object and its function
         return [ReachedValue(name, getattr(value, key, None), nested) for key in ("__self__", "__func__")]
     if kind is partial:
-        named = [(name, value.func), *((f"{name}[{i}]", part) for i, part in enumerate(value.args))]
-        return [ReachedValue(key, part, nested) for key, part in (*named, *value.keywords.items())]
-    if package_of(str(kind.__module__)) == THIS and plain_function(value) is not value:
+        return [
+            ReachedValue(name, value.func, nested),
+            *(ReachedValue(f"{name}[{index}]", argument, nested) for index, argument in enumerate(value.args)),
+            *(ReachedValue(keyword, argument, nested) for keyword, argument in value.keywords.items()),
+        ]
+    if package_of(str(kind.__module__)) == THIS and plain_function(value) is not value:  # a `@node`
         return [ReachedValue(name, plain_function(value), nested)]
-    is_open = is_own_code(value) if issubclass(kind, type) else not issubclass(kind, ModuleType) and opens(value)
-    return (ReachedValue(key.lstrip("."), part, nested=True) for key, part in _contents(name, value)) if is_open else ()
+    if issubclass(kind, ModuleType):  # `_used_by` yields the members that a function names
+        return ()
+    may_look_inside = is_own_code(value) if issubclass(kind, type) else opens(value)
+    contents = _contents(name, value) if may_look_inside else ()
+    # The expression begins with a dot if the owner has no name.
+    return (ReachedValue(expression.lstrip("."), part, nested=True) for expression, part in contents)
 
 
-def _used_by(fn: FunctionType) -> Iterator[tuple[str, Any]]:
-    """Yield the function that a wrapper wraps; for own code also its literals, variables and members of modules."""
-    yield "", vars(fn).get("__wrapped__")
+def _used_by(fn: FunctionType) -> Iterator[ReachedValue]:
+    """Yield the function that a wrapper wraps; for own code also its literals, variables and members of modules.
+
+    The wrapped function and the literals have no name, so theirs is ""."""
+    yield ReachedValue("", vars(fn).get("__wrapped__"))
     if not is_own_code(fn):
         return
-    literals = (constant for code in codes_in(fn.__code__) for constant in code.co_consts)
-    yield from (("", value) for value in literals if value is not fn.__doc__ and type(value) is not CodeType)
-    variables = [(name, value) for name, value in globals_of(fn).items() if not name.startswith("__")]
-    yield from (*variables, *own_variables(fn).items())
-    for alias, module in variables:
-        if type(module) is ModuleType and is_own(module.__name__):
-            members = sorted(names_in_code(fn) & vars(module).keys())
-            yield from ((f"{alias}.{name}", vars(module)[name]) for name in members)
+    constants = (constant for code in codes_in(fn.__code__) for constant in code.co_consts)
+    literals = (value for value in constants if value is not fn.__doc__ and type(value) is not CodeType)
+    yield from (ReachedValue("", value) for value in literals)
+    used_globals = [(name, value) for name, value in globals_of(fn).items() if not name.startswith("__")]
+    yield from (ReachedValue(name, value) for name, value in (*used_globals, *own_variables(fn).items()))
+    for name, value in used_globals:
+        if type(value) is ModuleType and is_own(value.__name__):
+            used_members = sorted(names_in_code(fn) & vars(value).keys())
+            yield from (ReachedValue(f"{name}.{member}", vars(value)[member]) for member in used_members)
 
 
 def _contents(name: str, value: Any) -> Iterable[tuple[str, Any]]:
-    """Return the items of a container, or the class and the attributes of an object, each with its expression."""
+    """Return (expression, value) for the items of a container, or for the class and the attributes of an object.
+
+    The expressions begin with `name`, as in `CONFIG['rng']`, `models[0]` or `model.seed`."""
     kind = type(value)
     if issubclass(kind, dict):
         return ((f"{name}[{key!r}]" if type(key) in (str, int) else name, item) for key, item in dict.items(value))

@@ -13,8 +13,9 @@ import warnings
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import lru_cache
+from itertools import groupby
 from types import CodeType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from ...base.canon import canonical
 
@@ -22,7 +23,7 @@ ImportStatement = ast.Import | ast.ImportFrom
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 _LINE = re.compile(r"[^\r\n]*(?:\r\n?|\n)|[^\r\n]+")
 QUERIED = re.compile(r"(?<![\w.])@([^\W\d]\w*)")  #: a variable in a query of pandas
-_GIVEN = frozenset({*vars(builtins), "__builtins__", "__annotations__", "__class__", "display"}) - {"_"}
+_PREDEFINED = frozenset({*vars(builtins), "__builtins__", "__annotations__", "__class__", "display"}) - {"_"}
 
 
 class TextNames(NamedTuple):
@@ -77,12 +78,12 @@ def lines_of(text: str) -> list[str]:
 
 
 def last_line(statement: ast.stmt, lines: Sequence[str]) -> int:
-    """Return the number of a statement's last line, with the comments that close its body."""
+    """Return the number of a statement's last line. Comments that follow a block, indented as its body, count too."""
     end = statement.end_lineno or statement.lineno
-    for number, line in enumerate(lines[end:], end + 1):
-        if line.lstrip().startswith("#") and line.index("#") > statement.col_offset and hasattr(statement, "body"):
-            end = number
-        elif line.strip():
+    for number, line in enumerate(lines[end:], start=end + 1):
+        if hasattr(statement, "body") and line.lstrip().startswith("#") and line.index("#") > statement.col_offset:
+            end = number  # a comment inside the block
+        elif line.strip():  # code, or a comment outside the block
             break
     return end
 
@@ -90,10 +91,9 @@ def last_line(statement: ast.stmt, lines: Sequence[str]) -> int:
 def compiled(module: ast.Module) -> CodeType | None:
     """Return the code of a module; None if it cannot be compiled."""
     try:
-        code: CodeType = compile(module, "<source>", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, dont_inherit=True)
+        return cast(CodeType, compile(module, "<source>", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, dont_inherit=True))
     except (SyntaxError, ValueError, RecursionError):
         return None
-    return code
 
 
 def first_line(node: ast.stmt) -> int:
@@ -103,9 +103,11 @@ def first_line(node: ast.stmt) -> int:
 
 
 def is_node(decorator: ast.expr) -> bool:
-    """Return whether a decorator is `@node`, by whatever name the package has."""
-    called = decorator.func if isinstance(decorator, ast.Call) else decorator
-    return getattr(called, "attr", getattr(called, "id", "")) == "node"
+    """Return whether a decorator is `@node` or `@anything.node`, with or without arguments."""
+    function = decorator.func if isinstance(decorator, ast.Call) else decorator
+    if isinstance(function, ast.Attribute):
+        return function.attr == "node"
+    return isinstance(function, ast.Name) and function.id == "node"
 
 
 def lines_of_node_decorators(definition: Function | ast.ClassDef) -> set[int]:
@@ -149,21 +151,23 @@ def bound_by(statement: ast.AST) -> list[str]:
 def written_defaults(args: ast.arguments) -> dict[str, ast.expr | None]:
     """Return the named parameters of a function in order, each with the expression for its default, if any."""
     positional = [*args.posonlyargs, *args.args]
-    defaults = [None] * (len(positional) - len(args.defaults)) + args.defaults + args.kw_defaults
+    required_count = len(positional) - len(args.defaults)  # the defaults belong to the last positional parameters
+    defaults = [None] * required_count + args.defaults + args.kw_defaults
     return {arg.arg: default for arg, default in zip([*positional, *args.kwonlyargs], defaults, strict=True)}
 
 
 def single_imports(statement: ImportStatement) -> dict[str, str]:
-    """Split an import into one statement for each name: `import a, b` gives "import a" and "import b"."""
-    fields = dict(ast.iter_fields(statement))
-    return {
-        alias.asname or alias.name: ast.unparse(type(statement)(**fields | {"names": [alias]}))
-        for alias in statement.names
-    }
+    """Return one import statement for each name: {"a": "import a", "c": "import b as c"} for `import a, b as c`."""
+    prefix = (
+        "import"
+        if isinstance(statement, ast.Import)
+        else f"from {'.' * statement.level}{statement.module or ''} import"
+    )
+    return {alias.asname or alias.name: f"{prefix} {ast.unparse(alias)}" for alias in statement.names}
 
 
 def required_imports(tree: ast.AST) -> Iterator[ImportStatement]:
-    """Yield the absolute imports of a text, except those inside `try`, which it may do without."""
+    """Yield the absolute imports of a text, except optional ones: those in a `try` that has an `except`."""
     stack = [tree]
     while stack:
         node = stack.pop()
@@ -174,7 +178,7 @@ def required_imports(tree: ast.AST) -> Iterator[ImportStatement]:
 
 
 def packages_in(tree: ast.AST) -> set[str]:
-    """Return the packages of the `required_imports`."""
+    """Return the top-level packages that a text needs: "a" for `import a.b` or `from a.b import c`."""
     return {
         str(node.module if isinstance(node, ast.ImportFrom) else alias.name).partition(".")[0]
         for node in required_imports(tree)
@@ -183,7 +187,9 @@ def packages_in(tree: ast.AST) -> set[str]:
 
 
 def global_statements(body: Iterable[ast.AST], *, in_loops: bool) -> Iterator[ast.stmt]:
-    """Yield the statements of a module, with those inside `if`, `try` and `with` in place of these blocks."""
+    """Yield the statements that run at a module's top level. `if`, `try` and `with` give their content instead.
+
+    With `in_loops`, so do `for` and `while`. Without it, a loop is yielded as one statement."""
     for node in body:
         is_block = isinstance(node, ast.If | ast.Try | ast.TryStar | ast.ExceptHandler | ast.With | ast.AsyncWith)
         if is_block or (in_loops and isinstance(node, ast.For | ast.AsyncFor | ast.While)):
@@ -193,14 +199,17 @@ def global_statements(body: Iterable[ast.AST], *, in_loops: bool) -> Iterator[as
 
 
 def run_at_once(node: ast.AST, *, annotations: bool = False) -> Iterator[ast.AST]:
-    """Yield the parts of a statement, except the bodies of its functions. Annotations are optional."""
+    """Yield the nodes of a statement that run when it does, so not the bodies of its functions and lambdas.
+
+    Type annotations are only included with `annotations`."""
     stack = [node]
     while stack:
         part = stack.pop()
         yield part
         for field, value in ast.iter_fields(part):
-            is_later = field == "body" and isinstance(part, Function | ast.Lambda)
-            if not is_later and (annotations or field not in ("annotation", "returns")):
+            is_function_body = field == "body" and isinstance(part, Function | ast.Lambda)
+            is_skipped_annotation = field in ("annotation", "returns") and not annotations
+            if not (is_function_body or is_skipped_annotation):
                 children = value if isinstance(value, list) else [value]
                 stack += [child for child in children if isinstance(child, ast.AST)]
 
@@ -219,7 +228,9 @@ def string_of(node: ast.AST) -> str | None:
 
 
 def attribute_access(node: ast.AST, *, by_getattr: bool) -> tuple[ast.AST, str] | None:
-    """Return the object and the attribute of `a.b`, and with `by_getattr` also those of `getattr(a, "b")`."""
+    """Return (the node of `a`, "b") for `a.b`; None for any other expression.
+
+    With `by_getattr`, `getattr(a, "b")` and `hasattr(a, "b")` count as `a.b`."""
     match node:
         case ast.Attribute(value=owner, attr=name):
             return owner, name
@@ -229,7 +240,9 @@ def attribute_access(node: ast.AST, *, by_getattr: bool) -> tuple[ast.AST, str] 
 
 
 def attribute_chain(node: ast.AST, *, by_getattr: bool = False) -> tuple[str, ...]:
-    """Return ("a", "b", "c") for `a.b.c`; () if the expression does not begin with a name."""
+    """Return ("a", "b", "c") for `a.b.c`; () if the expression does not begin with a name.
+
+    With `by_getattr`, `getattr(a, "b")` counts as `a.b`."""
     attributes: list[str] = []
     while access := attribute_access(node, by_getattr=by_getattr):
         node, name = access
@@ -251,11 +264,12 @@ def root_of(expression: ast.expr, *, through_calls: bool = False) -> str:
 def names_in(text: str) -> TextNames:
     """Return the global names of a text. Raises `SyntaxError`."""
     with warnings.catch_warnings(action="ignore"):
-        tables = [symtable.symtable(text, "<text>", "exec")]
-    for table in tables:  # grows during the loop
-        tables += table.get_children()
-    at_top = tables[0].get_symbols()
-    in_functions = [symbol for table in tables[1:] for symbol in table.get_symbols() if _is_global(symbol)]
+        module_table = symtable.symtable(text, "<text>", "exec")
+    inner_tables = list(module_table.get_children())
+    for table in inner_tables:  # grows during the loop
+        inner_tables += table.get_children()
+    at_top = module_table.get_symbols()
+    in_functions = [symbol for table in inner_tables for symbol in table.get_symbols() if _is_global(symbol)]
     bound, assigned_by_functions = _assigned_names(at_top), _assigned_names(in_functions)
     loaded = frozenset(symbol.get_name() for symbol in (*at_top, *in_functions) if symbol.is_referenced())
 
@@ -264,7 +278,7 @@ def names_in(text: str) -> TextNames:
     in_queries = frozenset(word for part in parts for word in QUERIED.findall(string_of(part) or ""))
     return TextNames(
         used=loaded - bound,
-        required=frozenset() if imports_all else loaded - bound - _GIVEN - assigned_by_functions,
+        required=frozenset() if imports_all else loaded - bound - _PREDEFINED - assigned_by_functions,
         mentioned=in_queries - bound,
         assigned=assigned_by_functions,
         bound=bound,
@@ -277,7 +291,9 @@ def _assigned_names(symbols: Iterable[symtable.Symbol]) -> frozenset[str]:
 
 
 def _is_global(symbol: symtable.Symbol) -> bool:
-    """Return whether a name in a function is global. Python 3.11 says so of all names in a function called "top"."""
+    """Return whether a name in a function is global."""
+    # `is_global` alone is not enough: Python 3.11 mistakes a function named "top" for the module, and calls its
+    # local variables global too.
     return symbol.is_declared_global() or (symbol.is_global() and not symbol.is_local())
 
 
@@ -289,17 +305,19 @@ def global_names(text: str) -> frozenset[str]:
 
 
 def is_local(node: ast.AST, around: Iterable[ast.AST]) -> bool:
-    """Return whether a node is a parameter or a variable of a function among the trees `around` it."""
-    for scope in around:
-        if isinstance(node, ast.Name) and isinstance(scope, Function | ast.Lambda):
-            with suppress(SyntaxError, RecursionError):  # with `nonlocal`, only an outer function can be read alone
-                if node.id not in names_in(ast.unparse(scope)).loaded:
-                    return True
+    """Return whether a node is a name that is local to one of the functions that enclose it, which are in `around`."""
+    for function in (tree for tree in around if isinstance(tree, Function | ast.Lambda)):
+        # A function with `nonlocal` is no valid text by itself. The function around it is, and gives the answer.
+        with suppress(SyntaxError, RecursionError):
+            if isinstance(node, ast.Name) and node.id not in names_in(ast.unparse(function)).loaded:
+                return True  # the function does not read it as a global
     return False
 
 
 def bindings(text: str) -> dict[str, str]:
-    """Return the names that a text binds at its top level, each with its statement in a normal layout."""
+    """Return the names that a text binds at its top level, each with its statement as `ast.unparse` writes it.
+
+    The result is empty if the text is not valid Python."""
     statements: dict[str, str] = {}
     with suppress(SyntaxError, ValueError, RecursionError):
         for statement in body_of(text):
@@ -326,58 +344,57 @@ def only_in_annotations(text: str) -> set[str]:
 _SKIPPED_FIELDS = frozenset({"ctx", "type_comment", "kind"})
 
 
-class _Mark(bytes):
+class _Punctuation(bytes):
     """Punctuation in the output of `tree_bytes`, as opposed to constants of the tree."""
 
 
 def tree_bytes(tree: ast.AST) -> bytes:
-    """Return a syntax tree as bytes, without recursion. The decorators of the outermost function are left out."""
-    undecorated = None if isinstance(tree, ast.ClassDef) else tree
+    """Return a syntax tree as bytes, like `Name(id=…)`. If it is a function, its own decorators are left out.
+
+    This uses a stack, because a tree can be too deep for recursion. So the pieces are pushed in reverse order."""
+    outer_function = None if isinstance(tree, ast.ClassDef) else tree
     chunks: list[bytes] = []
     stack: list[Any] = [tree]
     while stack:
         item = stack.pop()
-        if type(item) is _Mark:
+        if type(item) is _Punctuation:
             chunks.append(item)
         elif isinstance(item, ast.AST):
-            stack.append(_Mark(b")"))
+            stack.append(_Punctuation(b")"))
             for name in sorted(item._fields, reverse=True):
-                if name not in _SKIPPED_FIELDS and not (name == "decorator_list" and item is undecorated):
-                    field = _field(item, name)
-                    if field is not None and field != []:
-                        stack += [field, _Mark(name.encode() + b"=")]
-            stack.append(_Mark(type(item).__name__.encode() + b"("))
+                if name in _SKIPPED_FIELDS or (name == "decorator_list" and item is outer_function):
+                    continue
+                field = _hashed_field(item, name)
+                if field is not None and field != []:  # newer Pythons add fields, which are empty in older code
+                    stack += [field, _Punctuation(name.encode() + b"=")]
+            stack.append(_Punctuation(type(item).__name__.encode() + b"("))
         elif isinstance(item, list):
-            stack += [_Mark(b"]"), *reversed(item), _Mark(b"[")]
-        else:
+            stack += [_Punctuation(b"]"), *reversed(item), _Punctuation(b"[")]
+        else:  # a name or a constant
             chunks.append(b"..." if item is Ellipsis else canonical(item))
     return b"".join(chunks)
 
 
-def _field(node: ast.AST, name: str) -> Any:
-    """Return a field of a tree, without docstrings and empty format specs, and with f-strings normalised."""
+def _hashed_field(node: ast.AST, name: str) -> Any:
+    """Return a field of a node as it is hashed: without a docstring, and with f-strings alike on every Python."""
     value: Any = getattr(node, name, None)
     if name == "body" and isinstance(node, Function | ast.ClassDef):
-        has_docstring = ast.get_docstring(node, clean=False) is not None
-        return value[1:] or [ast.Pass()] if has_docstring else value
+        if ast.get_docstring(node, clean=False) is None:
+            return value
+        return value[1:] or [ast.Pass()]  # a body with only a docstring counts as `pass`
     if name == "values" and isinstance(node, ast.JoinedStr):
-        return _joined(value)
-    if name == "format_spec" and isinstance(value, ast.JoinedStr) and not _joined(value.values):
-        return None
+        return _f_string_parts(value)
+    if name == "format_spec" and isinstance(value, ast.JoinedStr) and not _f_string_parts(value.values):
+        return None  # f"{x:}" is f"{x}"
     return value
 
 
-def _joined(values: list[ast.expr]) -> list[ast.expr]:
+def _f_string_parts(values: list[ast.expr]) -> list[ast.expr]:
     """Return the parts of an f-string as in Python 3.12: no empty text, and adjacent texts merged."""
     parts: list[ast.expr] = []
-    text = ""
-    for part in (*values, None):
-        if isinstance(part, ast.Constant):
-            text += str(part.value)
-            continue
-        if text:
+    for is_text, run in groupby(values, key=lambda value: isinstance(value, ast.Constant)):
+        if not is_text:
+            parts += run
+        elif text := "".join(str(constant.value) for constant in cast("Iterable[ast.Constant]", run)):
             parts.append(ast.Constant(text))
-        if part is not None:
-            parts.append(part)
-        text = ""
     return parts

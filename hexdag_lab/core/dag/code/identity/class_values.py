@@ -17,7 +17,8 @@ from typing import Any, NamedTuple
 
 from ....base.canon import canonical, order_of
 from ....base.errors import SchemaError
-from ..syntax import Function, attribute_chain, string_of
+from ..own_code import package_of
+from ..syntax import Function, attribute_chain, name_nodes, string_of
 
 _EFFECTLESS = frozenset({
     *(f"builtins.{name}" for name in (
@@ -36,83 +37,97 @@ class WrittenAttribute(NamedTuple):
     """How the body of a class defines one attribute.
 
     code       its expression, if it can be computed again;  calls  the functions that this calls
-    bound      it is a function or a class, whose source is part of the digest
+    is_definition  it is a function or a class, whose source is part of the digest
     decorated  a decorator may have replaced it by anything
     inner      for a nested class: the attributes of its body
     """
 
     code: CodeType | None = None
     calls: tuple[tuple[str, ...], ...] = ()
-    bound: bool = False
+    is_definition: bool = False
     decorated: bool = False
     inner: Mapping[str, WrittenAttribute] = MappingProxyType({})
 
 
-def written_in(body: list[ast.stmt], cls: str = "") -> dict[str, WrittenAttribute]:
-    """Return the attributes that the body of a module, or of the class `cls`, defines, by name."""
-    attributes = (pair for statement in body for pair in _written(statement))
-    return {mangled(cls, name) if cls else name: attribute for name, attribute in attributes}
+_NOT_COMPUTABLE = WrittenAttribute()  #: the source does not tell its value, so the value itself is hashed
 
 
-def _written(statement: ast.stmt) -> Iterator[tuple[str, WrittenAttribute]]:
+def written_in(body: list[ast.stmt], class_name: str = "") -> dict[str, WrittenAttribute]:
+    """Return the attributes that the body of a class defines, by name. Without `class_name`, it is a module's body."""
+    return {
+        mangled(class_name, name) if class_name else name: attribute
+        for statement in body
+        for name, attribute in _defined_by(statement)
+    }
+
+
+def _defined_by(statement: ast.stmt) -> Iterator[tuple[str, WrittenAttribute]]:
+    """Yield each name that a statement defines, with how it does so."""
     match statement:
         case ast.FunctionDef() | ast.AsyncFunctionDef() | ast.ClassDef():
             inner = written_in(statement.body, statement.name) if isinstance(statement, ast.ClassDef) else {}
-            yield statement.name, WrittenAttribute(bound=True, decorated=bool(statement.decorator_list), inner=inner)
+            yield (
+                statement.name,
+                WrittenAttribute(is_definition=True, decorated=bool(statement.decorator_list), inner=inner),
+            )
         case ast.Assign(targets=targets, value=value) if all(isinstance(target, ast.Name) for target in targets):
-            yield from ((target.id, expression(value)) for target in targets if isinstance(target, ast.Name))
-        case ast.Assign(targets=[ast.Tuple(elts=targets)], value=ast.Tuple(elts=parts)) if len(targets) == len(parts):
-            for target, given in zip(targets, parts, strict=True):
-                yield from _written(ast.Assign([target], given))
-        case ast.AnnAssign(target=ast.Name(id=name), value=ast.expr() as value):
-            yield name, expression(value)
-        case _:  # a loop, a condition, an unpacking: its names are hashed by value
-            for part in ast.walk(statement):
-                if isinstance(part, Function | ast.ClassDef):
-                    yield part.name, WrittenAttribute(bound=True, decorated=True)
-                elif isinstance(part, ast.Name) and isinstance(part.ctx, ast.Store):
-                    yield part.id, WrittenAttribute()
+            yield from ((target.id, attribute_from(value)) for target in name_nodes(*targets))  # a = b = 1
+        case ast.Assign(targets=[ast.Tuple(elts=targets)], value=ast.Tuple(elts=values)) if len(targets) == len(values):
+            for target, value in zip(targets, values, strict=True):  # a, b = 1, 2
+                yield from _defined_by(ast.Assign([target], value))
+        case ast.AnnAssign(target=ast.Name(id=name), value=ast.expr() as value):  # a: int = 1
+            yield name, attribute_from(value)
+        case _:  # a loop, a condition or an unpacking, where the source does not tell what a name ends up as
+            for node in ast.walk(statement):
+                if isinstance(node, Function | ast.ClassDef):
+                    yield node.name, WrittenAttribute(is_definition=True, decorated=True)
+                elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
+                    yield node.id, _NOT_COMPUTABLE
 
 
-def expression(value: ast.expr) -> WrittenAttribute:
-    """Return an attribute that is defined by an expression."""
-    calls = []
-    for part in ast.walk(value):
-        if isinstance(part, ast.Lambda):
-            return WrittenAttribute(bound=True) if part is value else WrittenAttribute()
-        if isinstance(part, ast.Await | ast.Yield | ast.YieldFrom | ast.NamedExpr):
-            return WrittenAttribute()
-        if isinstance(part, ast.Call):
-            calls.append(_called(part.func))
-    code = compile(ast.Expression(value), "<class>", "eval", dont_inherit=True)
-    return WrittenAttribute(code, tuple(calls))
+def attribute_from(expression: ast.expr) -> WrittenAttribute:
+    """Return how `name = expression` defines an attribute: the compiled expression, and the functions that it calls.
+
+    A lambda counts as a definition, like a `def`. An expression that cannot be evaluated again is `_NOT_COMPUTABLE`."""
+    if isinstance(expression, ast.Lambda):
+        return WrittenAttribute(is_definition=True)
+    nodes = list(ast.walk(expression))
+    if any(isinstance(node, ast.Lambda | ast.Await | ast.Yield | ast.YieldFrom | ast.NamedExpr) for node in nodes):
+        return _NOT_COMPUTABLE
+    calls = tuple(_path_of_called(node.func) for node in nodes if isinstance(node, ast.Call))
+    code = compile(ast.Expression(expression), "<class>", "eval", dont_inherit=True)
+    return WrittenAttribute(code, calls)
 
 
-def _called(function: ast.expr) -> tuple[str, ...]:
-    """Return the dotted path of a called function; ("str",) for a method of a literal, as in "a b".split()."""
+def _path_of_called(function: ast.expr) -> tuple[str, ...]:
+    """Return the names that lead to a called function: ("re", "compile") for `re.compile(…)`."""
     if isinstance(function, ast.Attribute) and string_of(function.value) is not None:
-        return ("str",)
-    return attribute_chain(function) or ("",)
+        return ("str",)  # a method of a string literal, as in "a b".split(), is as harmless as `str`
+    return attribute_chain(function) or ("<unnamed>",)  # as in `make()()`; no such function is known to be harmless
 
 
 def beyond(cls: type, written: Mapping[str, WrittenAttribute], scope: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
-    """Yield the attributes of a class whose values do not follow from its source."""
+    """Yield (name, value) for the attributes of a class whose values do not follow from its source.
+
+    `written` says how the body of the class defines each attribute. `scope` has the globals that the body can use."""
     members = {name: member for name, member in vars(cls).items() if name != "model_config"}  # pydantic adds to it
-    names = {**vars(builtins), **scope}
+    namespace = {**vars(builtins), **scope}
     for name, attribute in written.items():
         if name not in members:
             continue
         member = members[name]
-        if attribute.bound:
-            as_written = attribute.decorated or _is_at_home(cls, name, member)
+        if attribute.is_definition:
+            is_as_written = attribute.decorated or _is_original_definition(cls, name, member)
         else:
-            as_written = _is_descriptor(member) or _is_inside(cls, member) or follows(attribute, member, names)
-        if not as_written:
+            is_as_written = (
+                _is_descriptor(member) or is_inside(cls, member) or has_written_value(attribute, member, namespace)
+            )
+        if not is_as_written:
             yield name, member._value_ if isinstance(member, Enum) else member
-        elif isinstance(member, type) and attribute.inner:
+        elif isinstance(member, type) and attribute.inner:  # a nested class
             yield from ((f"{name}.{key}", value) for key, value in beyond(member, attribute.inner, scope))
-        names[name] = member  # later expressions in the body can use it
-    for name in members.keys() - written.keys():
+        namespace[name] = member  # later expressions in the body can use it
+    for name in members.keys() - written.keys():  # set from outside
         if not name.startswith("_") and not _is_descriptor(members[name]):
             yield name, members[name]
 
@@ -122,56 +137,64 @@ def _is_descriptor(member: Any) -> bool:
     return hasattr(type(member), "__get__") and not isinstance(member, FunctionType | staticmethod | classmethod)
 
 
-def _is_inside(cls: type, member: Any) -> bool:
+def is_inside(cls: type, member: Any) -> bool:
     """Return whether a function is written inside a class, so that its source is already in the digest."""
     return isinstance(member, FunctionType) and member.__code__.co_qualname.startswith(f"{cls.__qualname__}.")
 
 
-def _is_at_home(cls: type, name: str, member: Any) -> bool:
-    """Return whether a function or class is the one that the source defines under this name."""
+def _is_original_definition(cls: type, name: str, member: Any) -> bool:
+    """Return whether the member `name` of a class is still the function or class that the class's body defines."""
     if isinstance(member, FunctionType):
-        home, _, last = member.__code__.co_qualname.rpartition(".")
-        replaced_by_enum = name == "__new__" and issubclass(cls, Enum)
-        same_name = last in (name, "<lambda>") or name == mangled(cls.__name__, last)
-        return replaced_by_enum or (home == cls.__qualname__ and same_name)
+        if name == "__new__" and issubclass(cls, Enum):  # `Enum` always replaces it
+            return True
+        defined_in, _, defined_as = member.__code__.co_qualname.rpartition(".")
+        has_same_name = defined_as in (name, "<lambda>") or mangled(cls.__name__, defined_as) == name
+        return defined_in == cls.__qualname__ and has_same_name
     if isinstance(member, type):
         return member.__qualname__ == f"{cls.__qualname__}.{name}"
-    return isinstance(member, staticmethod | classmethod)  # __new__, __init_subclass__, __class_getitem__
+    # Python itself wraps `__new__`, `__init_subclass__` and `__class_getitem__` in these.
+    return isinstance(member, staticmethod | classmethod)
 
 
 def mangled(cls: str, name: str) -> str:
     """Return the mangled name of an attribute: `__name` becomes `_Class__name`."""
-    private = name.startswith("__") and not name.endswith("__")
-    return f"_{cls.lstrip('_')}{name}" if private else name
+    return f"_{cls.lstrip('_')}{name}" if name.startswith("__") and not name.endswith("__") else name
 
 
-def follows(attribute: WrittenAttribute, member: Any, names: Mapping[str, Any]) -> bool:
-    """Return whether an attribute still has the value of its expression."""
-    if attribute.code is None or not all(_has_no_effect(path, names) for path in attribute.calls):
+def has_written_value(attribute: WrittenAttribute, value: Any, namespace: Mapping[str, Any]) -> bool:
+    """Return whether an attribute's expression, evaluated again in `namespace`, gives its present `value`.
+
+    Return False if the expression cannot be evaluated, or might have side effects."""
+    if attribute.code is None or not all(_has_no_effect(path, namespace) for path in attribute.calls):
         return False
-    if isinstance(member, Enum):  # cannot be changed after the class was made
+    if isinstance(value, Enum):  # cannot be changed after the class was made
         return True
     try:
-        expected = eval(attribute.code, dict(names))
-        return _alike(member, expected.default if isinstance(expected, Field) else expected)
+        expected = eval(attribute.code, dict(namespace))
+        # `dataclass` replaces `field(…)` by its default.
+        return _is_same_value(value, expected.default if isinstance(expected, Field) else expected)
     except Exception:  # a name has been deleted since the class was made, or an array compares item by item
         return False
 
 
-def _alike(first: Any, second: Any) -> bool:
-    if first is second or type(first) is not type(second):
-        return first is second
+def _is_same_value(first: Any, second: Any) -> bool:
+    """Return whether two values are equal in type, in content and in the order of their dicts."""
+    if first is second:
+        return True
+    if type(first) is not type(second):
+        return False
     try:
         return canonical(first) == canonical(second) and order_of(first) == order_of(second)
     except SchemaError:  # not plain data
         return bool(first == second) and repr(first) == repr(second)
 
 
-def _has_no_effect(path: tuple[str, ...], names: Mapping[str, Any]) -> bool:
-    value = names.get(path[0])
-    for part in path[1:]:
-        value = getattr(value, part, None)
-    if isinstance(value, BuiltinMethodType) and type(value.__self__) in (str, bytes, frozenset):
-        return True
-    package = (getattr(value, "__module__", None) or "builtins").partition(".")[0]
-    return f"{package}.{getattr(value, '__qualname__', '')}" in _EFFECTLESS
+def _has_no_effect(path: tuple[str, ...], namespace: Mapping[str, Any]) -> bool:
+    """Return whether the function at a path such as ("re", "compile") is known to have no side effects."""
+    function = namespace.get(path[0])
+    for attribute in path[1:]:
+        function = getattr(function, attribute, None)
+    if isinstance(function, BuiltinMethodType) and type(function.__self__) in (str, bytes, frozenset):
+        return True  # a method of an immutable value
+    module = getattr(function, "__module__", None) or "builtins"
+    return f"{package_of(module)}.{getattr(function, '__qualname__', '')}" in _EFFECTLESS

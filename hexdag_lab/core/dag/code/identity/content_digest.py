@@ -2,11 +2,14 @@
 
 This is the first scheme. Stored results are compared under it, so it must not change; `full_digest` extends it.
 
-The digest covers the function with everything it refers to: its syntax tree (see `source_text`), its defaults, its
-closure values and globals, and in turn the functions, classes and instances among those. Python's own modules and
-installed packages count by name and release, except for the package of the function itself. Each object is described
-once, in the order of discovery, so recursion needs no special case. Bytecode and pickles would not do as an identity,
-because they change between releases of Python.
+The digest covers the function with everything it refers to: its syntax tree (see `definition_source`), its defaults,
+its closure values and globals, and in turn the functions, classes and instances among those. Python's own modules and
+installed packages count by name and release, except for the package of the function itself. Bytecode and pickles would
+not do as an identity, because they change between releases of Python.
+
+To "describe" an object is to list its content as bytes, beginning with a tag such as b"class". To "refer" to one of its
+parts is to write plain data out, and to queue anything else and write its index in the queue. Each object is described
+once, in the order of discovery, so recursion needs no special case. "Own" code is the user's, and not a library's.
 """
 
 from __future__ import annotations
@@ -25,7 +28,7 @@ from ....base.moved_modules import released_name
 from ..lookups import absolute
 from ..own_code import THIS, is_own, package_of
 from ..references import annotations_of, cells_of, globals_of, module_of, plain_function
-from .class_values import beyond
+from .class_values import beyond, is_inside
 from .definition_source import DefinitionSource, functions_in, parts_of, source_of
 from .reading import Plain, Reading, is_plain
 
@@ -42,17 +45,18 @@ class ContentDigest:
         self.root, self.reading = root, reading
         self.home = _home(root)
         self.known = True
-        self.places: dict[int, int] = {}
-        self.met: list[Any] = []  # also keeps the objects alive, so that no id is used twice
+        self.index_by_id: dict[int, int] = {}  # where each object is in `met`
+        self.met: list[Any] = []  # the queue of objects to describe; keeps them alive, so that no id is used twice
 
     def digest(self) -> bytes:
+        """Return the digest of the root and of everything that it refers to."""
         self.refer(self.root)
         return digest(SCHEME, *self.described())
 
     def described(self) -> Iterator[bytes]:
         """Yield the digests of the objects that were referred to, and of those that these refer to."""
-        for place, value in enumerate(self.met):  # grows during the loop
-            if place >= LIMIT:
+        for index, value in enumerate(self.met):  # grows during the loop
+            if index >= LIMIT:
                 self.known = False
                 break
             if isinstance(value, PickleBuffer):
@@ -61,24 +65,24 @@ class ContentDigest:
                 yield self.reading.digest(self.describe(value))
 
     def refer(self, value: Any) -> bytes:
-        """Return plain data by value, anything else by its index in the walk."""
-        if value is None:  # the defaults of most functions
+        """Return the bytes of plain data. Queue any other object to be described, and return its index, as b"#3"."""
+        if value is None:  # a shortcut for the defaults of most functions
             return _NONE
         value = plain_function(value)
         if plain := self.reading.plain(value):
             return self.by_value(plain)
-        place = self.places.setdefault(id(value), len(self.met))
-        if place == len(self.met):
+        index = self.index_by_id.setdefault(id(value), len(self.met))
+        if index == len(self.met):  # met for the first time
             self.met.append(value)
-        return b"#%d" % place
+        return b"#%d" % index
 
     def by_value(self, plain: Plain) -> bytes:
+        """Return the bytes that stand for plain data. In this scheme the order of dicts does not count."""
         return plain.unordered
 
-    def refer_all(self, named: Mapping[str, Any]) -> Iterator[bytes]:
-        for name in sorted(named):
-            yield name.encode()
-            yield self.refer(named[name])
+    def refer_all(self, values: Mapping[str, Any]) -> list[bytes]:
+        """Return each name, followed by the reference to its value, sorted by name."""
+        return [part for name in sorted(values) for part in (name.encode(), self.refer(values[name]))]
 
     def refer_reached(self, reached: Mapping[str, Any], module: str) -> Iterable[bytes]:
         """Return references to what a definition in a module uses by name."""
@@ -89,6 +93,7 @@ class ContentDigest:
         return _release(module)
 
     def named(self, name: str, module: str) -> bytes:
+        """Return how a library's object counts in a digest, as in b"DataFrame@pandas==2.2.0"."""
         return name.encode() + b"@" + self.release(released_name(module))
 
     def describe(self, value: Any) -> list[bytes]:
@@ -112,44 +117,47 @@ class ContentDigest:
             return [type(value).__name__.encode(), *map(self.refer, value)]
         if type(value) is dict:
             items = list(value.items())  # at once, because other threads may change it
-            pairs = sorted(items) if all(type(key) is str for key, _ in items) else items
-            return [b"dict", *(self.refer(part) for pair in pairs for part in pair)]
+            if all(type(key) is str for key, _ in items):  # other keys may not be comparable
+                items.sort()
+            return [b"dict", *(self.refer(part) for pair in items for part in pair)]
         if type(value) in (set, frozenset):
-            return [b"set", *map(self.refer, sorted(value, key=_label))]
+            return [b"set", *map(self.refer, sorted(value, key=_sort_key))]
         return self.instance(value)
 
     def function(self, fn: FunctionType) -> list[bytes]:
         """Describe an own function by its tree, defaults and names, and a library's by its name and release."""
         name, cells = fn.__code__.co_qualname, cells_of(fn)
-        if not self.is_own(fn) and "<" not in name:  # lambdas and nested functions have no unique name
+        if not self.is_own(fn) and "<" not in name:  # "<lambda>" and "f.<locals>.g" are no unique names
             return [b"named", self.named(name, module_of(fn)), *self.refer_all(cells)]
-        given = (fn.__defaults__, fn.__kwdefaults__ and dict(sorted(fn.__kwdefaults__.items())))
-        defaults = list(map(self.refer, given))
-        source = source_of(fn)
-        if source is not None:
-            reached = self.reached(source, ChainMap(cells, fn.__globals__) if cells else fn.__globals__, given)
-            return [b"function", source.tree, *defaults, *self.refer_reached(reached, module_of(fn))]
-        self.known = False
+        keyword_defaults = fn.__kwdefaults__ and dict(sorted(fn.__kwdefaults__.items()))  # None if it has none
+        defaults = (fn.__defaults__, keyword_defaults)
+        default_references = list(map(self.refer, defaults))
+        if (source := source_of(fn)) is not None:
+            reached = self.reached(source, ChainMap(cells, fn.__globals__) if cells else fn.__globals__, defaults)
+            return [b"function", source.tree, *default_references, *self.refer_reached(reached, module_of(fn))]
+        self.known = False  # without source, only the bytecode is left, which may miss a change
         reached = globals_of(fn) | cells
-        return [b"bytecode", self.refer(fn.__code__), *defaults, *self.refer_reached(reached, module_of(fn))]
+        return [b"bytecode", self.refer(fn.__code__), *default_references, *self.refer_reached(reached, module_of(fn))]
 
     def class_(self, cls: type) -> list[bytes]:
+        """Describe an own class by its tree, the names it uses and what was set on it later; a library's by name."""
         if not self.is_own(cls):
             return [b"named", self.named(cls.__qualname__, cls.__module__)]
-        source = source_of(cls)
-        if source is None:
+        if (source := source_of(cls)) is None:
             return self.members(cls)
         set_later = dict(self.beyond(cls, source))
-        parts: list[bytes] = [b"class", source.tree]
-        parts += self.refer_reached(self.reached(source, scope_of_class(cls)), cls.__module__)
+        reached = self.reached(source, scope_of_class(cls))
+        parts = [b"class", source.tree, *self.refer_reached(reached, cls.__module__)]
         return [*parts, b"beyond", *self.refer_all(set_later)] if set_later else parts
 
     def beyond(self, cls: type, source: DefinitionSource) -> Iterator[tuple[str, Any]]:
-        """Yield the attributes of a class that do not follow from its source, as far as they show their content."""
+        """Yield (name, value) of the attributes of a class that do not follow from its source, and can be hashed.
+
+        Those are own code, plain data, and objects that can be pickled if the class's body has their name."""
         for name, member in beyond(cls, source.written, scope_of_class(cls)):
-            own = isinstance(member, FunctionType | type) and self.is_own(member)
-            is_in_body = name.partition(".")[0] in source.written
-            if own or is_plain(member) or (is_in_body and self.reading.reduced(member) is not None):
+            is_own_code = isinstance(member, FunctionType | type) and self.is_own(member)
+            is_in_body = name.partition(".")[0] in source.written  # the name is "Inner.x" in a nested class
+            if is_own_code or is_plain(member) or (is_in_body and self.reading.reduced(member) is not None):
                 yield name, member
 
     def members(self, cls: type) -> list[bytes]:
@@ -159,54 +167,58 @@ class ContentDigest:
         return [b"members", cls.__qualname__.encode(), *bases, *self.refer_all(types | self.held_by(cls))]
 
     def held_by(self, cls: type) -> dict[str, Any]:
-        """Return the attributes of a class, and the defaults of its fields."""
-        held = {
+        """Return the attributes of a class and the defaults of its fields, without what Python and libraries add."""
+        attributes = {
             name: member
             for name, member in vars(cls).items()
             if name not in _NO_CONTENT
-            and (not name.startswith("__pydantic_") or name in _PYDANTIC)
-            and not _is_generated(cls, name, member)
+            if name in _PYDANTIC_CONTENT or not name.startswith("__pydantic_")
+            if not _is_generated(cls, name, member)
         }
-        for item in vars(cls).get("__dataclass_fields__", {}).values():
-            held[f"field {item.name}"] = (item.default, item.default_factory)
-        return held
+        for field in vars(cls).get("__dataclass_fields__", {}).values():
+            attributes[f"field {field.name}"] = (field.default, field.default_factory)
+        return attributes
 
     def instance(self, value: Any) -> list[bytes]:
         """Describe any other object by its `__reduce_ex__`, or by its name if it pickles as a global."""
         kind, reduced = type(value), self.reading.reduced(value)
-        if reduced is None:
+        if reduced is None:  # it cannot be pickled, so its content is not visible
             self.known = False
             return [b"opaque", self.named(kind.__qualname__, kind.__module__)]
-        if isinstance(reduced, str):
-            inner = getattr(value, "__wrapped__", None)
-            return [b"global", self.named(reduced, module_of(value)), self.refer(inner)]
+        if isinstance(reduced, str):  # a name, as for a function under `lru_cache`
+            return [b"global", self.named(reduced, module_of(value)), self.refer(getattr(value, "__wrapped__", None))]
         return [b"instance", *map(self.refer, reduced)]
 
     def bytecode(self, code: CodeType) -> list[bytes]:
+        """Describe a code object by its instructions, names and constants, and the version of Python."""
         head = (sys.version_info[:2], code.co_code, code.co_names, code.co_varnames, code.co_flags)
         return [b"code", canonical(head), *map(self.refer, code.co_consts)]
 
     def reached(self, source: DefinitionSource, scope: Mapping[str, Any], defaults: Any = None) -> dict[str, Any]:
-        """Return what a definition uses: names, attributes of own modules and functions, and what it imports."""
+        """Return the values that a definition uses, by name: "LIMIT" from `scope`, "helpers.clean", and its imports.
+
+        Only the subclass `FullDigest` needs `defaults`."""
         values = {name: scope[name] for name in source.names if name in scope}
-        imported = dict(self.imported(source, str(scope.get("__package__") or "")))
+        imported = dict(self.imported(source, package=str(scope.get("__package__") or "")))
         values |= {name: value for name, value in imported.items() if not isinstance(value, ModuleType)}
         roots = values | imported
         for name, *attributes in source.paths:
+            # Follow `name.a.b` through own modules, and then to at most one attribute that was set on a function.
             value = roots.get(name)
             while attributes and self.is_own_module(value) and hasattr(value, attributes[0]):
-                value, name = getattr(value, attributes[0]), f"{name}.{attributes.pop(0)}"
+                attribute = attributes.pop(0)
+                value, name = getattr(value, attribute), f"{name}.{attribute}"
             if attributes and isinstance(value, FunctionType) and attributes[0] in vars(value):
                 value, name = vars(value)[attributes[0]], f"{name}.{attributes[0]}"
-            if "." in name:
+            if "." in name:  # at least one attribute was followed
                 values[name] = value
         return values
 
     def imported(self, source: DefinitionSource, package: str) -> Iterator[tuple[str, Any]]:
-        """Yield what a definition imports from the user's own modules when it runs, if those are loaded already."""
+        """Yield (name, value) for what a definition imports in its body from own modules that are loaded already."""
         for name, target in source.imports:
             module = sys.modules.get(absolute(target, package))
-            if self.is_own_module(module):
+            if self.is_own_module(module):  # `path` is ("x",) for `from module import x`, and empty for `import module`
                 yield name, getattr(module, target.path[0], None) if target.path else module
 
     def is_own_module(self, value: Any) -> bool:
@@ -219,9 +231,12 @@ class ContentDigest:
 
 
 def _home(root: Any) -> str:
-    """Return the package of a node's function if it is not installed or uses hexdag_lab, and so counts as own."""
+    """Return the package of a node's function if it counts as the user's own; else "".
+
+    An installed package counts if the function's module uses hexdag_lab: it is the user's pipeline, not a library."""
     module = module_of(root)
-    return package_of(module) if is_own(module, "") or _uses_this(getattr(root, "__globals__", {})) else ""
+    counts_as_own = is_own(module) or _uses_hexdag_lab(getattr(root, "__globals__", {}))
+    return package_of(module) if counts_as_own else ""
 
 
 # The id of an installed module's names -> the names, their number, and whether hexdag_lab is used there. Without this
@@ -231,20 +246,24 @@ _SEARCHED: dict[int, tuple[Any, int, bool]] = {}
 _MAX_SEARCHED = 100
 
 
-def _uses_this(names: dict[str, Any]) -> bool:
-    cached = _SEARCHED.get(id(names))
-    if cached is not None and cached[0] is names and cached[1] == len(names):
-        return cached[2]
-    users = (value for value in list(names.values()) if isinstance(value, ModuleType | FunctionType | type))
-    uses_this = any(package_of(module_of(value)) == THIS for value in users)
+def _uses_hexdag_lab(module_globals: dict[str, Any]) -> bool:
+    """Return whether a module's globals hold a module, function or class of hexdag_lab. The answer is cached."""
+    if entry := _SEARCHED.get(id(module_globals)):
+        _, size_when_searched, is_used = entry
+        if size_when_searched == len(module_globals):
+            return is_used
+    code = (value for value in list(module_globals.values()) if isinstance(value, ModuleType | FunctionType | type))
+    is_used = any(package_of(module_of(value)) == THIS for value in code)
     if len(_SEARCHED) >= _MAX_SEARCHED:
         _SEARCHED.clear()
-    _SEARCHED[id(names)] = (names, len(names), uses_this)  # the reference keeps the id from being used twice
-    return uses_this
+    # The entry keeps the dict alive, so that its id is not used twice.
+    _SEARCHED[id(module_globals)] = (module_globals, len(module_globals), is_used)
+    return is_used
 
 
 @lru_cache(maxsize=1000)
 def _release(module: str) -> bytes:
+    """Return a module with the release of its package, as in b"numpy.linalg==2.1.0"; nothing after "==" if unknown."""
     package = package_of(module)
     version = OWN_RELEASE if package == THIS else getattr(sys.modules.get(package), "__version__", None)
     if not isinstance(version, str):
@@ -257,8 +276,8 @@ def _release(module: str) -> bytes:
     return f"{module}=={version}".encode()
 
 
-def _label(value: Any) -> bytes:
-    """Return a sort key for the items of a set."""
+def _sort_key(value: Any) -> bytes:
+    """Return a sort key for an item of a set, the same in every process: its bytes if it is plain, else its name."""
     if is_plain(value):
         return canonical(value)
     name: str = getattr(value, "__qualname__", type(value).__qualname__)
@@ -268,9 +287,10 @@ def _label(value: Any) -> bytes:
 def scope_of_class(cls: type) -> dict[str, Any]:
     """Return the names that a class can use: those of its module, and the closure variables of its methods."""
     methods = list(functions_in(cls))
-    scope = dict(methods[0].__globals__ if methods else vars(sys.modules.get(cls.__module__, ModuleType("none"))))
-    for fn in methods:
-        scope |= cells_of(fn)
+    module = sys.modules.get(cls.__module__, ModuleType("none"))  # an empty module if it is not loaded
+    scope = dict(methods[0].__globals__ if methods else vars(module))
+    for method in methods:
+        scope |= cells_of(method)
     return scope
 
 
@@ -280,9 +300,9 @@ def scope_of(value: FunctionType | type) -> Mapping[str, Any]:
 
 
 def _is_generated(cls: type, name: str, member: Any) -> bool:
-    """Return whether `dataclass` generated a method. Its fields are hashed anyway."""
-    special = "__dataclass_params__" in vars(cls) and name.startswith("__") and isinstance(member, FunctionType)
-    return special and not member.__code__.co_qualname.startswith(f"{cls.__qualname__}.")
+    """Return whether a member is a method that `dataclass` generated, such as `__init__`."""
+    is_dataclass = "__dataclass_params__" in vars(cls)
+    return is_dataclass and name.startswith("__") and isinstance(member, FunctionType) and not is_inside(cls, member)
 
 
 _NO_CONTENT = frozenset({
@@ -290,4 +310,4 @@ _NO_CONTENT = frozenset({
     "__annotations__", "__annotate__", "__annotate_func__", "__annotations_cache__", "__abstractmethods__", "_abc_impl",
     "__match_args__", "__dataclass_fields__", "__class_vars__", "__private_attributes__", "__signature__",
 })  # fmt: skip
-_PYDANTIC = frozenset({"__pydantic_fields__", "__pydantic_decorators__"})
+_PYDANTIC_CONTENT = frozenset({"__pydantic_fields__", "__pydantic_decorators__"})

@@ -30,8 +30,9 @@ from ..syntax import (
     name_nodes,
     tree_bytes,
     tree_or_none,
+    written_defaults,
 )
-from .class_values import WrittenAttribute, written_in
+from .class_values import WrittenAttribute, is_inside, written_in
 
 
 class DefinitionSource(NamedTuple):
@@ -61,8 +62,8 @@ class DefinitionSource(NamedTuple):
 class _File(NamedTuple):
     """A parsed file or cell: definitions by name and first line, lambdas by line, classes by qualified name.
 
-    `compiled` caches the code of the lambdas of a line, for lines where several start. `numbered` has the lines as the
-    trees count them.
+    `lambda_codes` caches the code of the lambdas of a line, for lines where several start. `python_lines` has the
+    lines as the trees count them.
     """
 
     lines: list[str]
@@ -70,31 +71,30 @@ class _File(NamedTuple):
     functions: dict[tuple[str, int], ast.AST]
     lambdas: dict[int, list[ast.Lambda]]
     classes: dict[str, list[ast.ClassDef]]
-    compiled: dict[int, list[CodeType | None]]
-    numbered: list[str]
+    lambda_codes: dict[int, list[CodeType | None]]
+    python_lines: list[str]
 
 
 # Reading source is slow, and code objects never change, so sources are cached by code object. A parsed file is valid as
 # long as `linecache` holds the same list of lines.
-_KEPT: dict[int, tuple[Any, Hashable, DefinitionSource | None]] = {}
+_SOURCES: dict[int, tuple[Any, Hashable, DefinitionSource | None]] = {}
 _FILES: dict[str, _File] = {}
-_MAX_KEPT, _MAX_FILES = 10_000, 16
+_MAX_SOURCES, _MAX_FILES = 10_000, 16
 
 
 def source_of(value: FunctionType | type) -> DefinitionSource | None:
     """Return the source of a function or class; None if it is not certain."""
     if isinstance(value, FunctionType):
-        return _kept(value.__code__, None, lambda: _function_source(value))
+        return _cached_source(value.__code__, version=None, read=lambda: _function_source(value))
     methods = tuple(functions_in(value))
-    return _kept(value, tuple(id(fn.__code__) for fn in methods), lambda: _class_source(value, methods))
+    version = tuple(id(method.__code__) for method in methods)  # changes when a method is replaced
+    return _cached_source(value, version, read=lambda: _class_source(value, methods))
 
 
 def functions_in(cls: type) -> Iterator[FunctionType]:
     """Yield the functions that are defined in a class, with properties, class methods and static methods."""
     for member in vars(cls).values():
-        for inner in parts_of(member):
-            if isinstance(inner, FunctionType) and inner.__code__.co_qualname.startswith(f"{cls.__qualname__}."):
-                yield inner
+        yield from (part for part in parts_of(member) if is_inside(cls, part))
 
 
 def parts_of(member: Any) -> tuple[Any, ...]:
@@ -104,14 +104,18 @@ def parts_of(member: Any) -> tuple[Any, ...]:
     return (member.__func__,) if isinstance(member, staticmethod | classmethod) else (member,)
 
 
-def _kept(owner: Any, state: Hashable, read: Callable[[], DefinitionSource | None]) -> DefinitionSource | None:
-    kept = _KEPT.get(id(owner))
-    if kept is not None and kept[0] is owner and kept[1] == state:
-        return kept[2]
+def _cached_source(
+    definition: CodeType | type, version: Hashable, read: Callable[[], DefinitionSource | None]
+) -> DefinitionSource | None:
+    """Return the source of a code object or class from the cache. Call `read` if it is not there in this version."""
+    if entry := _SOURCES.get(id(definition)):
+        _, cached_version, cached_source = entry
+        if cached_version == version:
+            return cached_source
     source = read()
-    if len(_KEPT) >= _MAX_KEPT:
-        _KEPT.clear()
-    _KEPT[id(owner)] = (owner, state, source)  # the reference keeps the owner alive, so its id is not reused
+    if len(_SOURCES) >= _MAX_SOURCES:
+        _SOURCES.clear()
+    _SOURCES[id(definition)] = (definition, version, source)  # keeps the definition alive, so its id is not reused
     return source
 
 
@@ -119,50 +123,59 @@ def _kept(owner: Any, state: Hashable, read: Callable[[], DefinitionSource | Non
 
 
 def _function_source(fn: FunctionType) -> DefinitionSource | None:
-    file = _file(fn.__code__.co_filename, fn.__globals__)
+    """Return the source of a function, read from its file or cell; None if it is not found there."""
+    file = _parsed_file(fn.__code__.co_filename, fn.__globals__)
     return None if file is None else _read_function(file, fn.__code__)
 
 
 def function_in(text: str, code: CodeType) -> DefinitionSource | None:
-    """Return the source of a function whose file has no name, if this text compiles to it; else None."""
-    if (module := tree_or_none(text)) is None:
+    """Return the source of a function, read from `text` instead of a file; None if the text does not define it."""
+    module = tree_or_none(text)
+    module_code = compiled(module) if module else None
+    if module is None or module_code is None:
         return None
-    whole = compiled(module)
-    on_its_line = [inner for inner in codes_in(whole) if inner.co_firstlineno == code.co_firstlineno] if whole else []
-    if shape_of(code) not in map(shape_of, on_its_line):
+    on_same_line = [inner for inner in codes_in(module_code) if inner.co_firstlineno == code.co_firstlineno]
+    if shape_of(code) not in map(shape_of, on_same_line):
         return None
     return _read_function(_indexed(text.splitlines(keepends=True), module), code)
 
 
 def _read_function(file: _File, code: CodeType) -> DefinitionSource | None:
-    tree: ast.AST | None
+    """Return the source of the `def` or lambda in a file that `code` was compiled from; None if there is none."""
     if code.co_name == "<lambda>":
-        tree = _lambda(file, code)
+        tree = _find_lambda(file, code)
     else:
         tree = file.functions.get((code.co_name, code.co_firstlineno))
-    if tree is None or not _takes_the_same(tree, code):
+    if tree is None or not _has_same_parameters(tree, code):
         return None
     decorators = [tree_bytes(part) for part in getattr(tree, "decorator_list", ()) if not is_node(part)]
-    return _read(tree, _loaded(code))._replace(decorators=b"".join(decorators), node=tree, lines=file.numbered)
+    source = _read_definition(tree, _loaded_names(code))
+    return source._replace(decorators=b"".join(decorators), node=tree, lines=file.python_lines)
 
 
 def _class_source(cls: type, methods: tuple[FunctionType, ...]) -> DefinitionSource | None:
-    """Return the source of the only class of this name in its file that contains all its methods."""
-    module = sys.modules.get(cls.__module__)
-    name = methods[0].__code__.co_filename if methods else getattr(module, "__file__", None)
-    scope = methods[0].__globals__ if methods else vars(module) if module else {}
-    file = _file(name, scope) if name else None
+    """Return the source of a class; None unless exactly one class of its name in its file contains all its methods."""
+    if methods:  # only methods know the cell of a notebook
+        filename, scope = methods[0].__code__.co_filename, methods[0].__globals__
+    else:
+        module = sys.modules.get(cls.__module__)
+        filename, scope = getattr(module, "__file__", ""), getattr(module, "__dict__", {})
+    file = _parsed_file(filename, scope) if filename else None
     if file is None:
         return None
-    method_lines = [fn.__code__.co_firstlineno for fn in methods]
-    first = vars(cls).get("__firstlineno__")  # Python 3.13
+    method_lines = [method.__code__.co_firstlineno for method in methods]
+    class_line = vars(cls).get("__firstlineno__")  # None before Python 3.13
     candidates = [
         tree
         for tree in file.classes.get(cls.__qualname__, [])
-        if (first is None or first_line(tree) == first)
-        and all(first_line(tree) <= line <= (tree.end_lineno or 0) for line in method_lines)
+        if class_line in (None, first_line(tree)) and all(_spans(tree, line) for line in method_lines)
     ]
-    return _read_class(candidates[0], file.numbered) if len(candidates) == 1 else None
+    return _read_class(candidates[0], file.python_lines) if len(candidates) == 1 else None
+
+
+def _spans(statement: ast.stmt, line: int) -> bool:
+    """Return whether a line belongs to a statement or its decorators."""
+    return first_line(statement) <= line <= (statement.end_lineno or 0)
 
 
 def class_in(text: str, name: str) -> DefinitionSource | None:
@@ -172,27 +185,32 @@ def class_in(text: str, name: str) -> DefinitionSource | None:
 
 
 def _read_class(tree: ast.ClassDef, lines: Sequence[str]) -> DefinitionSource:
-    return _read(tree, _class_names(tree))._replace(written=written_in(tree.body, tree.name), node=tree, lines=lines)
+    """Return the source of a class statement, with how its body defines each attribute. `lines` are its file's."""
+    source = _read_definition(tree, _class_names(tree))
+    return source._replace(written=written_in(tree.body, tree.name), node=tree, lines=lines)
 
 
-def _file(name: str, scope: dict[str, Any]) -> _File | None:
-    linecache.checkcache(name)
-    lines = linecache.getlines(name, scope)
-    kept = _FILES.get(name)
-    if kept is not None and kept.lines is lines:
-        return kept
-    module = tree_or_none("".join(lines))
-    if module is None or not module.body:
+def _parsed_file(filename: str, module_globals: dict[str, Any]) -> _File | None:
+    """Return a file or cell, parsed and indexed; None if it is missing, empty or not valid Python."""
+    linecache.checkcache(filename)
+    lines = linecache.getlines(filename, module_globals)
+    cached = _FILES.get(filename)
+    if cached is not None and cached.lines is lines:  # `linecache` makes a new list when the file changes
+        return cached
+    if (module := tree_or_none("".join(lines))) is None or not module.body:
         return None
     if len(_FILES) >= _MAX_FILES:
         _FILES.clear()
-    file = _FILES[name] = _indexed(lines, module)
+    file = _FILES[filename] = _indexed(lines, module)
     return file
 
 
 def _indexed(lines: list[str], module: ast.Module) -> _File:
-    file = _File(lines, module, {}, {}, {}, {}, python_lines("".join(lines)))
-    stack: list[tuple[ast.AST, str]] = [(module, "")]
+    """Return a parsed file with an index of all functions, classes and lambdas in it, at any depth."""
+    file = _File(
+        lines, module, functions={}, lambdas={}, classes={}, lambda_codes={}, python_lines=python_lines("".join(lines))
+    )
+    stack: list[tuple[ast.AST, str]] = [(module, "")]  # each node with the prefix of the `__qualname__`s in it
     while stack:
         node, prefix = stack.pop()
         if isinstance(node, Function):
@@ -208,64 +226,73 @@ def _indexed(lines: list[str], module: ast.Module) -> _File:
     return file
 
 
-def _takes_the_same(tree: Any, code: CodeType) -> bool:
+def _has_same_parameters(tree: Any, code: CodeType) -> bool:
     """Return whether a definition has the parameters of a code object. If not, the file was edited after the import."""
-    args = tree.args
-    names = [arg.arg for arg in (*args.posonlyargs, *args.args, *args.kwonlyargs)]
-    taken = list(code.co_varnames[: code.co_argcount + code.co_kwonlyargcount])
-    return len(names) == len(taken) and all(real.endswith(name) for name, real in zip(names, taken, strict=True))
+    in_text = written_defaults(tree.args)
+    in_code = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
+    # `endswith`, because `__x` in a method is compiled to `_Class__x`.
+    return len(in_text) == len(in_code) and all(map(str.endswith, in_code, in_text))
 
 
-def _lambda(file: _File, code: CodeType) -> ast.AST | None:
-    """Return the lambda that a code object was made from. Several that start on one line are compiled and compared."""
-    on_line = file.lambdas.get(code.co_firstlineno, [])
-    if len(on_line) > 1:
-        codes = file.compiled.get(code.co_firstlineno)
-        if codes is None:
-            codes = file.compiled[code.co_firstlineno] = list(_compiled_lambdas(file, code.co_firstlineno))
-        on_line = [
+def _find_lambda(file: _File, code: CodeType) -> ast.AST | None:
+    """Return the lambda that a code object was compiled from; None if there is none, or several different ones fit."""
+    line = code.co_firstlineno
+    candidates = file.lambdas.get(line, [])
+    if len(candidates) > 1:  # keep those that compile to the same code
+        if line not in file.lambda_codes:
+            file.lambda_codes[line] = list(_compiled_lambdas(file, line))
+        candidates = [
             tree
-            for tree, candidate in zip(on_line, codes, strict=True)
-            if candidate and shape_of(candidate) == shape_of(code)
+            for tree, its_code in zip(candidates, file.lambda_codes[line], strict=True)
+            if its_code and shape_of(its_code) == shape_of(code)
         ]
-    trees = {tree_bytes(tree): tree for tree in on_line}
-    return next(iter(trees.values())) if len(trees) == 1 else None
+    distinct_trees = {tree_bytes(tree) for tree in candidates}
+    return candidates[-1] if len(distinct_trees) == 1 else None
 
 
 def _compiled_lambdas(file: _File, line: int) -> Iterator[CodeType | None]:
-    """Yield the code of each lambda that starts on a line.
+    """Yield the code of each lambda that starts on a line; None for one that cannot be compiled.
 
     To tell them apart, each one in turn is given a line number beyond the end of the file before compiling."""
     copy = _indexed(file.lines, ast.parse("".join(file.lines)))  # a copy, because the cached trees are shared
-    around: list[ast.stmt] = [n for n in copy.module.body if first_line(n) <= line <= (n.end_lineno or 0)]
-    below = len(file.lines) + 1
+    enclosing = [statement for statement in copy.module.body if _spans(statement, line)]
+    shift = len(file.lines) + 1
     for tree in copy.lambdas[line]:
-        ast.increment_lineno(tree, below)
-        whole = compiled(ast.Module(around, []))
-        yield next((c for c in codes_in(whole) if c.co_firstlineno == line + below), None) if whole else None
-        ast.increment_lineno(tree, -below)
+        ast.increment_lineno(tree, shift)
+        module_code = compiled(ast.Module(enclosing, []))
+        codes = codes_in(module_code) if module_code else ()
+        yield next((code for code in codes if code.co_firstlineno == line + shift), None)
+        ast.increment_lineno(tree, -shift)
 
 
 def shape_of(code: CodeType) -> list[Any]:
-    """Return the content of a code object without its position."""
+    """Return the content of a code object and of those in it, without file and lines, to compare it with another."""
     return [
-        (c.co_code, c.co_names, c.co_varnames, c.co_freevars, c.co_cellvars, c.co_flags & 0xFFF, c.co_kwonlyargcount,
-         [repr(const) for const in c.co_consts if not isinstance(const, CodeType)])
-        for c in codes_in(code)
-    ]  # fmt: skip
+        (
+            inner.co_code,
+            inner.co_names,
+            inner.co_varnames,
+            inner.co_freevars,
+            inner.co_cellvars,
+            inner.co_flags & 0xFFF,  # without the flags of `from __future__ import …`
+            inner.co_kwonlyargcount,
+            [repr(constant) for constant in inner.co_consts if not isinstance(constant, CodeType)],
+        )
+        for inner in codes_in(code)
+    ]
 
 
 # -- reading it
 
 
-def _read(tree: ast.AST, loaded: set[str]) -> DefinitionSource:
-    """Return the source of a definition whose compiled code loads the names `loaded`."""
-    parts = list(ast.walk(tree))
-    names = loaded.intersection(part.id for part in parts if isinstance(part, ast.Name))
-    imports = sorted(set(aliases_in(parts)))
-    roots = names.union(name for name, _ in imports)
-    chains = {attribute_chain(part) for part in parts if isinstance(part, ast.Attribute)}
-    paths = sorted(chain for chain in chains if chain and chain[0] in roots)
+def _read_definition(tree: ast.AST, loaded: set[str]) -> DefinitionSource:
+    """Return the source of a function or class. `loaded` are the outer names that its compiled code loads."""
+    nodes = list(ast.walk(tree))
+    names = loaded & {node.id for node in nodes if isinstance(node, ast.Name)}  # without those the compiler adds
+    imports = sorted(set(aliases_in(nodes)))
+    outer_names = names | {alias for alias, _ in imports}
+    chains = {attribute_chain(node) for node in nodes if isinstance(node, ast.Attribute)}  # ("a", "b") for `a.b`
+    paths = sorted(chain for chain in chains if chain and chain[0] in outer_names)
     return DefinitionSource(
         tree_bytes(tree), tuple(sorted(names)), tuple(paths), tuple(imports), lookups=lookups_in(tree)
     )
@@ -274,7 +301,7 @@ def _read(tree: ast.AST, loaded: set[str]) -> DefinitionSource:
 _LOADS = frozenset({"LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS"})
 
 
-def _loaded(code: CodeType) -> set[str]:
+def _loaded_names(code: CodeType) -> set[str]:
     """Return the globals and closure variables that a code object loads, including nested functions and classes."""
     names = set(code.co_freevars)
     for inner in codes_in(code):
@@ -284,9 +311,10 @@ def _loaded(code: CodeType) -> set[str]:
 
 def _class_names(tree: ast.ClassDef) -> set[str]:
     """Return the names that a class loads: in its body and methods, its bases, decorators and the types of fields."""
-    module = compiled(ast.Module([tree], []))
-    constants = module.co_consts if module else ()
-    bodies = [code for code in constants if isinstance(code, CodeType) and code.co_name == tree.name]
     field_types = [node.annotation for node in tree.body if isinstance(node, ast.AnnAssign)]
-    header = name_nodes(*tree.bases, *tree.keywords, *tree.decorator_list, *field_types)
-    return {name.id for name in header}.union(*map(_loaded, bodies))
+    names = {name.id for name in name_nodes(*tree.bases, *tree.keywords, *tree.decorator_list, *field_types)}
+    module_code = compiled(ast.Module([tree], []))
+    for constant in module_code.co_consts if module_code else ():
+        if isinstance(constant, CodeType) and constant.co_name == tree.name:  # the code of the class's body
+            names |= _loaded_names(constant)
+    return names

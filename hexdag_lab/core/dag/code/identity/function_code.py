@@ -24,7 +24,7 @@ from ..references import plain_function, signature_of
 from ..secrets import masked
 from .content_digest import SCHEME, ContentDigest
 from .full_digest import FullDigest
-from .reached_names import OWN_SIZE, decorators_of, own_digest, reached_digests
+from .reached_names import OWN_SIZE, as_written, decorators_of, own_digest, reached_digests
 from .reading import Reading
 
 LONGEST_DEFAULT = 500  #: characters of one default; a longer one is data, not a setting
@@ -78,11 +78,12 @@ class Code:
     def shape(self) -> Shape:
         """The parameters as wiring needs them. Cached, because many nodes of a graph share one `Code`."""
         if self._shape is None:
-            names = tuple(p.name for p in self.params if p.kind != "many")
-            many = [p.name for p in self.params if p.kind == "many" or (p.name == "inputs" and p.required)]
-            collector = many[0] if many else None
+            names = tuple(p.name for p in self.params if p.kind != "many")  # "many" is `**kw`
+            # All remaining upstreams go to `**kw`, or to a required parameter that is named `inputs`.
+            collectors = (p.name for p in self.params if p.kind == "many" or (p.name == "inputs" and p.required))
+            collector = next(collectors, None)
             required = tuple(p.name for p in self.params if p.required and p.name != collector)
-            object.__setattr__(self, "_shape", Shape(names, required, collector))
+            object.__setattr__(self, "_shape", Shape(names, required, collector))  # the dataclass is frozen
         assert self._shape is not None
         return self._shape
 
@@ -92,7 +93,7 @@ class Code:
         return self.shape.collector
 
     def accepts(self, name: str) -> bool:
-        """Return whether a value can be passed by this name."""
+        """Return whether the function has a parameter of this name, or `**kw`."""
         return any(p.kind == "many" or p.name == name for p in self.params)
 
     def names(self) -> tuple[str, ...]:
@@ -123,7 +124,7 @@ def code_of(
     if version is not None:
         whole = digest(SCHEME, b"version", name.encode(), version.encode())
         return Code(name, module, whole, params, own=whole[:OWN_SIZE], defaults=defaults_text(fn))
-    return _walked(FullDigest(fn, reading or Reading(), given), name, module, params)
+    return _code_from_walk(FullDigest(fn, reading or Reading(), given), name, module, params)
 
 
 def class_digest(cls: type) -> bytes:
@@ -141,33 +142,35 @@ _CODES: dict[tuple[bytes, str, bytes], Code] = {}
 _MAX_CODES = 10_000
 
 
-def _walked(walk: FullDigest, name: str, module: str, params: tuple[Param, ...]) -> Code:
-    """Return the `Code` of a walk's function. An earlier one is reused if the digest is the same."""
-    whole = walk.digest()
-    known, looks_up, key = walk.known, walk.looks_up, (whole, module, decorators_of(walk.root))
-    code = _CODES.get(key)
-    if code is None:
-        first = ContentDigest(walk.root, walk.reading).digest() if walk.extended else whole
+def _code_from_walk(walk: FullDigest, name: str, module: str, params: tuple[Param, ...]) -> Code:
+    """Hash a walk's function and return its `Code`. An earlier `Code` is reused if the digest is the same."""
+    full_digest = walk.digest()
+    known, looks_up = walk.known, walk.looks_up
+    key = (full_digest, module, decorators_of(as_written(walk.root)))
+    if (code := _CODES.get(key)) is None:
+        # The digest under the first scheme can only differ if the walk found something that this scheme misses.
+        first_digest = ContentDigest(walk.root, walk.reading).digest() if walk.extended else full_digest
         if len(_CODES) >= _MAX_CODES:
             _CODES.clear()
         code = _CODES[key] = Code(
             name,
             module,
-            whole,
+            full_digest,
             params,
             known,
             own=own_digest(walk),
             reached=reached_digests(walk),
-            first=b"" if first == whole else first,
+            first=b"" if first_digest == full_digest else first_digest,
             looks_up=looks_up,
             defaults=defaults_text(walk.root),
         )
-    elif (code.name, code.params, code.known, code.looks_up) != (name, params, known, looks_up):
+    elif (code.name, code.params, code.known, code.looks_up) != (name, params, known, looks_up):  # not in the key
         code = _CODES[key] = replace(code, name=name, params=params, known=known, looks_up=looks_up)
     return code
 
 
 def _params(fn: Callable[..., Any]) -> tuple[Param, ...]:
+    """Return the parameters of a callable, without `*args`."""
     if type(fn) is FunctionType and not fn.__dict__:  # no decorator has changed its signature
         return _params_of_plain(fn)
     try:
@@ -175,37 +178,38 @@ def _params(fn: Callable[..., Any]) -> tuple[Param, ...]:
     except (ValueError, TypeError):  # some builtins have no signature
         return (Param("value", required=True, kind="positional"),)
     params = []
-    for parameter in signature.parameters.values():
-        if parameter.kind is parameter.VAR_POSITIONAL:
-            continue
-        kind = (
-            "many"
-            if parameter.kind is parameter.VAR_KEYWORD
-            else "positional"
-            if parameter.kind is parameter.POSITIONAL_ONLY
-            else "plain"
-        )
-        params.append(Param(parameter.name, parameter.default is parameter.empty and kind != "many", kind))
+    for name, parameter in signature.parameters.items():
+        if parameter.kind is parameter.VAR_KEYWORD:
+            params.append(Param(name, required=False, kind="many"))
+        elif parameter.kind is not parameter.VAR_POSITIONAL:
+            kind = "positional" if parameter.kind is parameter.POSITIONAL_ONLY else "plain"
+            params.append(Param(name, required=parameter.default is parameter.empty, kind=kind))
     return tuple(params)
 
 
 def _params_of_plain(fn: FunctionType) -> tuple[Param, ...]:
-    """Read the parameters of an undecorated function from its code. `inspect.signature` is slow for large graphs."""
-    code, keywords = fn.__code__, fn.__kwdefaults__ or {}
-    names, count, end = code.co_varnames, code.co_argcount, code.co_argcount + code.co_kwonlyargcount
-    required = count - len(fn.__defaults__ or ())
-    kinds = ("positional",) * code.co_posonlyargcount + ("plain",) * count
-    params = [Param(name, place < required, kinds[place]) for place, name in enumerate(names[:count])]
-    params += [Param(name, name not in keywords) for name in names[count:end]]
+    """Return the parameters of an undecorated function, without `*args`. `inspect.signature` would be slower."""
+    code, keyword_defaults = fn.__code__, fn.__kwdefaults__ or {}
+    names = code.co_varnames  # the positional parameters, the keyword-only ones, `*args`, `**kw`, then variables
+    named_count = code.co_argcount + code.co_kwonlyargcount
+    required_count = code.co_argcount - len(fn.__defaults__ or ())
+    params = [
+        Param(name, required=index < required_count, kind="positional" if index < code.co_posonlyargcount else "plain")
+        for index, name in enumerate(names[: code.co_argcount])
+    ]
+    params += [Param(name, required=name not in keyword_defaults) for name in names[code.co_argcount : named_count]]
     if code.co_flags & inspect.CO_VARKEYWORDS:
-        params.append(Param(names[end + bool(code.co_flags & inspect.CO_VARARGS)], required=False, kind="many"))
+        kw_index = named_count + 1 if code.co_flags & inspect.CO_VARARGS else named_count
+        params.append(Param(names[kw_index], required=False, kind="many"))
     return tuple(params)
 
 
 def defaults_text(fn: Callable[..., Any]) -> str:
-    """Return a function's defaults as JSON, with secrets masked, and without those that are large or not plain data."""
+    """Return a function's defaults as a JSON object, with secrets masked; "" if it has none.
+
+    Defaults that are large or cannot be written as plain data are left out."""
     if type(fn) is FunctionType and not (fn.__dict__ or fn.__defaults__ or fn.__kwdefaults__):
-        return ""
+        return ""  # a shortcut: it has no defaults, and no decorator that could add some
     try:
         parameters = signature_of(fn).parameters.values()
     except (ValueError, TypeError):  # some builtins have no signature
@@ -223,6 +227,9 @@ def defaults_text(fn: Callable[..., Any]) -> str:
 
 
 def _as_plain(value: Any, copy: Callable[[Any], Any]) -> Any:
+    """Return an object as plain data: a date or path as `Typed`, an enum member by name, a dataclass as a dict.
+
+    `canon.plain` calls this for what is not of a builtin type. `copy` converts a nested value in the same way."""
     if (kind := kind_of(type(value))) is not None:
         return Typed(kind.name, copy(kind.write(value)))
     if isinstance(value, Enum):

@@ -44,46 +44,51 @@ class Reading:
     def plain(self, value: Any) -> Plain | None:
         """Return the bytes of a value; None unless it and everything in it is of builtin types."""
         kind = type(value)
-        if kind in _SMALL:
+        if kind in _SMALL:  # not worth caching
             data = b"=" + canonical(value)
             return Plain(data, data)
         if kind not in _SCALARS and kind not in _SEQUENCES and kind is not dict:
             return None
         if id(value) not in self._plain:
-            self._plain[id(value)] = value, _plain(value)
-        return self._plain[id(value)][1]
+            self._plain[id(value)] = value, _plain_bytes(value)
+        _, plain = self._plain[id(value)]
+        return plain
 
     def reduced(self, value: Any) -> Any:
         """Return what `pickle` would rebuild an object from: a name, or parts; None if it cannot be pickled."""
         if id(value) not in self._reduced:
-            self._reduced[id(value)] = value, _reduced(value)
-        return self._reduced[id(value)][1]
+            self._reduced[id(value)] = value, _reduce(value)
+        _, reduced = self._reduced[id(value)]
+        return reduced
 
     def module(self, name: str, home: str) -> Module | None:
-        """See `find_module`."""
+        """Return the module of this name as `find_module` does, but search for it only once."""
         if (name, home) not in self._modules:
             self._modules[name, home] = find_module(name, home)
         return self._modules[name, home]
 
     def digest_of_buffer(self, buffer: PickleBuffer) -> bytes:
-        return self._once(buffer, b"buffer", buffer.raw())  # hashed without a copy
+        """Return the digest of a buffer, such as the memory of an array, without copying it."""
+        return self._cached_digest(buffer, b"buffer", buffer.raw())
 
     def digest(self, parts: Sequence[bytes]) -> bytes:
         """Return the same as `canon.digest`, but large parts that were hashed before are not hashed again."""
         if max(map(len, parts)) < LARGE:
             return digest(*parts)
-        key = digest(*[b"=" + part if len(part) < LARGE else b"#" + self._once(part, part) for part in parts])
-        hashed = _WITH_LARGE.get(key)
-        if hashed is None:
+        # The cache's key has each small part itself ("="), and the digest of each large one ("#").
+        key = digest(*[b"=" + part if len(part) < LARGE else b"#" + self._cached_digest(part, part) for part in parts])
+        if (hashed := _WITH_LARGE.get(key)) is None:
             if len(_WITH_LARGE) >= _MAX_WITH_LARGE:
                 _WITH_LARGE.clear()
             hashed = _WITH_LARGE[key] = digest(*parts)
         return hashed
 
-    def _once(self, value: Any, *parts: bytes | memoryview) -> bytes:
+    def _cached_digest(self, value: Any, *parts: bytes | memoryview) -> bytes:
+        """Return the digest of `parts`, which are the content of `value`. It is computed once for each value."""
         if id(value) not in self._hashed:
             self._hashed[id(value)] = value, digest(*parts)
-        return self._hashed[id(value)][1]
+        _, hashed = self._hashed[id(value)]
+        return hashed
 
 
 def is_plain(value: Any, depth: int = 0) -> bool:
@@ -98,28 +103,30 @@ def is_plain(value: Any, depth: int = 0) -> bool:
     return kind is dict and all(is_plain(part, depth + 1) for pair in value.items() for part in pair)
 
 
-def _plain(value: Any) -> Plain | None:
+def _plain_bytes(value: Any) -> Plain | None:
+    """Return the bytes of plain data, without and with the order of its dicts; None for any other value."""
     if not is_plain(value):
         return None
-    data, order = b"=" + canonical(value), order_of(value)
-    return Plain(data, data + order if order else data)
+    unordered, order = b"=" + canonical(value), order_of(value)  # the order is empty if all dicts are sorted
+    return Plain(unordered, ordered=unordered + order if order else unordered)
 
 
-def _reduced(value: Any) -> Any:
-    reduce = copyreg.dispatch_table.get(type(value))
+def _reduce(value: Any) -> Any:
+    """Return what `pickle` would rebuild an object from: a name, or a list of parts; None if that fails."""
+    registered_reducer = copyreg.dispatch_table.get(type(value))
     for _ in range(TRIES):
         try:
-            reduced = value.__reduce_ex__(5) if reduce is None else reduce(value)
-            return reduced if isinstance(reduced, str) else [_settled(part) for part in reduced]
+            reduced = value.__reduce_ex__(5) if registered_reducer is None else registered_reducer(value)
+            return reduced if isinstance(reduced, str) else [_normalized(part) for part in reduced]
         except RuntimeError:  # another thread has changed it meanwhile
             continue
-        except Exception:  # runs code of the user's class
+        except Exception:  # the code of the user's class may raise anything
             break
     return None
 
 
-def _settled(part: Any) -> Any:
-    """Return a part of a reduced object. The order in which its attributes were set does not count."""
+def _normalized(part: Any) -> Any:
+    """Return a part of a reduced object in a repeatable form: attributes sorted by name, an iterator as a list."""
     if type(part) is dict and all(type(key) is str for key in part):
         return dict(sorted(part.items()))
     return list(part) if isinstance(part, Iterator) else part

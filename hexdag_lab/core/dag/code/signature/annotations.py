@@ -8,6 +8,8 @@ without a member that fits. These pass:
 - a wider type where a narrower one is wanted, since the value may be of the narrower type
 - any number where another kind of number is wanted
 
+`given` is always the type that is returned, and `wanted` the type of the parameter. They "clash" if they do not fit.
+
 Annotations are read from live functions. A graph that is read from text was checked where it was made.
 """
 
@@ -16,7 +18,8 @@ from __future__ import annotations
 import inspect
 import types
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterable, Mapping, Sequence
-from functools import lru_cache
+from functools import lru_cache, partial
+from itertools import product
 from numbers import Number
 from typing import Annotated, Any, Literal, NewType, TypeVar, Union, get_args, get_origin, is_typeddict
 from weakref import WeakKeyDictionary
@@ -33,17 +36,16 @@ _NO_HINTS: Mapping[str, Any] = {}
 
 def hints(fn: Any) -> Mapping[str, Any]:
     """Return the annotations of a function by parameter, and "return". Those that cannot be evaluated are left out."""
-    if isinstance(fn, types.MethodType):
-        fn = fn.__func__
+    fn = fn.__func__ if isinstance(fn, types.MethodType) else fn
     if type(fn) is not types.FunctionType:
         return _NO_HINTS
     if fn not in _HINTS:
-        _HINTS[fn] = dict(_read(fn)) or _NO_HINTS
+        _HINTS[fn] = dict(_evaluated_annotations(fn)) or _NO_HINTS
     return _HINTS[fn]
 
 
 def demands(fn: Any) -> Mapping[str, Any]:
-    """Return the annotations of a function's parameters that can be checked: those that are not `is_open`."""
+    """Return the types of a function's parameters by name, without those that accept anything, such as `Any`."""
     fn = fn.__func__ if isinstance(fn, types.MethodType) else fn
     if type(fn) is not types.FunctionType:
         return _NO_HINTS
@@ -53,10 +55,11 @@ def demands(fn: Any) -> Mapping[str, Any]:
     return _DEMANDS[fn]
 
 
-def _read(fn: types.FunctionType) -> Iterable[tuple[str, Any]]:
+def _evaluated_annotations(fn: types.FunctionType) -> Iterable[tuple[str, Any]]:
+    """Yield (name, type) for a function's annotations. Strings are evaluated, and left out if that fails."""
     inner = inspect.unwrap(fn)
     scope = getattr(inner, "__globals__", {})
-    if cells := cells_of(inner):  # others need no copy, which would take long for each function of a large module
+    if cells := cells_of(inner):  # only copy the globals if needed: that is slow in a large module
         scope = {**scope, **cells}
     for name, annotation in annotations_of(fn).items():
         if isinstance(annotation, str):
@@ -85,7 +88,7 @@ def shown(annotation: Any) -> str:
 
 
 def misfits(given: Any, wanted: Any) -> bool:
-    """`clash` with a cache: in large graphs the same pairs of functions come up many times."""
+    """Return whether a value of type `given` is unlikely to be a `wanted`. This is `clash` with a cache."""
     if given is wanted or given is UNKNOWN or wanted is UNKNOWN:
         return False
     try:
@@ -94,33 +97,38 @@ def misfits(given: Any, wanted: Any) -> bool:
         return clash(given, wanted)
 
 
-@lru_cache(maxsize=1000)
-def _cached_clash(given: Any, wanted: Any) -> bool:
-    return clash(given, wanted)
+ClashRule = Callable[[Any, Any], bool]  #: returns whether a given type clashes with a wanted one
 
 
-Leaf = Callable[[type, type], bool]
+def clash(given: Any, wanted: Any, class_rule: ClashRule | None = None, depth: int = 0) -> bool:
+    """Return whether a value of type `given` is unlikely to be a `wanted`.
 
-
-def clash(given: Any, wanted: Any, leaf: Leaf | None = None, depth: int = 0) -> bool:
-    """Return whether a value of type `given` is unlikely to be a `wanted`. `leaf` compares two classes."""
+    `class_rule` replaces the rule for whether two plain classes clash. `depth` counts the levels of recursion."""
     if depth > MAX_DEPTH:
         return False
     given, wanted = bare(given), bare(wanted)
     if given is wanted or is_open(given) or is_open(wanted):
         return False
-    if inner := members(given):
-        return all(clash(member, wanted, leaf, depth + 1) for member in inner)
-    if inner := members(wanted):
-        return all(clash(given, member, leaf, depth + 1) for member in inner)
+    parts_clash = partial(clash, class_rule=class_rule, depth=depth + 1)
+    if union := members(given):  # a union clashes only if all its members do
+        return all(parts_clash(member, wanted) for member in union)
+    if union := members(wanted):
+        return all(parts_clash(given, member) for member in union)
     if get_origin(given) is Literal or get_origin(wanted) is Literal:
-        return _literals_clash(given, wanted, leaf, depth)
-    given_class, wanted_class = get_origin(given) or given, get_origin(wanted) or wanted
+        return _literals_clash(given, wanted, parts_clash)
+    given_class, wanted_class = _class_of(given), _class_of(wanted)
     if not (_is_class(given_class) and _is_class(wanted_class)):
         return False
-    return (leaf or _classes_clash)(given_class, wanted_class) or _arguments_clash(
-        given_class, wanted_class, get_args(given), get_args(wanted), leaf, depth
-    )
+    classes_clash = class_rule or _classes_clash
+    return classes_clash(given_class, wanted_class) or _arguments_clash(given, wanted, parts_clash)
+
+
+_cached_clash = lru_cache(maxsize=1000)(clash)
+
+
+def _class_of(annotation: Any) -> Any:
+    """Return a type without its arguments: `list` for `list[int]`, and also for `list`."""
+    return get_origin(annotation) or annotation
 
 
 def bare(annotation: Any) -> Any:
@@ -143,7 +151,7 @@ def is_open(annotation: Any) -> bool:
     """Return whether a type accepts anything as far as this check can tell."""
     if annotation is Any or annotation is object or isinstance(annotation, TypeVar | str):
         return True
-    kind = get_origin(annotation) or annotation
+    kind = _class_of(annotation)
     return not _is_class(kind) and kind not in (Union, types.UnionType, Literal)
 
 
@@ -156,23 +164,30 @@ def members(annotation: Any) -> tuple[Any, ...]:
     return get_args(annotation) if get_origin(annotation) in (Union, types.UnionType) else ()
 
 
-def _literals_clash(given: Any, wanted: Any, leaf: Leaf | None, depth: int) -> bool:
-    given_values, wanted_values = (get_args(a) if get_origin(a) is Literal else None for a in (given, wanted))
-    if given_values is not None and wanted_values is not None:
-        return not {(type(value), value) for value in given_values} & {(type(value), value) for value in wanted_values}
-    if given_values is not None:
-        return all(clash(type(value), wanted, leaf, depth + 1) for value in given_values)
-    return all(clash(given, type(value), leaf, depth + 1) for value in wanted_values or ())
+def _literals_clash(given: Any, wanted: Any, types_clash: ClashRule) -> bool:
+    """Return whether two types clash, of which at least one is a `Literal`.
+
+    Two of them clash if they share no value. Against any other type, a `Literal` counts as the types of its values."""
+    if get_origin(wanted) is not Literal:
+        return all(types_clash(type(value), wanted) for value in get_args(given))
+    if get_origin(given) is not Literal:
+        return all(types_clash(given, type(value)) for value in get_args(wanted))
+    given_values = {(type(value), value) for value in get_args(given)}  # with the type, because True == 1
+    return given_values.isdisjoint({(type(value), value) for value in get_args(wanted)})
 
 
 def _classes_clash(given: type, wanted: type) -> bool:
+    """Return whether an object of the class `given` is unlikely to be an instance of the class `wanted`."""
     if _related(given, wanted) or (issubclass(given, Number) and issubclass(wanted, Number)):
         return False
-    # `issubclass` is reliable for the classes of collections.abc. For others, a subclass may implement both.
-    return not _is_abstract(given) and (not _is_abstract(wanted) or wanted.__module__ == "collections.abc")
+    if _is_abstract(given):  # the real object is of some subclass, which may fit
+        return False
+    # A class may implement an abstract one without inheriting from it. Only those of collections.abc detect that.
+    return wanted.__module__ == "collections.abc" or not _is_abstract(wanted)
 
 
 def _related(first: type, second: type) -> bool:
+    """Return whether one class is a subclass of the other; also True if Python cannot tell."""
     try:
         return issubclass(first, second) or issubclass(second, first)
     except TypeError:  # a protocol or a metaclass that does not support the check
@@ -187,30 +202,38 @@ def _is_abstract(kind: type) -> bool:
 _ITEM_CONTAINERS = (list, set, frozenset, Sequence, Collection, Iterable)
 
 
-Args = tuple[Any, ...]
-
-
-def _arguments_clash(given: type, wanted: type, have: Args, want: Args, leaf: Leaf | None, depth: int) -> bool:
-    if not have or not want:
+def _arguments_clash(given: Any, wanted: Any, items_clash: ClashRule) -> bool:
+    """Return whether the type arguments of two containers clash, as those of `list[int]` and `Sequence[str]` do."""
+    given_class, wanted_class = _class_of(given), _class_of(wanted)
+    given_items, wanted_items = get_args(given), get_args(wanted)
+    if not given_items or not wanted_items:
         return False
-    if given is tuple and wanted is tuple:
-        return _tuples_clash(have, want, leaf, depth)
-    if given is tuple:
-        have, want = tuple(a for a in have if a is not ...), want * (len(have) - (... in have))
-    keyed = issubclass(given, Mapping) and issubclass(wanted, Mapping)
-    items = wanted in _ITEM_CONTAINERS and not issubclass(given, Mapping)
-    if len(have) != len(want) or not (keyed or items):
+    if given_class is tuple and wanted_class is tuple:
+        return _tuples_clash(given_items, wanted_items, items_clash)
+    # A mapping is only compared with a mapping, and any other container only with one that has a single item type.
+    is_comparable = (
+        issubclass(wanted_class, Mapping) if issubclass(given_class, Mapping) else wanted_class in _ITEM_CONTAINERS
+    )
+    if given_class is tuple:  # each item of `tuple[int, str]` must fit the one item type of `Sequence[int]`
+        given_items = tuple(item for item in given_items if item is not ...)
+        wanted_items *= len(given_items)
+    if not is_comparable or len(given_items) != len(wanted_items):
         return False
-    return any(clash(a, b, leaf, depth + 1) for a, b in zip(have, want, strict=True))
+    return any(map(items_clash, given_items, wanted_items))
 
 
-def _tuples_clash(have: Args, want: Args, leaf: Leaf | None, depth: int) -> bool:
-    if ... in have or ... in want:
-        return any(clash(a, b, leaf, depth + 1) for a in have if a is not ... for b in want if b is not ...)
-    return len(have) != len(want) or any(clash(a, b, leaf, depth + 1) for a, b in zip(have, want, strict=True))
+def _tuples_clash(given_items: tuple[Any, ...], wanted_items: tuple[Any, ...], items_clash: ClashRule) -> bool:
+    """Return whether two tuple types clash, by their arguments: `(int, str)`, or `(int, ...)` for any length."""
+    if ... in given_items or ... in wanted_items:  # positions do not matter, so compare each item with each
+        return any(
+            items_clash(given, wanted)
+            for given, wanted in product(given_items, wanted_items)
+            if given is not ... and wanted is not ...
+        )
+    return len(given_items) != len(wanted_items) or any(map(items_clash, given_items, wanted_items))
 
 
 def values_of(annotation: Any) -> Any:
-    """Return the type of the values in a dict of this type."""
+    """Return `V` for a type such as `dict[K, V]`; `UNKNOWN` for a type without two arguments."""
     arguments = get_args(bare(annotation))
     return arguments[1] if len(arguments) == 2 else UNKNOWN

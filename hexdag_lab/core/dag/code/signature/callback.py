@@ -18,24 +18,30 @@ class Callback:
 
     @classmethod
     def of(cls, fn: Any, what: str) -> Callback:
-        """Return the callback of a function. Raises `SchemaError` if it is not callable."""
+        """Return the callback of a function for the option `what`. Raises `SchemaError` if it is not callable."""
         if not callable(fn):
             raise SchemaError(f"{what} must be a function, not {fn!r}")
         return cls(code_of(fn), getattr(fn, "__hexdag_fn__", fn))
 
     def check(self, option: str, node: str, code: Code) -> None:
-        """Raise an error unless the node has the parameters that this takes by name. The first argument of `on_error`
-        is the failure."""
-        taken = [p for p in self.code.params if p.kind != "many"]
+        """Raise an error if this callback requires a parameter that the node's function does not have.
+
+        Args:
+            option: "when" or "on_error". The first parameter of `on_error` gets the failure, so the node needs none.
+            node: The name of the node.
+            code: The code of the node's function.
+        """
+        params = [param for param in self.code.params if param.kind != "many"]  # without `**kw`
         if option == "on_error":
-            if not taken:
+            if not params:
                 raise SchemaError(f"{node}: on_error needs a first parameter for the failure: f(failure)")
-            taken = taken[1:]
-        for param in taken:
+            params = params[1:]
+        for param in params:
             if param.required and not code.accepts(param.name):
-                has = ", ".join(code.names()) or "nothing"
-                text = f"{node}: {option} takes {param.name!r}, but the node has no such parameter; it has {has}"
-                raise UnboundParameter(text)
+                names = ", ".join(code.names()) or "nothing"
+                raise UnboundParameter(
+                    f"{node}: {option} takes {param.name!r}, but the node has no such parameter; it has {names}"
+                )
 
     @property
     def name(self) -> str:

@@ -2,6 +2,9 @@
 
 At run time, `in_model` validates the single input of a node, or the dict of all its inputs. An edge is only refused if
 that is sure to fail. Values that pydantic may convert, or that a model's own validators may change first, pass.
+
+`given` is always the upstream's model or type, and `wanted` the model that validates it. A `Model` only has its live
+class, `cls`, in a process that has the code. Without it, the names of the fields' types are compared.
 """
 
 from __future__ import annotations
@@ -30,11 +33,11 @@ class Model:
     @classmethod
     def of(cls, model: Any) -> Model:
         """Return the description of a pydantic model class; raises `SchemaError` for anything else."""
-        described = getattr(model, "model_fields", None)
-        if not isinstance(model, type) or not isinstance(described, dict):
+        if not is_model(model):
             raise SchemaError(f"in_model and out_model must be a pydantic model class, not {model!r}")
         fields = [
-            (info.alias or name, _type_name(info.annotation), info.is_required()) for name, info in described.items()
+            (info.alias or name, _type_name(info.annotation), info.is_required())
+            for name, info in model.model_fields.items()
         ]
         return cls(model.__qualname__, tuple(sorted(fields)), class_digest(model), model)
 
@@ -58,50 +61,58 @@ def misfit(given: Model, wanted: Model) -> str | None:
     """Return why a value of one model cannot be validated by another one; None if it may be valid."""
     if given.cls is not None and wanted.cls is not None:
         return misfit_of_classes(given.cls, wanted.cls)
-    has = {name: kind for name, kind, _ in given.fields}
-    for name, kind, required in wanted.fields:
-        if name not in has:
+    given_types = {name: type_name for name, type_name, _ in given.fields}
+    for name, wanted_type, required in wanted.fields:
+        if name not in given_types:
             if required:
                 return f"{given.name} has no field {name!r}, which {wanted.name} requires"
-        elif not _converts(has[name], kind):
-            return f"{given.name}.{name} is {has[name]}, but {wanted.name}.{name} is {kind}"
+        elif not _may_convert(given_types[name], wanted_type):
+            return f"{given.name}.{name} is {given_types[name]}, but {wanted.name}.{name} is {wanted_type}"
     return None
 
 
 def misfit_of_classes(given: Any, wanted: Any) -> str | None:
-    """`misfit` for two model classes: compares field by field, also in nested models."""
+    """Return why an object of one model class cannot be validated by another one; None if it may be valid.
+
+    The classes are compared field by field, and so is each pair of models that is nested in them."""
     todo, seen = [(given, wanted)], set()
     while todo:
-        source, target = pair = todo.pop()
-        if issubclass(source, target) or pair in seen or _takes_anything(target):
+        given, wanted = todo.pop()
+        if issubclass(given, wanted) or (given, wanted) in seen or _takes_anything(wanted):
             continue
-        seen.add(pair)
-        has = {info.alias or name: info.annotation for name, info in source.model_fields.items()}
-        for name, info in target.model_fields.items():
-            key = info.alias or name
-            if key not in has:
-                if info.is_required() and not _prepared(target, name):
-                    return f"{source.__qualname__} has no field {key!r}, which {target.__qualname__} requires"
-            elif is_model(has[key]) and is_model(info.annotation):
-                todo.append((has[key], info.annotation))
-            elif not _prepared(target, name) and clash(has[key], info.annotation, _surely_invalid):
-                given_type, wanted_type = shown(has[key]), shown(info.annotation)
-                return f"{source.__qualname__}.{key} is {given_type}, but {target.__qualname__}.{key} is {wanted_type}"
+        seen.add((given, wanted))
+        given_types = {info.alias or name: info.annotation for name, info in given.model_fields.items()}
+        for name, wanted_field in wanted.model_fields.items():
+            key = wanted_field.alias or name
+            if key not in given_types:
+                if wanted_field.is_required() and not _has_before_validator(wanted, name):
+                    return f"{given.__qualname__} has no field {key!r}, which {wanted.__qualname__} requires"
+                continue
+            given_type, wanted_type = given_types[key], wanted_field.annotation
+            if is_model(given_type) and is_model(wanted_type):
+                todo.append((given_type, wanted_type))
+            elif not _has_before_validator(wanted, name) and clash(given_type, wanted_type, _surely_invalid):
+                return (
+                    f"{given.__qualname__}.{key} is {shown(given_type)}, "
+                    f"but {wanted.__qualname__}.{key} is {shown(wanted_type)}"
+                )
     return None
 
 
 def misfit_in_dict(given: Model, param: str, wanted: Model) -> str | None:
-    """Return why a value of a model cannot be the item `param` of a dict that another model validates."""
+    """Return why a value of the model `given` cannot be the field `param` of `wanted`; None if it may be valid."""
     if given.cls is not None and wanted.cls is not None:
         return misfit_of_type(given.cls, param, wanted)
-    for name, kind, _ in wanted.fields:
-        if name == param and kind in _SIMPLE:
-            return f"{param!r} gets a {given.name}, but {wanted.name}.{param} is {kind}"
+    for name, type_name, _ in wanted.fields:
+        if name == param and type_name in _SIMPLE:  # pydantic never makes a builtin such as `int` of a model
+            return f"{param!r} gets a {given.name}, but {wanted.name}.{param} is {type_name}"
     return None
 
 
 def misfit_of_type(given: Any, param: str | None, wanted: Model) -> str | None:
-    """Return why a value of some type cannot be validated by a model: under `param` in a dict, or by itself."""
+    """Return why a value of the type `given` cannot be the field `param` of a model; None if it may be valid.
+
+    If `param` is None, the value is validated as the whole model."""
     model = wanted.cls
     if model is None or _takes_anything(model):
         return None
@@ -109,14 +120,14 @@ def misfit_of_type(given: Any, param: str | None, wanted: Model) -> str | None:
         if is_model(given):
             return misfit_of_classes(given, model)
         return f"{shown(given)} does not fit {wanted.name}" if clash(given, model, _surely_invalid) else None
-    fields = {info.alias or name: (name, info.annotation) for name, info in model.model_fields.items()}
-    if param not in fields or _prepared(model, fields[param][0]):
+    names_by_alias = {info.alias or name: name for name, info in model.model_fields.items()}
+    if (field_name := names_by_alias.get(param)) is None or _has_before_validator(model, field_name):
         return None
-    wants = fields[param][1]
-    if is_model(given) and is_model(wants):
-        return misfit_of_classes(given, wants)
-    if clash(given, wants, _surely_invalid):
-        return f"{param!r} gets a {shown(given)}, but {wanted.name}.{param} is {shown(wants)}"
+    field_type = model.model_fields[field_name].annotation
+    if is_model(given) and is_model(field_type):
+        return misfit_of_classes(given, field_type)
+    if clash(given, field_type, _surely_invalid):
+        return f"{param!r} gets a {shown(given)}, but {wanted.name}.{param} is {shown(field_type)}"
     return None
 
 
@@ -126,17 +137,17 @@ def is_model(kind: Any) -> bool:
 
 
 def _takes_anything(model: Any) -> bool:
-    """Return whether a model has a validator that runs before validation, or is a root model."""
+    """Return whether a model may accept any input: a validator sees the raw input first, or it is a root model."""
     decorators = getattr(model, "__pydantic_decorators__", None)
     before = any(validator.info.mode != "after" for validator in getattr(decorators, "model_validators", {}).values())
     return before or bool(getattr(model, "__pydantic_root_model__", False))
 
 
-def _prepared(model: Any, field: str) -> bool:
+def _has_before_validator(model: Any, field: str) -> bool:
     """Return whether a field has a validator that runs before its type is checked."""
     decorators = getattr(model, "__pydantic_decorators__", None)
     for validator in getattr(decorators, "field_validators", {}).values():
-        if validator.info.mode != "after" and {field, "*"} & set(validator.info.fields):
+        if validator.info.mode != "after" and {field, "*"} & set(validator.info.fields):  # "*" is every field
             return True
     metadata = model.model_fields[field].metadata
     return any(type(part).__name__ in ("BeforeValidator", "WrapValidator", "PlainValidator") for part in metadata)
@@ -147,14 +158,15 @@ _SIMPLE = frozenset({"str", "int", "float", "bool", "bytes", "list", "tuple", "s
 _CONVERSIONS = frozenset({("int", "float"), ("bool", "int"), ("bool", "float"), ("list", "tuple"), ("tuple", "list")})
 
 
-def _converts(kind: str, wanted: str) -> bool:
-    return kind == wanted or not {kind, wanted} <= _SIMPLE or (kind, wanted) in _CONVERSIONS
+def _may_convert(given: str, wanted: str) -> bool:
+    """Return whether pydantic may accept one type for another, by their names. Only simple builtins are ruled out."""
+    return given not in _SIMPLE or wanted not in _SIMPLE or given == wanted or (given, wanted) in _CONVERSIONS
 
 
 def _surely_invalid(given: type, wanted: type) -> bool:
     """Return whether pydantic refuses every value of class `given` for a field of class `wanted`."""
-    if is_model(given) or is_model(wanted):
+    if is_model(given) or is_model(wanted):  # a model and a builtin such as `int` never convert to each other
         return given in _PLAIN or wanted in _PLAIN
-    if type(None) in (given, wanted):
-        return given is not wanted and {given, wanted} <= set(_PLAIN)
-    return not _converts(given.__name__, wanted.__name__)
+    if type(None) in (given, wanted):  # neither do None and another builtin
+        return given is not wanted and given in _PLAIN and wanted in _PLAIN
+    return not _may_convert(given.__name__, wanted.__name__)

@@ -27,17 +27,18 @@ _CONTAINERS = (tuple, frozenset, list, set, dict)
 
 
 def as_data(value: Any) -> tuple[Any, Any]:
-    """Return a value as plain data and `Typed`, and a deep copy of the value made from that.
+    """Return two forms of a value: as plain data and `Typed`, and as a deep copy that is restored from that data.
 
-    Raises `SchemaError` if the value cannot be restored from plain data."""
-    met = []
+    If the value is plain data, both are one object. Raises `SchemaError` if the value cannot be written as data."""
+    converted = []
 
-    def typed(item: Any, copy: Callable[[Any], Any]) -> Any:
-        met.append(item)
-        return _typed(item, copy)
+    def convert(item: Any, copy: Callable[[Any], Any]) -> Any:
+        """Return the data for an item that is not of a builtin type, and note that there was such an item."""
+        converted.append(item)
+        return _converted(item, copy)
 
-    data = plain(value, typed)
-    return data, as_given(data) if met else data
+    data = plain(value, convert)
+    return data, (as_given(data) if converted else data)
 
 
 def params_of(node: str, params: Any) -> tuple[FrozenDict[Any], FrozenDict[Any]]:
@@ -52,92 +53,99 @@ def params_of(node: str, params: Any) -> tuple[FrozenDict[Any], FrozenDict[Any]]
     return frozen, frozen if given is data else FrozenDict(given)
 
 
-def _typed(value: Any, copy: Callable[[Any], Any]) -> Any:
+def _converted(value: Any, copy: Callable[[Any], Any]) -> Any:
+    """Return a value that is not of a builtin type as `Typed` or plain data. Raises `SchemaError` if it is neither.
+
+    `copy` converts a nested value in the same way."""
     cls = type(value)
     if cls is Typed:
         return value
     if isinstance(value, DirectedNumber):
         return float(value)
-    if (kind := kind_of(cls)) is not None:
+    if (kind := kind_of(cls)) is not None:  # a known type, such as a date or a path
         return Typed(kind.name, copy(kind.write(value)))
-    if isinstance(value, Enum):
-        return _object(cls, value.value if isinstance(value, Flag) else value.name, None)
-    if not is_value(cls):
-        if isinstance(value, Mapping):
-            return copy(dict(value))
-        if getattr(value, "shape", None) == ():  # an array or a tensor with a single number
-            return copy(value.item())
-        raise not_plain(cls)
-    fields = _fields(value)
-    return _object(cls, copy(_builtin_value(value)), copy(fields) if fields else None)
+    if isinstance(value, Enum):  # combined flags have no single name
+        return _typed_object(cls, data=value.value if isinstance(value, Flag) else value.name, fields=None)
+    if is_value(cls):  # a dataclass or the like, or a subclass of a builtin type
+        fields = _fields(value)
+        return _typed_object(cls, data=copy(_builtin_value(value)), fields=copy(fields) if fields else None)
+    if isinstance(value, Mapping):
+        return copy(dict(value))
+    if getattr(value, "shape", None) == ():  # an array or a tensor with a single number
+        return copy(value.item())
+    raise not_plain(cls)
 
 
-def _object(cls: type, data: Any, fields: Any) -> Typed:
+def _typed_object(cls: type, data: Any, fields: Any) -> Typed:
+    """Return the `Typed` for an object of a user's class: its builtin value, its attributes and its class."""
     return Typed(OBJECT, data, fields, f"{cls.__module__}:{cls.__qualname__}", class_digest(cls).hex(), cls)
 
 
 def is_value(cls: type) -> bool:
     """Return whether objects of a class can be written as data: it has a builtin base type, or declared fields."""
     declared = ("__dataclass_fields__", "__pydantic_fields__", "__attrs_attrs__")
-    return _base(cls) is not None or any(hasattr(cls, name) for name in declared)
+    return _builtin_base(cls) is not None or any(hasattr(cls, name) for name in declared)
 
 
-def _base(cls: type) -> type | None:
-    """Return the builtin type that a class derives from."""
-    if cls.__module__ == "hexdag_lab.core.base.frozen":  # a FrozenDict is written as a plain dict
+def _builtin_base(cls: type) -> type | None:
+    """Return the builtin scalar or container type that a class derives from; None if there is none."""
+    if cls.__module__ == "hexdag_lab.core.base.frozen":  # a FrozenDict is written as a plain dict, not as an object
         return None
-    return next((base for base in (*(kind for kind, _ in SCALAR_BASES), *_CONTAINERS) if issubclass(cls, base)), None)
+    scalars = [base for base, _ in SCALAR_BASES]
+    return next((base for base in (*scalars, *_CONTAINERS) if issubclass(cls, base)), None)
 
 
 def _builtin_value(value: Any) -> Any:
     """Return the value as its builtin base type; None if it has none."""
-    for base, bare in SCALAR_BASES:
+    for base, convert in SCALAR_BASES:
         if isinstance(value, base):
-            return bare(value)
+            return convert(value)
     return next((base(value) for base in _CONTAINERS if isinstance(value, base)), None)
 
 
 def _fields(value: Any) -> dict[str, Any]:
     """Return the attributes of an object, as a pickle would store them."""
     state = object.__getstate__(value)
-    own, slots = state if isinstance(state, tuple) else (state, None)
-    return {**(own or {}), **(slots or {})}
+    in_dict, in_slots = state if isinstance(state, tuple) else (state, None)  # a pair only if it has `__slots__`
+    return {**(in_dict or {}), **(in_slots or {})}
 
 
 def as_given(data: Any, class_of: ClassOf = lambda value: value.cls) -> Any:
-    """Return the value that `as_data` was given, in containers of its own. An object without a class stays `Typed`."""
-    kind = type(data)
-    if kind in (list, tuple, set, frozenset):
-        return kind([as_given(item, class_of) for item in data])
+    """Return the original value for data that `as_data` has written. All containers in it are new.
+
+    `class_of` returns the class of a `Typed` object. If it returns None, the object stays `Typed`."""
+    if type(data) in (list, tuple, set, frozenset):
+        return type(data)([as_given(item, class_of) for item in data])
     if isinstance(data, dict):
         return {as_given(key, class_of): as_given(item, class_of) for key, item in data.items()}
-    if kind is not Typed:
+    if type(data) is not Typed:
         return data
-    if data.kind == OBJECT:
+    if data.kind == OBJECT:  # of a user's class
         cls = class_of(data)
         return data if cls is None else _restored(cls, as_given(data.data, class_of), as_given(data.fields, class_of))
-    known = kind_of(data.kind)
-    if known is None:
+    if (kind := kind_of(data.kind)) is None:  # anything else should be a known type, such as a date or a path
         raise SchemaError(f"unknown kind of value: {data.kind!r}; was it written by a newer hexdag_lab?")
-    return known.read(as_given(data.data, class_of))
+    return kind.read(as_given(data.data, class_of))
 
 
 def _restored(cls: Any, data: Any, fields: Any) -> Any:
-    """Restore an object without running its `__init__`, as a pickle does."""
+    """Return an object of a class, made without its `__init__`, as `pickle` does.
+
+    `data` is its value as a builtin type, if the class derives from one. `fields` are its attributes."""
     if issubclass(cls, Enum):
         return cls(data) if issubclass(cls, Flag) else cls[data]
-    base = _base(cls)
-    if base in (None, list, set, dict):
-        restored = cls.__new__(cls)
-        if base is dict:
-            for key, item in data.items():
-                restored[key] = item
-        elif base is not None:
-            (restored.extend if base is list else restored.update)(data)
-    else:
-        restored = base.__new__(cls, data)
+    base = _builtin_base(cls)
+    # A mutable object is made empty and filled below. An immutable one gets its value at once.
+    restored: Any = cls.__new__(cls) if base in (None, list, set, dict) else base.__new__(cls, data)
+    if base is list:
+        restored.extend(data)
+    elif base is set:
+        restored.update(data)
+    elif base is dict:
+        for key, item in data.items():
+            restored[key] = item
     for name, item in (fields or {}).items():
-        if isinstance(getattr(cls, name, None), MemberDescriptorType):
+        if isinstance(getattr(cls, name, None), MemberDescriptorType):  # a slot
             object.__setattr__(restored, name, item)
         else:
             vars(restored)[name] = item
@@ -151,8 +159,7 @@ def objects_in(data: Any) -> Iterator[Typed]:
             yield data
         yield from objects_in((data.data, data.fields))
     elif isinstance(data, dict):
-        for pair in data.items():
-            yield from objects_in(pair)
+        yield from objects_in(list(data.items()))
     elif isinstance(data, list | tuple | set | frozenset):
         for item in data:
             yield from objects_in(item)
