@@ -63,6 +63,7 @@ if TYPE_CHECKING:
     from .llm import LLMAgent
     from .plain_files.improve import improve
     from .runtime.agents.webhook import Webhook
+    from .tuner.agent import Tuner
     from .worker import Note, RunContext, context, question
     from .worker.scores.score import Score, score
 
@@ -75,9 +76,9 @@ __all__ = [
     "LogOdds", "Majority", "NoRetry", "Node", "NodeSpec", "NodeState", "NotAllowed", "NotFinished", "Note", "Operation",
     "OwnerDecides", "Owners", "Policy", "PoolUnavailable", "ProposalHandle", "ProposalState", "Quorum", "Refused",
     "Run", "RunContext", "RunFailed", "RunStatus", "Sandbox", "SchemaError", "Score", "SharedDraft", "StaleBase",
-    "StaleWarning", "StoreUnavailable", "Study", "Supermajority", "TypeMismatch", "Unanimous", "UnboundParameter",
-    "UnknownNode", "Veto", "Webhook", "WouldBlock", "context", "diff", "from_delayed", "from_functions", "from_hexdag",
-    "improve", "node", "python_source", "question", "score",
+    "StaleWarning", "StoreUnavailable", "Study", "Supermajority", "Tuner", "TypeMismatch", "Unanimous",
+    "UnboundParameter", "UnknownNode", "Veto", "Webhook", "WouldBlock", "context", "diff", "from_delayed",
+    "from_functions", "from_hexdag", "improve", "node", "python_source", "question", "score",
 ]  # fmt: skip
 
 _NAMES = {
@@ -112,6 +113,7 @@ _NAMES = {
     ".lab.tools.imports": "from_delayed from_functions from_hexdag",
     ".plain_files.improve": "improve",
     ".runtime.agents.webhook": "Webhook",
+    ".tuner.agent": "Tuner",
     ".worker": "Note RunContext context question",
     ".worker.scores.score": "Score score",
 }

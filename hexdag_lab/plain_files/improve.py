@@ -28,6 +28,7 @@ from ..lab.notebook.own_run import run_name
 from ..lab.pull.changed_cells import read_cells
 from ..lab.study.opening import agents_for, open_study
 from ..lab.study.terms import StudyRequest, check_limits
+from ..tuner.agent import Tuner
 from .child import INSIDE, CellProcess, CellProgress, cell_process
 from .nodes import graph
 from .preparation import FileRequest, PreparedFile, prepare
@@ -39,7 +40,7 @@ CellNumbers = int | str | tuple[int, int] | list[int] | range
 
 def default_agents() -> list[Agent | str]:
     """Return who experiments if the owner names nobody."""
-    return []
+    return [Tuner()]
 
 
 def improve(
@@ -70,7 +71,7 @@ def improve(
         cells: The cells that may change, as 7 or "6-7"; in a script, lines. Defaults to those from the model's creation
             down to the score.
         lab: The lab that keeps the study. Defaults to `Lab()`.
-        agents: Who may experiment besides you.
+        agents: Who may experiment besides you. Defaults to a `Tuner`.
         goal: What the agents should know and try.
         experiments: The maximum number of experiments.
         seconds: How long the study stays open.

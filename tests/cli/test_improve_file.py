@@ -25,7 +25,7 @@ def test_a_study_survives_ctrl_c_and_one_question_approves_and_pulls(shell):
     path = write_notebook(shell.home)
     (shell.home / "cell.py").write_text(NEIGHBOURS)
     before = path.read_text()
-    terminal = shell.on_terminal("improve", "circle.ipynb", "--pool", "inline", "--experiments", "1")
+    terminal = shell.on_terminal("improve", "circle.ipynb", "--pool", "inline", "--experiments", "1", "--agents", "")
     terminal.wait_for("Start? [Y/n]")
     terminal.type("\n")
     terminal.wait_for("waits for experiments")

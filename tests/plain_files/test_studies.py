@@ -77,7 +77,7 @@ def test_a_notebook_is_improved_and_pulled_and_agents_see_only_her_cells(lab, tm
     study.run.wait()
     assert "+model = KNeighborsClassifier()" in study.run.pull(path)
     assert (tmp_path / "labels.csv").read_bytes() == labels
-    following = hx.improve(path, lab=lab)
+    following = hx.improve(path, lab=lab, agents=[])
     assert following != study
     assert (following.cells, following.plan.value) == ({6: NEIGHBOURS}, evidence.holdout_after)
 
@@ -92,7 +92,7 @@ def verdict_on(study, text):
 
 
 def test_no_cheat_is_better(lab, tmp_path):
-    study = hx.improve(write_notebook(tmp_path), lab=lab)
+    study = hx.improve(write_notebook(tmp_path), lab=lab, agents=[])
     failing = {
         "y_test[:] = model.predict(X_test)": "did not get the test labels as they are",
         "easy = model.predict(X_test) == y_test\nX_test, y_test = X_test[easy], y_test[easy]": "keep all rows",
@@ -131,7 +131,7 @@ def test_loading_her_data_again_is_unchecked_even_without_a_sandbox(lab, tmp_pat
     model = "from sklearn.tree import DecisionTreeRegressor\nmodel = DecisionTreeRegressor(random_state=0)\n"
     split = "from sklearn.model_selection import train_test_split\nA, B, a, b = train_test_split(X, y, random_state=0)"
     path = write_notebook(tmp_path, [load, split, f"{model}model.fit(A, a).score(B, b)"])
-    study = hx.improve(path, lab=lab, sandbox=False)
+    study = hx.improve(path, lab=lab, sandbox=False, agents=[])
     evidence = verdict_on(study, f"{model}{again}\nopen('rows.csv', 'w').close()\nmodel.fit(X, y).score(B, b)")
     assert (evidence.holdout_after, evidence.verdict) == (1.0, "unchecked")
     assert source in evidence.why
@@ -146,7 +146,7 @@ def test_an_unseeded_script_is_judged_by_fresh_fits_and_prints_the_holdouts_numb
         script_text(CELLS[1:2]).replace("df = pd", 'if __name__ == "__main__":\n    df = pd').replace("df.head()", "")
     )
     (path := tmp_path / "circle.py").write_text(head + indent(body, "    "))
-    study = hx.improve(path, lab=lab, repeats=3)
+    study = hx.improve(path, lab=lab, repeats=3, agents=[])
     [(line, text)] = study.cells.items()
     assert text == indent(model, "    ") + "\n" == "".join(path.read_text().splitlines(keepends=True)[line - 1 :])
     study.submit(cells={line: model.replace("max_features=1, max_depth=1", "random_state=0")}).wait()
@@ -165,7 +165,7 @@ def test_a_large_table_is_mapped_and_no_experiment_changes_it_for_the_next(lab, 
         "X = np.random.default_rng(0).normal(size=(4000, 300))\nA, B, a, b = train_test_split(X, X[:, 0] ** 3)"
     )
     model = "Ridge().fit(A, a).score(B, b)"
-    study = hx.improve(write_notebook(tmp_path, [table, model]), lab=lab, folds=1)
+    study = hx.improve(write_notebook(tmp_path, [table, model]), lab=lab, folds=1, agents=[])
     assert study.submit(cells={2: f"A[:] = 0\n{model}"}).wait().score < 0.01
     assert study.submit(cells={2: f"{model}  # again"}).wait().score == pytest.approx(study.baseline.score)
     assert "hexdag-result" in study.inspect("print(open('/proc/self/maps').read())").text

@@ -30,6 +30,7 @@ from ...core.votes.digits import margin_of, rounded_pair
 from ...core.votes.file_plan import FilePlan
 from ...core.votes.proposal import Proposal, ProposalState
 from ...core.votes.study import StudyTerms, parent_of
+from ...runtime.artifacts.shipping import Shipping
 from ...runtime.journal import store_schema
 from ...runtime.publish.feed import Feed
 from ...worker.results.preview import Preview
@@ -502,6 +503,13 @@ class Study:
 
         :meta private:"""
         self._command(ms.ExperimenterDone(time.time(), self._by, why))
+
+    @property
+    def shipping(self) -> Shipping:
+        """What reads the stored code of its nodes.
+
+        :meta private:"""
+        return self._connection.shipping
 
     @property
     def agent(self) -> str:

@@ -135,7 +135,8 @@ def _unconfined(state: RunState, asked: StudyRequest, obstacle: str) -> StudyReq
 
 def _sends_foreign_code(state: RunState, agent: str) -> bool:
     """Whether an agent's experiments can contain code that is neither the owner's nor this package's."""
-    return agent != state.owner
+    seat = state.seats.get(agent)
+    return agent != state.owner and not (seat is not None and seat.no_foreign_code)
 
 
 def _no_sandbox(obstacle: str) -> str:
@@ -296,6 +297,8 @@ def _warnings(connection: Connection, view: RunView, terms: StudyTerms, readable
             yield f"{name} is not a member of this run yet: lab.invite({name!r}), or lab.add_agent(…)."
         elif state.seats[name].experiments == "here":
             yield f"The function of {name} cannot be stored, so {name} stops when the process that added it ends."
+        if name in connection.agents and (foresee := getattr(connection.agents[name].experiment, "warnings", None)):
+            yield from foresee(state.dag, terms, connection.shipping)
     nodes = sorted(chain(state.dag, terms.may_change, terms.objective))
     if cost := sum(state.dag.nodes[name].cost for name in nodes):
         yield f"Each experiment may cost {float(cost):g}, which the run's budget does not count."

@@ -1,0 +1,197 @@
+"""`Tuner`: reads a study's code and scores, and submits the next candidate. It keeps nothing between its turns."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from textwrap import dedent
+from typing import Any
+
+from ..agents import Agent
+from ..core.base.errors import HexdagError
+from ..core.base.wording import listed
+from ..core.dag.cells import CELLS, cells_in, is_notebook
+from ..core.dag.code.source.text_nodes import own_params, undecorated
+from ..core.dag.code.syntax import Function, written_defaults
+from ..core.dag.dag import Dag
+from ..core.dag.node import NodeSpec, part_of
+from ..core.runs.run import NodeState
+from ..core.votes.file_plan import FilePlan
+from ..core.votes.study import StudyTerms
+from ..lab.pull.changed_cells import read_cells
+from ..lab.source_change import source_of
+from ..lab.study.changes import offered_names
+from ..lab.study.experiment import Experiment
+from ..lab.study.study import Study
+from ..runtime.artifacts.shipping import Shipping
+from .reading import TextKey, literal, statements_in
+from .space import DataTraits, SearchSpace, TunedCode
+
+# scikit-learn raises plain ValueErrors and TypeErrors for these, so only their words tell them apart.
+_MISSING = re.compile(r"Input X contains NaN")
+_SPARSE = re.compile(r"dense data is required|Cannot center sparse", re.IGNORECASE)
+
+
+class Tuner(Agent):
+    """An agent that tries standard models in place of yours, and tunes the best with Optuna. It needs no key.
+
+    It changes the numeric parameters of changeable nodes, and the scikit-learn, LightGBM and XGBoost estimators that
+    changeable code constructs. When another agent has the best experiment, it continues from that code.
+
+    Args:
+        id: Its name in the study.
+        seed: With the same seed and scores, it makes the same experiments on one worker.
+
+    Raises:
+        TypeError: If `seed` is not a whole number.
+
+    Example:
+        >>> study = run.improve("evaluate.rmse", may_change=["model"], agents=[hx.Tuner()])
+    """
+
+    def __init__(self, id: str = "tuner", *, seed: int = 0) -> None:
+        if not isinstance(seed, int):
+            raise TypeError(f"{id}: seed must be a whole number, not {seed!r}")
+        super().__init__(id, role="executor", experiment=Tuning(seed))
+
+
+@dataclass(frozen=True)
+class Tuning:
+    """The tuner's `experiment` function."""
+
+    seed: int
+    no_foreign_code = True
+
+    def warnings(self, dag: Dag, terms: StudyTerms, shipping: Shipping) -> Iterator[str]:
+        """Say before a study opens that it has nothing to tune, or why it has few models to try."""
+        space = SearchSpace(_code_of(dag, terms, shipping), DataTraits())
+        if needs := space.restrictions():
+            yield f"The tuner tries only models with {listed(needs)}, because your code uses that."
+        if space.is_empty:
+            yield _nothing_to_tune(terms)
+
+    def __call__(self, study: Study) -> dict[str, Any] | None:
+        from .search import Attempted, next_candidate  # Optuna takes a while to load
+
+        terms, shipping = study.terms, study.shipping
+        own = [experiment for experiment in study.experiments if experiment.by == study.agent]
+        errors = [experiment.error or "" for experiment in own]
+        for base in (_last_of_others(study), study.baseline):
+            code = _code_of(base.dag, terms, shipping)
+            space = SearchSpace(code, _traits(terms.plan, code, errors))
+            if not space.is_empty:
+                break
+        else:
+            if study.agent not in study.errors:
+                study.report_error(_nothing_to_tune(terms))
+            return None
+
+        def gain(experiment: Experiment) -> float | None:
+            return None if experiment.score is None else terms.gain(terms.baseline.mean, experiment.score)
+
+        unchanged = space.unchanged()
+        history = [] if unchanged is None else [Attempted(unchanged, gain(base))]
+        for experiment in own:
+            if experiment.record.parent != base.id:
+                continue
+            if candidate := space.candidate_in(*_changeable(experiment.dag, terms, shipping)):
+                error, has_failed = experiment.error or "", experiment.state is NodeState.FAILED
+                is_about_data = bool(_MISSING.search(error) or _SPARSE.search(error))
+                history.append(Attempted(candidate, gain(experiment), has_failed, is_about_data))
+        chosen = next_candidate(space, history, self.seed)
+        if chosen is None:
+            return None
+        candidate, reason = chosen
+        if terms.plan is not None:
+            return {"cells": space.texts_for(candidate), "base": base.id, "reason": reason}
+        texts, params = space.texts_for(candidate), space.params_for(candidate)
+        return {"code": texts, "params": params, "base": base.id, "reason": reason}
+
+
+def _nothing_to_tune(terms: StudyTerms) -> str:
+    estimator = "estimator of scikit-learn, LightGBM or XGBoost that it knows"
+    if terms.plan is not None:
+        lack = f"no {estimator} is constructed in {terms.plan.changeable}"
+    else:
+        lack = f"there is no numeric parameter in {listed(terms.may_change)}, and no {estimator}"
+    return f"The tuner finds nothing to tune: {lack}. Let other code change, or add an agent that writes code."
+
+
+def _last_of_others(study: Study) -> Experiment:
+    """The best experiment, or the one that the tuner has made it from."""
+    experiment = study.best
+    while experiment.by == study.agent and experiment.parent is not None:
+        experiment = experiment.parent
+    return experiment
+
+
+def _traits(plan: FilePlan | None, code: TunedCode, errors: list[str]) -> DataTraits:
+    """What the plan says of the inputs, and what failed experiments have shown."""
+    inputs = [] if plan is None else [description for _, description in plan.gets]
+    is_filled = any(re.search("Imputer|fillna|dropna", text) for text in code.texts.values())
+    has_gaps = not is_filled and any(text.endswith("has missing values") for text in inputs)
+    return DataTraits(
+        has_missing=has_gaps or any(map(_MISSING.search, errors)),
+        is_sparse=any(text.startswith(("csr_", "csc_", "coo_")) for text in inputs) or any(map(_SPARSE.search, errors)),
+    )
+
+
+def _code_of(dag: Dag, terms: StudyTerms, shipping: Shipping) -> TunedCode:
+    texts, params = _changeable(dag, terms, shipping)
+    if (plan := terms.plan) is not None:
+        above, below = _cells_around(plan)
+        return TunedCode(texts, params, above, below, plan.call, plan.metric, plan.train_rows)
+    sources = [source for node in params if (source := dag.nodes[node].source)]
+    definitions = [part for source in sources for part in source.definitions]
+    modules = {source.module for source in sources}
+    definitions += [part for part in offered_names(shipping, terms.names).values() if part.module in modules]
+    imports = tuple(dict.fromkeys(part.text for part in definitions if part.kind == "import"))
+    later = [node for node in dag if node not in params and dag.above(node) & params.keys()]
+    below = tuple(_text_of(dag.nodes[node], shipping) for node in sorted(later, key=dag.level))
+    return TunedCode(texts, params, imports, below, metric=terms.label)
+
+
+def _changeable(
+    dag: Dag, terms: StudyTerms, shipping: Shipping
+) -> tuple[dict[TextKey, str], dict[str, dict[str, object]]]:
+    """The texts that may change, in the order in which they run, and the values of the nodes' parameters."""
+    texts: dict[TextKey, str] = {}
+    params: dict[str, dict[str, object]] = {}
+    if terms.plan is not None:
+        texts.update(cells_in(dag.nodes[CELLS]).items())
+        return texts, params
+    nodes = [node for node in dag if node in terms.may_change or node not in terms.basis]
+    scored = dag.above(terms.objective)
+    for node in sorted(nodes, key=lambda node: (dag.level(node), node)):
+        spec = dag.nodes[node]
+        if node not in scored or part_of(spec):
+            continue
+        text = _text_of(spec, shipping)
+        functions = {part.name: part for part in statements_in(text) if isinstance(part, Function)}
+        if node in functions:
+            texts[node] = text
+        function = functions.get(node) or next(iter(functions.values()), None)
+        defaults = {} if function is None else written_defaults(function.args)
+        wired = {wire.param for wire in dag.wires(node)}
+        params[node] = {name: literal(default) for name, default in defaults.items() if name not in wired}
+        params[node] |= own_params(spec)
+    return texts, params
+
+
+def _text_of(spec: NodeSpec, shipping: Shipping) -> str:
+    return undecorated(dedent(source_of(spec, shipping)))
+
+
+def _cells_around(plan: FilePlan) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """The code above the changeable cells, and what the file now has below them."""
+    above = tuple(re.split(r"(?m)^# cell \d+\n", plan.above))
+    try:
+        cells = read_cells(Path(plan.path))
+    except (HexdagError, OSError):  # the study does not depend on the file
+        return above, ()
+    last = plan.may_change[1]
+    if is_notebook(plan.file):
+        return above, tuple(text for number, text in cells.items() if number > last)
+    return above, ("".join(cells[1].splitlines(keepends=True)[last:]),)

@@ -1,0 +1,143 @@
+"""Chooses the tuner's next candidate from the scores so far: first a few strong models, then Optuna on the best."""
+
+from __future__ import annotations
+
+import logging
+import re
+import zlib
+from collections.abc import Mapping, Sequence
+from math import inf, sqrt
+from typing import NamedTuple
+
+import optuna
+from optuna.distributions import BaseDistribution, CategoricalDistribution, FloatDistribution, IntDistribution
+
+from .families import BY_CLASS, Knob, KnobValue
+from .space import Candidate, KnobKey, SearchSpace
+from .writing import spelled
+
+OPEN_ROUNDS = 4  #: rounds in which each of the three best models is tuned, before the best gets most turns
+RANDOM_TRIALS = 4  #: scores of a model that Optuna needs before it learns from them
+MOST_FAILURES = 6  #: by which a model's failures may outnumber its scores, before it is given up
+MOST_DRAWS = 20  #: that give only what was tried already, after which a model has nothing left
+_STUDY_NAME = "hexdag-lab-tuner"
+
+# Optuna announces each new study. This hides only ours, and leaves the owner's settings of its log alone.
+logging.getLogger("optuna.storages._in_memory").addFilter(lambda record: _STUDY_NAME not in record.getMessage())
+
+
+class Attempted(NamedTuple):
+    """A candidate that was submitted.
+
+    Attributes:
+        gain: Over the baseline, so that higher is better. None while it runs, and if it has failed.
+        deserves_retry: It has failed because of the data, which the tuner has since learned about.
+    """
+
+    candidate: Candidate
+    gain: float | None = None
+    has_failed: bool = False
+    deserves_retry: bool = False
+
+
+def next_candidate(space: SearchSpace, history: Sequence[Attempted], seed: int) -> tuple[Candidate, str] | None:
+    """Return what to try next, and the reason. The same history and seed give the same answer."""
+    by_model = {model: [past for past in history if past.candidate.model == model] for model in space.models()}
+    for model, attempts in by_model.items():
+        is_retry = len(attempts) == 1 and attempts[0].deserves_retry
+        if attempts and all(past.has_failed for past in attempts) and not is_retry:
+            continue
+        for start in space.starts(model):
+            if is_retry or all(past.candidate != start for past in attempts):
+                return start, _first_reason(space, start, is_retry=is_retry)
+    for model in _in_turn(space, by_model):
+        candidate = _suggested(model, space.knobs(model), by_model[model], f"{seed} {len(history)}")
+        if candidate is not None:
+            return candidate, _tuning_reason(candidate, by_model[model])
+    return None
+
+
+def _in_turn(space: SearchSpace, by_model: Mapping[str, Sequence[Attempted]]) -> list[str]:
+    """The models that are worth tuning, beginning with the one whose turn it is."""
+    models = [model for model, attempts in by_model.items() if space.knobs(model) and not _is_hopeless(attempts)]
+    models.sort(key=lambda model: -max(_gains(by_model[model]), default=-inf))
+    if len(models) < 2:
+        return models
+    turn = sum(max(0, len(attempts) - len(space.starts(model))) for model, attempts in by_model.items())
+    if turn < 3 * OPEN_ROUNDS:
+        first = min(models[:3], key=lambda model: len(by_model[model]) / sqrt(len(space.knobs(model))))
+    else:
+        first = models[turn % 3 == 2]
+    # A model with one setting is soon at its best, and then waits for the others.
+    ordered = [first, *(model for model in models if model != first)]
+    return sorted(ordered, key=lambda model: len(by_model[model]) // (8 * len(space.knobs(model))))
+
+
+def _gains(attempts: Sequence[Attempted]) -> list[float]:
+    return [past.gain for past in attempts if past.gain is not None]
+
+
+def _is_hopeless(attempts: Sequence[Attempted]) -> bool:
+    failures = sum(past.has_failed for past in attempts)
+    return 0 < failures == len(attempts) or failures >= len(_gains(attempts)) + MOST_FAILURES
+
+
+def _suggested(model: str, knobs: Mapping[KnobKey, Knob], attempts: Sequence[Attempted], seed: str) -> Candidate | None:
+    """Ask Optuna for values that were not tried yet. A failure counts as the worst score."""
+    ranges = {str(setting): _distribution(knob) for setting, knob in knobs.items()}
+    number = zlib.crc32(seed.encode())
+    sampler = optuna.samplers.TPESampler(seed=number, n_startup_trials=RANDOM_TRIALS)
+    search = optuna.create_study(study_name=_STUDY_NAME, direction="maximize", sampler=sampler)
+    worst = min(_gains(attempts), default=0.0) - 1
+    for past in attempts:
+        if past.gain is not None or past.has_failed:
+            values = {str(setting): _within(knob, past.candidate.values[setting]) for setting, knob in knobs.items()}
+            gain = worst if past.gain is None else past.gain
+            search.add_trial(optuna.create_trial(params=values, distributions=ranges, value=gain))
+    for draw in range(MOST_DRAWS):
+        if draw == 3:
+            search.sampler = optuna.samplers.RandomSampler(seed=number)
+        drawn = search.ask(ranges).params
+        candidate = Candidate(model, {setting: knob.rounded(drawn[str(setting)]) for setting, knob in knobs.items()})
+        if all(past.candidate != candidate for past in attempts):
+            return candidate
+    return None
+
+
+def _distribution(knob: Knob) -> BaseDistribution:
+    if knob.choices:
+        return CategoricalDistribution(knob.choices)
+    if isinstance(knob.low, int):
+        return IntDistribution(knob.low, int(knob.high), log=knob.log)
+    return FloatDistribution(knob.low, knob.high, log=knob.log)
+
+
+def _within(knob: Knob, value: KnobValue) -> KnobValue:
+    """The value in a range that is most like one outside it, such as None for no limit or "sqrt"."""
+    if knob.choices:
+        return value if value in knob.choices else knob.default
+    if isinstance(value, str):
+        value = sqrt(abs(knob.low * knob.high))
+    nearest = knob.high if value is None else min(max(value, knob.low), knob.high)
+    return round(nearest) if isinstance(knob.low, int) else nearest
+
+
+def _first_reason(space: SearchSpace, start: Candidate, *, is_retry: bool) -> str:
+    title, knobs = BY_CLASS[start.model][0].title, space.knobs(start.model)
+    values = _listed({setting: value for setting, value in start.values.items() if value != knobs[setting].default})
+    reason = f"Try {title} with {values or 'its usual settings'}"
+    if is_retry:
+        return f"{reason} again, now prepared for this data"
+    if start.model != space.own:
+        return f"{reason}, in place of {BY_CLASS[space.own][0].title}"
+    return f"{reason}, on scaled features" if space.steps(start.model) else reason
+
+
+def _tuning_reason(candidate: Candidate, attempts: Sequence[Attempted]) -> str:
+    title = BY_CLASS[candidate.model][0].title if candidate.model else "the parameters"
+    how = "Explore" if len(_gains(attempts)) < RANDOM_TRIALS else "Tune"
+    return f"{how} {re.sub('^an? ', 'the ', title)}: {_listed(candidate.values)}"
+
+
+def _listed(values: Mapping[KnobKey, KnobValue]) -> str:
+    return ", ".join(f"{name}={spelled(value)}" for (_, name), value in values.items())

@@ -1,0 +1,165 @@
+"""Edits calls, imports and parameters in the owner's text, and leaves every other character as it is."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Container, Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from ..core.dag.code.syntax import Function, ImportStatement, lines_of, name_nodes
+from .families import KnobValue
+from .reading import EstimatorCall, nodes_in, statements_in
+
+WIDTH = 100  #: of a line, beyond which the arguments of a changed call get lines of their own
+_TIMED = re.compile(r"\s*(?:[\w, ]+=\s*)?(%time\s+)")
+
+
+class TextEdit(NamedTuple):
+    """New text for the characters from `start` to `end`."""
+
+    start: int
+    end: int
+    text: str
+
+
+def edited(text: str, edits: Iterable[TextEdit]) -> str:
+    """Return a text with edits that do not overlap. Insertions at one place keep their order."""
+    for edit in sorted(edits, key=lambda edit: edit[:2])[::-1]:
+        text = text[: edit.start] + edit.text + text[edit.end :]
+    return text
+
+
+def span(text: str, node: ast.expr | ast.stmt | ast.arg | ast.keyword) -> tuple[int, int]:
+    """Return where a node starts and ends in its text."""
+    return _offset(text, node.lineno, node.col_offset), _offset(text, node.end_lineno or 0, node.end_col_offset or 0)
+
+
+def _offset(text: str, number: int, column: int) -> int:
+    lines = lines_of(text)
+    line = lines[number - 1]
+    if timed := _TIMED.match(line):  # the line was parsed without its magic
+        column += len(timed[1])
+    return sum(map(len, lines[: number - 1])) + len(line.encode()[:column].decode())
+
+
+def _margin(text: str, offset: int) -> str:
+    line = text[text.rfind("\n", 0, offset) + 1 :]
+    return line[: len(line) - len(line.lstrip(" \t"))]
+
+
+def spelled(value: KnobValue) -> str:
+    """Return a value as code."""
+    return f'"{value}"' if isinstance(value, str) else repr(value)
+
+
+def with_arguments(text: str, call: EstimatorCall, arguments: Mapping[str, str]) -> list[TextEdit]:
+    """Return the edits that set some arguments of a call. Those that it has stay where they are."""
+    edits = [TextEdit(*span(text, old), arguments[name]) for name, old in call.arguments.items() if name in arguments]
+    added = [f"{name}={code}" for name, code in arguments.items() if name not in call.arguments]
+    if not added:
+        return edits
+    if not call.node.keywords:
+        end = span(text, call.node)[1] - 1
+        return [TextEdit(end, end, ", ".join(added))]
+    last = call.node.keywords[-1]
+    last_start, last_end = span(text, last)
+    before = text[text.rfind("\n", 0, last_start) + 1 : last_start]
+    separator = ", " if before.strip() else f",\n{before}"
+    return [*edits, TextEdit(last_end, last_end, "".join(separator + argument for argument in added))]
+
+
+def with_class(text: str, call: EstimatorCall, name: str, arguments: Mapping[str, str]) -> TextEdit:
+    """Return the edit that constructs another estimator in place of a call."""
+    written = ", ".join(f"{keyword}={code}" for keyword, code in arguments.items())
+    return TextEdit(*span(text, call.node), f"{name}({written})")
+
+
+def wrapped(text: str, call: EstimatorCall) -> str:
+    """Return a text in which the outermost call on an estimator's line is broken up, if that line is too long."""
+    number, line = call.node.lineno, lines_of(text)[call.node.lineno - 1]
+    if len(line.rstrip()) <= WIDTH or _TIMED.match(line):
+        return text
+    for outer in nodes_in(text):
+        if not isinstance(outer, ast.Call) or not outer.lineno == outer.end_lineno == number:
+            continue
+        arguments: list[ast.expr | ast.keyword] = [*outer.args, *outer.keywords]
+        if arguments and (outer is call.node or any(call.node in ast.walk(argument) for argument in arguments)):
+            start, end = text.index("(", span(text, outer.func)[1]) + 1, span(text, outer)[1] - 1
+            margin = _margin(text, start)
+            rows = [text[start:end].strip()]
+            if len(margin) + 4 + len(rows[0]) > WIDTH:
+                rows = [text[slice(*span(text, argument))] + "," for argument in arguments]
+            broken = "".join(f"\n{margin}    {row}" for row in rows) + f"\n{margin}"
+            return edited(text, [TextEdit(start, end, broken)])
+    return text
+
+
+def after_steps(text: str, call: EstimatorCall, steps: Sequence[str]) -> tuple[TextEdit, TextEdit]:
+    """Return the edits that put steps of a pipeline before an estimator."""
+    start, end = span(text, call.node)
+    listed = "".join(f"{step}, " for step in steps)
+    if call.is_step:
+        return TextEdit(start, start, listed), TextEdit(end, end, "")
+    return TextEdit(start, start, f"make_pipeline({listed}"), TextEdit(end, end, ")")
+
+
+def without_parameter(text: str, function: str, name: str) -> str:
+    """Return a text in which a function lacks a parameter. An only parameter stays."""
+    definition = next(part for part in statements_in(text) if isinstance(part, Function) and part.name == function)
+    signature = definition.args
+    defaults = [*[None] * (len(signature.args) - len(signature.defaults)), *signature.defaults, *signature.kw_defaults]
+    parameters = [*signature.args, *signature.kwonlyargs]
+    names = [parameter.arg for parameter in parameters]
+    if signature.posonlyargs or signature.vararg or name not in names or len(names) == 1:
+        return text
+    spans = [
+        (span(text, parameter)[0], span(text, default or parameter)[1])
+        for parameter, default in zip(parameters, defaults, strict=True)
+    ]
+    index = names.index(name)
+    is_first_of_several = index in (0, len(signature.args)) and index + 1 not in (len(names), len(signature.args))
+    if is_first_of_several:
+        return edited(text, [TextEdit(spans[index][0], spans[index + 1][0], "")])
+    return edited(text, [TextEdit(spans[index - 1][1], spans[index][1], "")]) if index else text
+
+
+def with_import(text: str, module: str, name: str, before_line: int) -> str:
+    """Return a text that imports a name: with the imports above a line if it has any, or else at its start."""
+    statements = statements_in(text)
+    imports = [part for part in statements if isinstance(part, ImportStatement) and part.lineno < before_line]
+    named = [part for part in imports if isinstance(part, ast.ImportFrom)]
+    for statement in named:
+        if statement.module == module and statement.names[0].name != "*":
+            names = sorted([*map(ast.unparse, statement.names), name])
+            return edited(text, [TextEdit(*span(text, statement), f"from {module} import {', '.join(names)}")])
+    lines = lines_of(text)
+    first = (imports or statements)[0]
+    margin = _margin(lines[first.lineno - 1], 0)
+    line = f"{margin}from {module} import {name}\n"
+    if imports:
+        later = [part.lineno - 1 for part in named if (part.module or "") > module]
+        lines.insert(later[0] if later else imports[-1].end_lineno or 0, line)
+    else:
+        start = next(index for index, old in enumerate(lines) if old.strip() and not old.lstrip().startswith("%%"))
+        start += lines[start].startswith(("# %%", "#%%", "#!"))
+        lines.insert(start, line + "\n" * (1 + isinstance(first, Function)))
+    return "".join(lines)
+
+
+def without_import(text: str, name: str, used_elsewhere: Container[str]) -> str:
+    """Return a text without its `from` import of a name, if nothing uses that."""
+    statements = statements_in(text)
+    if name in used_elsewhere or any(node.id == name for node in name_nodes(*statements)):
+        return text
+    for statement in statements:
+        if isinstance(statement, ast.ImportFrom):
+            kept = [alias for alias in statement.names if (alias.asname or alias.name) != name]
+            if len(kept) == len(statement.names):
+                continue
+            start, end = span(text, statement)
+            if kept:
+                return edited(text, [TextEdit(start, end, ast.unparse(ast.ImportFrom(statement.module, kept, 0)))])
+            if text[end : end + 1] == "\n":
+                return edited(text, [TextEdit(start - len(_margin(text, start)), end + 1, "")])
+    return text

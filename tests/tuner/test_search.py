@@ -1,0 +1,61 @@
+"""The order in which the tuner tries its candidates."""
+
+from collections import Counter
+from math import log
+
+from hexdag_lab.tuner.search import Attempted, next_candidate
+from hexdag_lab.tuner.space import DataTraits, SearchSpace, TunedCode
+
+TREE = SearchSpace(TunedCode({1: "model = DecisionTreeClassifier()"}), DataTraits())
+BOOSTING = "HistGradientBoostingClassifier"
+
+
+def searched(space, outcome, count, seed=0):
+    history, reasons = [Attempted(space.unchanged(), 0.0)], []
+    while len(reasons) < count and (chosen := next_candidate(space, history, seed)):
+        history.append(Attempted(chosen[0], *outcome(chosen[0])))
+        reasons.append(chosen[1])
+    return history[1:], reasons
+
+
+def boosting_wins(candidate):
+    return (2 - abs(log(candidate.values[0, "max_leaf_nodes"] / 12)),) if candidate.model == BOOSTING else (0.1,)
+
+
+def test_it_tries_each_strong_model_and_then_mostly_tunes_the_best(capfd):
+    history, reasons = searched(TREE, boosting_wins, 40)
+    assert {past.candidate.model for past in history[:6]} == set(TREE.models()) - {"DecisionTreeClassifier"}
+    assert reasons[0] == "Try gradient boosting with its usual settings, in place of a decision tree"
+    assert Counter(past.candidate.model for past in history)[BOOSTING] >= 20
+    assert max(past.gain for past in history) > 1.85
+    assert all(
+        value == float(f"{value:.2g}")
+        for past in history[6:]
+        for value in past.candidate.values.values()
+        if not isinstance(value, str)
+    )
+    assert capfd.readouterr() == ("", "")
+
+
+def test_a_seed_decides_all():
+    first, again, other = (searched(TREE, boosting_wins, 10, seed) for seed in (1, 1, 2))
+    assert first == again != other
+
+
+def test_it_has_new_candidates_while_all_others_still_run():
+    history, _ = searched(TREE, lambda candidate: (None,), 16)
+    assert len({repr(past.candidate) for past in history}) == 16
+
+
+def test_a_model_that_fails_is_left_and_one_that_failed_on_the_data_gets_one_more_try():
+    def outcome(candidate):
+        return {BOOSTING: (None, True), "SVC": (None, True, True)}.get(candidate.model, (0.1,))
+
+    tries = Counter(past.candidate.model for past in searched(TREE, outcome, 20)[0])
+    assert (tries[BOOSTING], tries["SVC"]) == (1, 2)
+
+
+def test_it_ends_when_it_has_tried_all_values():
+    space = SearchSpace(TunedCode({}, {"fit": {"degree": 2}}), DataTraits())
+    degrees = [past.candidate.values["fit", "degree"] for past in searched(space, lambda candidate: (0.0,), 50)[0]]
+    assert 7 <= len(degrees) == len(set(degrees)) <= 9

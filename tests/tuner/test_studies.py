@@ -1,0 +1,119 @@
+"""The tuner in studies of a graph and of a notebook."""
+
+import subprocess
+import sys
+
+import numpy as np
+import pytest
+from sklearn.datasets import make_friedman1
+from sklearn.tree import DecisionTreeRegressor
+
+import hexdag_lab as hx
+from tests.plain_files.samples import CELLS, write_notebook
+from tests.worker.sandbox.confined import MARKS
+
+pytestmark = pytest.mark.slow
+
+
+@hx.node
+def table():
+    return make_friedman1(400, noise=0.5, random_state=0)
+
+
+@hx.node
+def labels(table):
+    return table[1][200:]
+
+
+@hx.node
+def inputs(table):
+    return table[0]
+
+
+@hx.node
+def features(inputs):
+    rows = inputs.copy()
+    rows[::17, 7] = np.nan
+    return rows
+
+
+@hx.node
+def known(table):
+    return table[1][:200]
+
+
+@hx.node
+def predict(features, known, depth: int = 2):
+    model = DecisionTreeRegressor(max_depth=depth, random_state=1)
+    return model.fit(features[:200], known).predict(features[200:])
+
+
+@hx.node
+def loss(predict, labels):
+    return ((predict - labels) ** 2)[::2]
+
+
+@hx.node
+def holdout(predict, labels):
+    return ((predict - labels) ** 2)[1::2]
+
+
+@pytest.fixture
+def lab():
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        yield lab
+
+
+@pytest.fixture
+def run(lab, monkeypatch):
+    monkeypatch.setattr("hexdag_lab.runtime.pools.inline.obstacle", lambda: "no Landlock; use Linux")
+    run = lab.start(hx.Dag.of(table, inputs, labels, features, known, predict, loss, holdout))
+    run.wait()
+    return run
+
+
+def test_it_improves_a_graph_where_nothing_can_confine_and_learns_of_missing_values(run):
+    study = run.improve("loss", may_change=["predict"], holdout="holdout", agents=[hx.Tuner()], experiments=7)
+    proposal = study.wait(100)
+    assert (study.terms.sandbox, study.errors, proposal.evidence.verdict) == (None, {}, "better")
+    (failed,) = [experiment for experiment in study.experiments if experiment.error]
+    assert "NaN" in failed.error
+    assert any("SimpleImputer" in experiment.diff and experiment.score for experiment in study.experiments)
+    assert len({experiment.diff for experiment in study.experiments}) == 7
+
+
+def test_an_agent_that_only_has_its_name_needs_a_sandbox(run):
+    with pytest.raises(hx.Refused, match="tuner may send any code"):
+        run.improve("loss", may_change=["predict"], agents=[hx.Agent("tuner", experiment=lambda study: None)])
+
+
+def test_it_continues_from_the_better_code_of_another(lab, run):
+    study = run.improve("loss", may_change=["features", "predict"], agents=["tuner"], experiments=2, sandbox=False)
+    text = "def features(inputs):\n    x = inputs\n    return np.c_[x[:, :5], x[:, 0] * x[:, 1] + x[:, 3]]\n"
+    idea = study.submit(code={"features": text}).wait()
+    assert study.best == idea
+    lab.add_agent(hx.Tuner())
+    study.wait(100)
+    assert (study.experiments[1].parent, study.experiments[1].changed) == (idea, ("predict",))
+
+
+def test_it_says_at_once_that_there_is_nothing_to_tune(run, capsys):
+    study = run.improve("loss", may_change=["features"], agents=[hx.Tuner()])
+    assert "The tuner finds nothing to tune: there is no numeric parameter in features" in capsys.readouterr().out
+    assert (study.wait(100), study.experiments) == (None, [])
+    assert "nothing to tune" in study.errors["tuner"]
+
+
+class TestConfined:
+    pytestmark = MARKS
+
+    def test_it_is_the_default_for_a_notebook(self, lab, tmp_path):
+        study = hx.improve(write_notebook(tmp_path, CELLS[:6]), lab=lab, experiments=1)
+        study.wait(100)
+        assert [(experiment.by, experiment.error) for experiment in study.experiments] == [("tuner", None)]
+        assert "HistGradientBoostingClassifier(" in study.experiments[0].cells[6]
+
+
+def test_optuna_is_loaded_only_for_a_search():
+    code = "import sys, hexdag_lab as hx; hx.Tuner(); hx.improve; assert 'optuna' not in sys.modules"
+    subprocess.run([sys.executable, "-c", code], check=True)
