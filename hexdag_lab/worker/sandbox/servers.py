@@ -27,6 +27,8 @@ PREFIX = "hexdag-sandbox-"
 #: the variables that Python and numerical libraries read when they start
 _INHERITED = ("LANG", "LC_ALL", "LD_LIBRARY_PATH", "LOKY_MAX_CPU_COUNT", "PYTHONHASHSEED", "PYTHONHOME", "TZ")
 _THREAD_LIMITS = ("_NUM_THREADS", "_MAX_THREADS", "_MAXIMUM_THREADS", "_THREAD_LIMIT")
+#: OpenMP's threads spin while they wait for each other. If a core is busy, that makes boosting many times slower.
+_SLEEPING_THREADS = {"OMP_WAIT_POLICY": "PASSIVE"}
 _BEFORE_PYTHON = ("LD_", "DYLD_", "GLIBC_", "MALLOC_", "PYTHON")  #: beginnings of variables that act before any code
 _GPU_VARIABLES = ("CUDA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES")
 _PASSING = ("PYTEST_CURRENT_TEST", "_")  #: variables that change all the time, and get no server of their own
@@ -147,17 +149,17 @@ def warm_server(
 def variables_for(sandbox: Sandbox | None, environment: Mapping[str, str]) -> dict[str, str]:
     """Return the variables of the owner that an attempt gets."""
     if sandbox is None:
-        return dict(environment)
+        return {**_SLEEPING_THREADS, **environment}
     named = {*sandbox.env, *(_GPU_VARIABLES if sandbox.gpu else ())}
     variables = {name: value for name, value in environment.items() if name in named or _is_inherited(name)}
     variables.setdefault("GIT_CONFIG_NOSYSTEM", "1")  # git stops if /etc/gitconfig is unreadable; it may hold secrets
     if not sandbox.network:
         variables.setdefault("HF_HUB_OFFLINE", "1")  # or Hugging Face tries for minutes before it looks into its cache
-    return variables
+    return _SLEEPING_THREADS | variables
 
 
 def _is_inherited(name: str) -> bool:
-    return name in _INHERITED or name.endswith(_THREAD_LIMITS)
+    return name in _INHERITED or name in _SLEEPING_THREADS or name.endswith(_THREAD_LIMITS)
 
 
 def kill_group(group: int) -> bool:
