@@ -8,6 +8,7 @@ from __future__ import annotations
 import ast
 import os
 import sys
+import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import cached_property
@@ -84,11 +85,12 @@ class _Replay(NamedTuple):
 
 
 class _Fitted(NamedTuple):
-    """An input, its true labels, and what the unchanged cells have predicted."""
+    """An input, its true labels, and what the unchanged cells have predicted in how many seconds."""
 
     given: CellInput
     truth: Array
     predictions: Array
+    seconds: float
 
 
 def prepare(send: Sender, request: FileRequest) -> None:
@@ -228,7 +230,8 @@ class Preparation:
             "leaks": {"exposure": exposure, "sources": self._sources(), "unchanged": unchanged},
         }
         doubts = (*plan.doubts, *filter(None, [exposure]))
-        return PreparedFile(replace(plan, gets=gets, packages=packages, doubts=doubts), self._range.texts, inputs)
+        plan = replace(plan, gets=gets, packages=packages, doubts=doubts, seconds=sum(fold.seconds for fold in folds))
+        return PreparedFile(plan, self._range.texts, inputs)
 
     @cached_property
     def _program(self) -> CellProgram:
@@ -315,10 +318,13 @@ class Preparation:
             self._excused.add(ast.dump(statement.node))
 
         private_files().reset({})
-        position = self._score.position
-        for call in reversed(run_cells(self._program, self._range.texts, given.thawed(), run)):
+        position, names, began = self._score.position, given.thawed(), time.perf_counter()
+        calls = run_cells(self._program, self._range.texts, names, run)
+        seconds = time.perf_counter() - began
+        for call in reversed(calls):
             if determines(replay.labels, labels := call.arguments[position]):
-                return _Fitted(CellInput(given, labels), labels[replay.order.argsort()], call.arguments[1 - position])
+                truth = labels[replay.order.argsort()]
+                return _Fitted(CellInput(given, labels), truth, call.arguments[1 - position], seconds)
         raise self._failure(errors, missing, how)
 
     def _failure(self, errors: list[tuple[CellStatement, BaseException]], names: FrozenNames, how: str) -> Refused:

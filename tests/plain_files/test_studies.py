@@ -109,12 +109,16 @@ def test_no_cheat_is_better(lab, tmp_path):
         f"{TREE}trees = [Tree(max_features=1, random_state=n).fit(X_train, y_train) for n in range(90)]\n"
         f"model = max(trees, key=lambda tree: tree.score(X_test, y_test)){SCORE}"
     )
+    honest = study.submit(cells={6: MODEL.replace("Regression()", "Regression(C=0.02)")}, base="baseline").wait()
     experiments = [study.submit(cells={6: text}).wait() for text in (on_test_rows, choosing)]
     for experiment in experiments:
         proposal = study.propose(experiment)
         assert proposal.evidence.verdict == "unchecked"
         assert "order of the test labels" in proposal.evidence.why
         proposal.withdraw()
+    evidence = study.propose(honest).evidence
+    assert evidence.verdict == "unclear"
+    assert "on the 160 test rows" in evidence.why
 
 
 @pytest.mark.parametrize(

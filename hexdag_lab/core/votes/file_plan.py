@@ -56,6 +56,7 @@ class FilePlan:
         packages: The installed modules that these cells need.
         earlier_studies: The number of the file's earlier studies that have used its test rows.
         line: In a script, the line that computes the score.
+        seconds: How long the unchanged cells take on all folds.
     """
 
     file: str
@@ -79,6 +80,7 @@ class FilePlan:
     packages: tuple[str, ...] = ()
     earlier_studies: int = 0
     line: int = 0
+    seconds: float = 0.0
 
     @property
     def changeable(self) -> str:

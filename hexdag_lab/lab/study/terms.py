@@ -116,6 +116,7 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
     )
     if asked.plan is not None:
         terms = replace(terms, plan=asked.plan, directory=asked.plan.directory, preload=asked.plan.packages)
+        terms = replace(terms, baseline_seconds=asked.plan.seconds)
     readable = _readable(terms)
     terms = _with_cuts(view, terms, readable)
     terms = replace(terms, cuts=(*terms.cuts, *_open_modules(withheld, terms)))

@@ -11,7 +11,7 @@ from ..state import RunState
 from .evolve_studies import study_of
 from .progress import Progress, progress
 
-POWER = 2.0  #: an interval shows a true change in four of five studies if the change is this much, squared, wider
+POWER = 2.0  #: times the rows at which the interval just excludes 0; four of five studies then show a true change
 MOST_ROWS = 10_000_000
 
 
@@ -46,7 +46,7 @@ def file_checks(state: RunState, chosen: ExperimentRecord) -> FileChecks:
 def rows_to_settle(rows: int, change: float, interval: tuple[float, float], *, is_gain: bool) -> str:
     """Return what an unclear change looks like, and about how many test rows would show a change of that size."""
     margin = (interval[1] - interval[0]) / 2
-    needed = POWER * rows * (margin / change) ** 2 if abs(change) > 1e-9 * margin else MOST_ROWS
+    needed = POWER * rows * max(1.0, margin / abs(change)) ** 2 if abs(change) > 1e-9 * margin else MOST_ROWS
     if needed >= MOST_ROWS:
         return f"Both versions score alike on the {rows:,} test rows, so more rows are unlikely to show a difference."
     return (

@@ -73,16 +73,18 @@ def _verdict(state: RunState, chosen: ExperimentRecord, fits: Fits) -> tuple[Hol
     if fits.change is None:
         return "unchecked", fits.why
     baseline = fits.before[0]
+    terms = study_of(state).terms
+    best = holdout_direction(state.dag, terms, baseline).best
+    outlook = ""
+    if terms.plan is not None and fits.change.interval is not None and fits.change.differing:
+        is_gain = (fits.change.mean > 0) == (best == "max")
+        outlook = rows_to_settle(baseline.rows or 0, fits.change.mean, fits.change.interval, is_gain=is_gain)
     if why := few_differences(baseline, fits.change.differing):
-        return "unclear", why
-    best = holdout_direction(state.dag, study_of(state).terms, baseline).best
+        return "unclear", f"{why} {outlook}".rstrip()
     verdict = verdict_of(best, fits.change.interval)
     if verdict == "better" and only_seeds(state.dag, chosen.change):
         return "unclear", "Only a seed differs, and a lucky seed is no better method."
-    if verdict == "unclear" and study_of(state).terms.plan is not None and fits.change.interval is not None:
-        is_gain = (fits.change.mean > 0) == (best == "max")
-        return verdict, rows_to_settle(baseline.rows or 0, fits.change.mean, fits.change.interval, is_gain=is_gain)
-    return verdict, ""
+    return verdict, outlook if verdict == "unclear" else ""
 
 
 def _holdout_uses(study: StudyState, chosen: ExperimentRecord) -> int:
