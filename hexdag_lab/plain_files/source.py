@@ -57,7 +57,8 @@ class PlainFile(NamedTuple):
         try:
             nodes = _flattened([statement.node for statement in cell_statements(self.name, 1, self.texts[1])])
         except SyntaxError as error:
-            text = f"line {error.lineno} of {self.name} is not valid Python: {error.msg}"
+            line = error.lineno or self.texts[1].partition("\0")[0].count("\n") + 1  # Python gives none for a NUL
+            text = f"line {line} of {self.name} is not valid Python: {error.msg}"
             raise Refused(text, rule="cell-fails", fix="fix that line") from None
         starts = [number for number, line in enumerate(lines, 1) if _MARKER.match(line)]
         if not starts:

@@ -4,8 +4,10 @@ import json
 import shutil
 import signal
 
+import psutil
 import pytest
 
+from tests.cli.conftest import until
 from tests.plain_files.samples import NEIGHBOURS, write_notebook
 from tests.worker.sandbox.confined import MARKS
 
@@ -51,3 +53,14 @@ def test_a_study_survives_ctrl_c_and_one_question_approves_and_pulls(shell):
     terminal.type("y\n")
     assert terminal.end() == 0
     assert "".join(json.loads(path.read_text())["cells"][5]["source"]) == NEIGHBOURS
+
+
+def test_ctrl_c_during_the_plain_run_leaves_no_process(shell):
+    waits = "import os, pathlib, time\npathlib.Path('pid').write_text(f'{os.getpid()} ')\ntime.sleep(600)"
+    write_notebook(shell.home, [waits])
+    child, file = shell.start("improve", "circle.ipynb", "--yes"), shell.home / "pid"
+    until(lambda: file.exists() and file.read_text().endswith(" "), 100)
+    child.send_signal(signal.SIGINT)
+    assert "circle.ipynb is unchanged" in child.communicate(timeout=100)[0]
+    assert child.returncode == 130
+    assert not psutil.pid_exists(int(file.read_text()))

@@ -208,6 +208,7 @@ def test_a_cell_that_she_has_edited_is_a_conflict(tmp_path, name, text):
         ("a.ipynb", notebook_text(CELLS)[:200], "is not a notebook"),
         ("a.ipynb", "[]", "is not a notebook"),
         ("a.ipynb", notebook_text(CELLS, "R"), "is a notebook in R"),
+        ("a.ipynb", notebook_text(CELLS).replace('"code"', '"Code"'), "cell 2 .* unknown type 'Code'"),
         ("a.csv", "a,b", "neither a notebook nor"),
         ("a.py", None, "there is no file"),
     ],

@@ -33,7 +33,12 @@ def read_document(path: Path) -> Document:
     check_file(str(path), path.stat().st_size)
     document = document_of(str(path), path.read_bytes())
     if is_notebook(path.name):
-        metadata = json.loads(document.data.decode(document.encoding)).get("metadata")
+        notebook = json.loads(document.data.decode(document.encoding))
+        for number, cell in enumerate(notebook["cells"], 1):
+            if cell["cell_type"] not in ("code", "markdown", "raw"):
+                text = f"cell {number} of {path} has the unknown type {cell['cell_type']!r}"
+                raise Refused(text, rule="pull-file", fix="repair it, or save it again in Jupyter")
+        metadata = notebook.get("metadata")
         for part, key in (("kernelspec", "language"), ("language_info", "name")):
             named = metadata.get(part) if isinstance(metadata, dict) else None
             language = str(named.get(key) or "python") if isinstance(named, dict) else "python"
