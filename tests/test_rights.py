@@ -114,10 +114,12 @@ def score(fit: int) -> int:
 
 
 IN_A_STUDY = ("experiments", "submit", "stop-study", "finish-study", "stop_study", "propose_experiment")
+IN_A_STUDY += ("extend-study", "extend_study", "stop-experiment", "stop_experiment", "discard", "discard_experiment")
 
 
-def progress_of_studies(run: hx.Run) -> list[tuple[int, str]]:
-    return [(study.state.tried, study.state.ended) for study in run.studies if study.state]
+def progress_of_studies(run: hx.Run) -> list[tuple[object, ...]]:
+    states = [study.state for study in run.studies if study.state]
+    return [(state.tried, state.ended, state.excluded, state.queue) for state in states]
 
 
 @contextmanager
@@ -135,8 +137,10 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
             if verb in IN_A_STUDY:
                 study = run.improve("score", may_change="fit", agents=list(CALLERS)[:-1], sandbox=False)
                 study.opening.wait(30)
-                if verb in ("finish-study", "propose_experiment"):
+                if verb in ("finish-study", "propose_experiment", "discard", "discard_experiment"):
                     study.submit(params={"fit": {"depth": 2}}).wait(30)
+                elif verb in ("stop-experiment", "stop_experiment"):
+                    study.submit(code={"fit": "def fit(load):\n    import time\n    time.sleep(600)\n"})
         elif verb == "prune":
             text = hx.NodeSpec("text", lambda k=1: str(k) * 70_000, durable=True)
             run = lab.start(hx.Dag.of(text), run_id="r", policy="solo")
@@ -189,6 +193,9 @@ ON_A_PAGE: dict[str, list[dict[str, Any]]] = {
     "answer": [ANSWER],
     "steer": [{"verb": verb} for verb in ("pause", "resume", "cancel", "finish")],
     "stop_study": [{"study": "r~s1"}],
+    "extend_study": [{"study": "r~s1", "experiments": 5, "seconds": 0}],
+    "stop_experiment": [{"study": "r~s1", "experiment": "e1"}],
+    "discard_experiment": [{"study": "r~s1", "experiment": "e1"}],
     "propose_experiment": [{"study": "r~s1", "experiment": "e1"}],
     "drain": [{"worker": "inline"}],
     "choose": [{"draft": "next", "choice": 0}],
@@ -225,6 +232,9 @@ IN_A_TERMINAL = {
     "improve": ["r score --may-change fit --no-sandbox --no-wait --pool inline"],
     "submit": ["r --param fit.depth=3 --no-wait --pool inline"],
     "stop-study": ["r --pool inline"],
+    "extend-study": ["r --experiments 5 --pool inline"],
+    "stop-experiment": ["r e1 --pool inline"],
+    "discard": ["r e1 --pool inline"],
     "finish-study": ["r --pool inline"],
     "retry": ["r --pool inline"],
     "rerun": ["r fit --pool inline"],

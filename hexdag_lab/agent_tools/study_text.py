@@ -18,6 +18,7 @@ from ..core.dag.node import SOURCE
 from ..core.machine.explain.diffs import experiment_diff
 from ..core.machine.studies.control import describe_control
 from ..core.machine.studies.evolve_studies import study_of
+from ..core.machine.studies.intervening import why_excluded
 from ..core.machine.studies.scope import chain, readable
 from ..core.machine.studies.state import StudyState
 from ..core.runs.experiment import CONTROL
@@ -58,9 +59,12 @@ def overview(study: Study) -> dict[str, Any]:
     }
     found |= {f"baseline_{key}": value for key, value in _beside_the_score(study.baseline).items()}
     found["control"] = control_text(record)
+    if (simplest := study.simplest) != record.best:
+        size = {"lines": simplest.lines, "lines_of_best": study.best.lines, "seconds": round(simplest.seconds, 2)}
+        found["simplest"] = {"id": simplest.id, "score": _rounded(simplest.score), **size}
     if not study.open:
         return found
-    left = f"{terms.experiments - record.tried} experiments, {span(max(0.0, record.deadline - time.time()))}"
+    left = f"{terms.experiments - record.used} experiments, {span(max(0.0, record.deadline - time.time()))}"
     rules = _node_rules(state.dag, terms) if terms.plan is None else _cell_rules(terms.plan, study.cells)
     if terms.sandbox is not None:
         rules.append(f"Sandbox: {'; '.join(terms.sandbox.allows())}.")
@@ -158,21 +162,30 @@ def summary(study: Study, experiment: Experiment) -> dict[str, Any]:
     """Return what has come of an experiment, in about 300 characters at most."""
     found: dict[str, Any] = {"id": experiment.id}
     if experiment.state is NodeState.RUNNING:
-        return found | {"state": "RUNNING"}
+        return found | {"state": "RUNNING"} | _last_prints(experiment, PRINTS)
     if experiment.error is None:
         found |= {"score": _rounded(experiment.score), "gain": _rounded(experiment.gain, 4)}
         found |= _beside_the_score(experiment)
         found["best"] = study.best == experiment
     else:
         found |= {"state": "FAILED", "error": error_text(experiment)}
-    if (twin := _twin(study, experiment)) is not None:
-        return found | {"note": f"same as {twin}"}
-    if output := experiment.output.strip():
-        most = PRINTS if experiment.error is None else PRINTS // 2
-        found["output"] = framed("…" * (len(output) > most) + output[-most:], experiment.id)
+    if why := _why_excluded(study, experiment):
+        found["discarded"] = framed(why, experiment.id)
+    if experiment.same_as is not None:
+        return found | {"note": f"same as {experiment.same_as}"}
+    found |= _last_prints(experiment, PRINTS if experiment.error is None else PRINTS // 2)
     if count := len(figures_of(experiment)):
         found["figures"] = count
     return found
+
+
+def _last_prints(experiment: Experiment, most: int) -> dict[str, str]:
+    output = experiment.output.strip()
+    return {"output": framed("…" * (len(output) > most) + output[-most:], experiment.id)} if output else {}
+
+
+def _why_excluded(study: Study, experiment: Experiment) -> str:
+    return _cut(why_excluded(study_of(study.feed.state), experiment.record), REASON)
 
 
 def _beside_the_score(experiment: Experiment) -> dict[str, Any]:
@@ -180,6 +193,8 @@ def _beside_the_score(experiment: Experiment) -> dict[str, Any]:
     figures: dict[str, Any] = {"seconds": _rounded(round(experiment.seconds, 2), 2)}
     if experiment.noise is not None:
         figures["noise"] = _rounded(experiment.noise, 2)
+    if experiment.within_noise is not None:
+        figures["within_noise"] = experiment.within_noise
     if experiment.metrics:
         figures["metrics"] = _metrics(experiment, METRICS)
     return figures
@@ -194,17 +209,6 @@ def error_text(experiment: Experiment) -> str:
     line = last_own_line(experiment.traceback)
     at = f" | {_cut(line, LINE)}" if line else ""
     return framed(_cut(experiment.error or "", ERROR - len(at) // 2) + at, experiment.id)
-
-
-def _twin(study: Study, experiment: Experiment) -> str | None:
-    """The first experiment with the same graph and the same outcome, if that is an earlier one."""
-    own, digest = experiment.record, experiment.dag.digest
-    for other in (study.baseline, *study.experiments):
-        if other == experiment:
-            break
-        if (other.score, other.record.failure) == (own.score, own.failure) and other.dag.digest == digest:
-            return other.id
-    return None
 
 
 def details(study: Study, experiment: Experiment, shipping: Shipping) -> dict[str, Any]:
@@ -245,6 +249,10 @@ def _line(experiment: Experiment) -> str:
     outcome = "running" if record.score is None else f"{record.score:.7g}"
     if experiment.error is not None:
         outcome = f"failed ({_cut(experiment.error, REASON // 2)})"
+    if record.same_as:
+        outcome += f", same as {record.same_as}"
+    if record.discarded:
+        outcome += f", discarded ({_cut(record.discarded, REASON // 2)})"
     said = f" | {_cut(record.reason, REASON)}" if record.reason.strip() else ""
     by = safe_line(record.by)
     return f"{record.id} on {record.parent} by {by}: {outcome} | {_cut(_change(experiment), 2 * REASON)}{said}"

@@ -74,13 +74,21 @@ def experiment(
     run: str = "",
     study: str = "",
     cells: dict[str, str] | None = None,
+    stop: list[str] | None = None,
+    discard: list[str] | None = None,
 ) -> Wait:
     """Try a change without a vote, and get its score and its gain over `base` ("best", "baseline" or an id).
 
     `code`: by node, Python text with its whole function and any new helpers. `params`: values by node and parameter.
     `cells`, in a notebook's study: whole texts by number.
-    `reason`: the idea, in a line. `experiments`: several such objects, run side by side. `wait`: ids still running."""
+    `reason`: the idea, in a line. `experiments`: several such objects, run side by side. `wait`: ids still running.
+    `stop`, `discard`: your ids, if hopeless or faulty."""
     found = toolbox.study_of(run, study)
+    for id_ in stop or ():
+        found.experiment(id_).stop(by=toolbox.agent)
+    for id_ in discard or ():
+        found.experiment(id_).discard(reason, by=toolbox.agent)
+    wait = list(dict.fromkeys([*(stop or ()), *(discard or ()), *(wait or ())]))
     ideas = [{"base": base, "reason": reason, **one} for one in experiments or ()]
     if code or cells or params or remove or not (ideas or wait):
         ideas.insert(
@@ -88,7 +96,7 @@ def experiment(
         )
     if len(ideas) > MOST_AT_ONCE:
         raise Refused(f"these are {len(ideas)} experiments", rule="arguments", fix=f"send {MOST_AT_ONCE} at most")
-    made: list[Experiment | str] = [found.experiment(id_) for id_ in wait or ()]
+    made: list[Experiment | str] = [found.experiment(id_) for id_ in wait]
     best = found.best  # the same for all, even if one of them ends at once
     made += [_submitted(toolbox, found, idea, best) for idea in ideas]
     accepted = [one for one in made if isinstance(one, Experiment)]
@@ -100,10 +108,12 @@ def experiment(
         state = study_of(found.feed.state)
         said: dict[str, Any] = {
             "experiments": told,
-            "left": 0 if state.ended else state.terms.experiments - state.tried,
+            "left": 0 if state.ended else state.terms.experiments - state.used,
         }
         if state.control is not None and state.control.outcome != "faithful":
             said["control"] = study_text.control_text(state)
+        if toolbox.agent in state.finished and (why := state.errors.get(toolbox.agent)):
+            return said | {"next": f"you are done: {why}"}
         if running := [one["id"] for one in told if one.get("state") == "RUNNING"]:
             return said | {"next": f"call `experiment` with wait={running}; do not send them again"}
         return said | ({"next": _ENDED} if state.ended else {})

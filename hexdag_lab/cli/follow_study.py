@@ -9,6 +9,7 @@ from contextlib import suppress
 
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn
+from rich.text import Text
 
 from ..core.base.errors import HexdagError
 from ..core.base.wording import span
@@ -92,10 +93,10 @@ def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], b
     columns = (BarColumn(), MofNCompleteColumn(), TextColumn("{task.description}", markup=False))
     bar = Progress(*columns, console=console, transient=True, redirect_stdout=False, redirect_stderr=False)
     task, running, known = bar.add_task("", total=study.terms.experiments), list[str](), 0
-    told_control = False
+    told_control, told_idle = False, ""
 
     def drawn() -> bool:
-        nonlocal known, told_control
+        nonlocal known, told_control, told_idle
         over = until() or (study.opening.terminal and not _is_active(study))
         if (state := study.state) is None:
             bar.update(task, description=study.status)
@@ -108,9 +109,12 @@ def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], b
         for id_ in [id_ for id_ in running if state.experiments[id_].state is not NodeState.RUNNING]:
             running.remove(id_)
             console.print(terminal_study.line(study, study.experiment(id_)), soft_wrap=True)
+        if (idle := study.idle) and idle != told_idle:
+            told_idle = idle
+            console.print(Text(f"idle, because no agent can work: {idle}", "yellow"), soft_wrap=True)
         left = f"{len(running)} running, {span(max(0, round(state.deadline - time.time())))} left"
         text = f"{terminal_study.scores(study)} · {'checking the holdout' if state.proposing else left}"
-        bar.update(task, completed=known - len(running), description=text)
+        bar.update(task, completed=max(0, state.used - len(running)), total=state.terms.experiments, description=text)
         return over
 
     if not console.is_terminal:

@@ -83,7 +83,7 @@ class StudyAudit:
             yield f"{new.by} may not experiment, and submitted {new.id}"
         if self._ended or new.at >= self._end_of_time:
             yield f"{new.id} was accepted after the end"
-        if sum(not one.look for one in self._submitted.values()) - 1 > terms.experiments:
+        if sum(not (one.look or one.same_as) for one in self._submitted.values()) - 1 > terms.experiments:
             yield f"{new.id} is one experiment too many"
         own = {*terms.may_change, *(set(dag) - set(self._dag))}
         readable = own.union(*map(self._dag.dependencies, terms.may_change))

@@ -1,4 +1,4 @@
-"""Commands for studies: `improve`, `experiments`, `submit`, `stop-study`, `finish-study`."""
+"""Commands for studies: `improve`, `experiments`, `submit`, and those that stop, discard, extend and finish."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from ...core.base.errors import Refused
 from ...core.base.safe_text import safe
 from ...core.runs.run import NodeState
 from ...core.runs.sandbox import Sandbox
+from ...core.votes.proposal import ProposalState
 from ...core.votes.study import UNCONFINED
 from ...lab import Experiment, Lab, Run, Study
 from ...text_files import read_text
@@ -44,10 +45,11 @@ def add(commands: Commands) -> None:
     submit.add_argument("--reason", default="", help="the idea behind it")
     stop = commands.add("stop-study", _stop, "end a study without a proposal", "run")
     finish = commands.add("finish-study", _finish, "end a study, and propose an experiment with its evidence", "run")
-    finish.add_argument("experiment", nargs="?", help="its id; default: the best")
-    for command in (ledger, submit, stop, finish):
+    finish.add_argument("experiment", nargs="?", help='its id, or "simplest"; default: the best')
+    steering = (stop, finish, *_add_interventions(commands))
+    for command in (ledger, submit, *steering):
         command.add_argument("--study", metavar="ID", help="such as s1; default: the run's latest study")
-    for command in (improve, submit, stop, finish):
+    for command in (improve, submit, *steering):
         command.add_argument("--by", help="who does it; default: your login name")
         command.add_argument("--pool", default="dask", help=POOL)
     for command in (improve, submit):
@@ -56,6 +58,18 @@ def add(commands: Commands) -> None:
         )
     for command in (improve, ledger, submit, finish):
         command.add_argument("--json", action="store_true", help="print the result as JSON")
+
+
+def _add_interventions(commands: Commands) -> tuple[argparse.ArgumentParser, ...]:
+    stop = commands.add("stop-experiment", _stop_experiment, "stop a running experiment; its study continues", "run")
+    discard = commands.add("discard", _discard, "strike out an experiment, and all that are built on it", "run")
+    for command in (stop, discard):
+        command.add_argument("experiment", help="its id, such as e3")
+    discard.add_argument("--reason", default="", help="why its score cannot be trusted")
+    extend = commands.add("extend-study", _extend, "add to a study's limits, and reopen it if it has ended", "run")
+    extend.add_argument("--experiments", type=int, default=0, metavar="N", help="how many more experiments")
+    extend.add_argument("--seconds", type=float, default=0, help="how much more time")
+    return stop, discard, extend
 
 
 def _add_file_options(improve: argparse.ArgumentParser) -> None:
@@ -249,6 +263,43 @@ def _stop(options: argparse.Namespace) -> int:
     return 0
 
 
+def _stop_experiment(options: argparse.Namespace) -> int:
+    from ...views.render import terminal_study
+    from ..follow_study import conclude
+
+    with _lab(options) as lab:
+        study = _chosen(lab.attach(options.run), options.study)
+        experiment = study.experiment(options.experiment)
+        experiment.stop(by=options.by)
+        conclude(lab, study)
+        screen().print(terminal_study.line(study, experiment), soft_wrap=True)
+    return 0
+
+
+def _discard(options: argparse.Namespace) -> int:
+    with _lab(options) as lab:
+        study = _chosen(lab.attach(options.run), options.study)
+        experiment = study.experiment(options.experiment)
+        experiment.discard(options.reason, by=options.by)
+        print(f"{experiment.id} is discarded, and the best is {study.best.id}")
+    return 0
+
+
+def _extend(options: argparse.Namespace) -> int:
+    from ..follow_study import print_proposal, status
+
+    with _lab(options) as lab:
+        run = lab.attach(options.run)
+        study = _chosen(run, options.study)
+        proposal = study.extend(experiments=options.experiments, seconds=options.seconds, by=options.by)
+        if proposal.state is not ProposalState.APPLIED:
+            print_proposal(lab, run, proposal.id, screen())
+            return 1 if proposal.terminal else 0
+        how = f"open; continue with hexdag-lab attach {run.id}" if lab.leads else status(lab, study)
+        print(f"study {study.id} may make {study.terms.experiments:,} experiments, and is {how}")
+    return 0
+
+
 def _finish(options: argparse.Namespace) -> int:
     from ..follow_study import print_proposal
 
@@ -298,6 +349,8 @@ def _as_data(lab: Lab, study: Study) -> dict[str, Any]:
         "objective": study.terms.label,
         "baseline": study.terms.baseline.mean,
         "best": None if state is None else state.best,
+        "simplest": None if state is None else study.simplest.id,
+        "idle": study.idle,
         "experiments": [one.to_dict() | {"params": one.params} for one in study.experiments],
         "control": None if state is None else study.control.to_dict(),
         "warnings": study.warnings,

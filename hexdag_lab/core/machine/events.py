@@ -71,13 +71,16 @@ from .studies.events import ControlEnded as ControlEnded
 from .studies.events import EvaluationChanged as EvaluationChanged
 from .studies.events import EvaluationsDropped as EvaluationsDropped
 from .studies.events import ExperimentChosen as ExperimentChosen
+from .studies.events import ExperimentDiscarded as ExperimentDiscarded
 from .studies.events import ExperimentEnded as ExperimentEnded
 from .studies.events import ExperimenterFailed as ExperimenterFailed
 from .studies.events import ExperimenterFinished as ExperimenterFinished
+from .studies.events import ExperimenterPaused as ExperimenterPaused
 from .studies.events import ExperimentProposed as ExperimentProposed
 from .studies.events import ExperimentSubmitted as ExperimentSubmitted
 from .studies.events import StudyAttached as StudyAttached
 from .studies.events import StudyEnded as StudyEnded
+from .studies.events import StudyExtended as StudyExtended
 from .studies.events import StudyOpened as StudyOpened
 from .trials.events import NodeTried as NodeTried
 from .trials.events import TrialStarted as TrialStarted
@@ -314,7 +317,7 @@ AnyEvent = (
     | ProposalWithdrawn | VersionCommitted | AnswerMissing | QuestionAnswered | QuestionAsked | NodeTried | TrialStarted
     | FilesMarked | NodePreviewed | StudyOpened | StudyAttached | ExperimentSubmitted | EvaluationChanged
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
-    | EvaluationsDropped | ResultsPruned | ControlEnded
+    | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these

@@ -180,11 +180,13 @@ def _experiments(study: StudyState) -> Iterator[str]:
     looks = sum(bool(one.look) for one in made)
     if (study.tried, study.looks) != (len(made) - looks, looks):
         yield f"{study.tried} experiments and {study.looks} looks are counted, of {len(made) - looks} and {looks}"
-    if study.tried > study.terms.experiments:
-        yield f"there are {study.tried} experiments, and {study.terms.experiments} are allowed"
+    if study.used > study.terms.experiments:
+        yield f"there are {study.used} experiments, and {study.terms.experiments} are allowed"
     if sorted(study.queue) != sorted(one.id for one in made if one.state is NodeState.RUNNING):
         yield "the queue does not have exactly the experiments that have not ended"
     top = study.experiments[study.best].score
+    if top is None or study.best in study.excluded:
+        yield f"the best, {study.best}, has no score or is discarded"
     for one in made:
         if one.parent not in study.experiments:
             yield f"{one.id} is based on {one.parent}, which does not exist"
@@ -192,7 +194,7 @@ def _experiments(study: StudyState) -> Iterator[str]:
             yield f"{one.id} is {one.state}, and its score is {one.score}"
         if (one.failure is not None) != (one.state is NodeState.FAILED):
             yield f"{one.id} is {one.state}, and its failure is {one.failure}"
-        if one.score is not None and (top is None or study.terms.gain(top, one.score) > 0):
+        if one.score is not None and one.id not in study.excluded and study.terms.gain(top or 0.0, one.score) > 0:
             yield f"{one.id} is better than the best, {study.best}"
 
 
@@ -203,14 +205,18 @@ def _evaluations(study: StudyState) -> Iterator[str]:
     for one in study.evaluations.values():
         if (one.result is not None) != (one.state is NodeState.SUCCEEDED):
             yield f"an evaluation of {one.node} is {one.state}, and has {'no' if one.result is None else 'a'} result"
-        if one.node == study.terms.holdout_node and not study.ended:
+        if (
+            one.node == study.terms.holdout_node
+            and not study.ended
+            and (one.key in study.payers or not study.extensions)
+        ):
             yield "the holdout is evaluated before the end"
 
 
 def _ending(state: RunState, study: StudyState) -> Iterator[str]:
     if study.ended and study.queue:
         yield "the study has ended, but some of its experiments have not"
-    if (study.proposing or study.proposed) and not study.ended:
+    if (study.proposing or (study.proposed and not study.extensions)) and not study.ended:
         yield "an experiment is proposed before the end"
     if study.proposing and study.experiments[study.proposing].score is None:
         yield f"{study.proposing} is proposed without a score"

@@ -31,7 +31,7 @@ from ..votes.policy import Policy
 from ..votes.question import Ask
 from ..votes.signed import Proof
 from ..votes.steer import Steer
-from ..votes.study import StudyTerms
+from ..votes.study import StudyExtension, StudyTerms
 from ..votes.trust import Trust
 
 # -- commands
@@ -265,6 +265,34 @@ class EndStudy:
 
 
 @record
+class StopExperiment:
+    """Stop a running experiment."""
+
+    at: float
+    by: str
+    experiment: str
+
+
+@record
+class DiscardExperiment:
+    """Strike out an experiment, and with it all that are built on it."""
+
+    at: float
+    by: str
+    experiment: str
+    reason: str = ""
+
+
+@record
+class ExperimenterIdle:
+    """An agent cannot make an experiment for now."""
+
+    at: float
+    agent: str
+    why: str
+
+
+@record
 class ExperimenterAbsent:
     """An agent's `experiment` function has failed."""
 
@@ -293,6 +321,15 @@ class StartStudy:
     run: StartRun
     terms: StudyTerms
     opening: str
+
+
+@record
+class ExtendStudy:
+    """Raise the limits of a study, because its run has applied this proposal."""
+
+    at: float
+    proposal: str
+    extension: StudyExtension
 
 
 @record
@@ -552,7 +589,7 @@ class Dispatch:
 Message = (
     StartRun | Join | Propose | CastBallot | AnswerQuestion | TryOut | Judge | Withdraw | Pause | Resume | Finish | Want
     | Attach | Leave | MarkFiles | SubmitExperiment | EndStudy | ExperimenterAbsent | StartStudy | ProposeFinding
-    | ExperimenterDone | Prune
+    | ExperimenterDone | Prune | StopExperiment | DiscardExperiment | ExperimenterIdle | ExtendStudy
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | Called | Tick | Dispatch
@@ -566,5 +603,6 @@ ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Called)
 DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
-    Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone,
+    Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,
+    DiscardExperiment, ExperimenterIdle,
 )  # fmt: skip

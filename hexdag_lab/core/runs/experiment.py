@@ -15,6 +15,7 @@ from .value import Kept
 
 BASELINE = "baseline"  #: the id of the experiment that changes nothing
 CONTROL = "control"  #: the id of the baseline when it runs afresh in the sandbox
+STOPPED = "Stopped"  #: the kind of failure of an experiment that was not allowed to finish
 NO_METRICS: FrozenDict[float] = FrozenDict()
 
 ControlOutcome = Literal["faithful", "random", "changed"]
@@ -59,6 +60,8 @@ class ExperimentRecord:
     seconds  of the evaluations that were started for it
     node     the one that failed;  outputs  what each of its nodes printed and displayed
     metrics  the objective's other numbers;  noise  the standard error of its gain over the rows
+    same_as  the earlier experiment that it repeats;  lines  how many it changes in the baseline, if that is known
+    discarded  why somebody has struck it out
     """
 
     id: str
@@ -77,6 +80,9 @@ class ExperimentRecord:
     outputs: tuple[tuple[str, Kept], ...] = ()
     metrics: FrozenDict[float] = NO_METRICS
     noise: float | None = None
+    same_as: str = ""
+    lines: int | None = None
+    discarded: str = ""
 
 
 @record

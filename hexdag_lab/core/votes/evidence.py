@@ -49,6 +49,23 @@ class Gain:
 
 
 @record
+class SimplerExperiment:
+    """An experiment that changes fewer lines than the proposed one, and is within one standard error of the best.
+
+    Attributes:
+        experiment: Its id.
+        score: Its score.
+        lines: The number of lines that it changes, and that the proposed one changes.
+        seconds: Its run time.
+    """
+
+    experiment: str
+    score: float
+    lines: tuple[int, int]
+    seconds: float
+
+
+@record
 class Evidence:
     """What a study has measured about the change that it proposes. Print it to read it.
 
@@ -88,6 +105,7 @@ class Evidence:
         metrics: The objective node's other numbers, each as (before, after).
         much_worse: The names of those that got worse by more than a tenth.
         seconds: The run time of the nodes from the changeable ones to the objective, as (before, after).
+        simpler: The study's `simplest` experiment, if that changes fewer lines.
     """
 
     study: str
@@ -124,6 +142,7 @@ class Evidence:
     metrics: FrozenDict[tuple[float, float]] = _NO_METRICS
     much_worse: tuple[str, ...] = ()
     seconds: tuple[float, float] = (0.0, 0.0)
+    simpler: SimplerExperiment | None = None
 
     @property
     def good(self) -> bool:
@@ -164,7 +183,7 @@ class Evidence:
         return tuple(map(safe_line, said))
 
     def basis(self) -> Iterator[str]:
-        """Yield sentences that say what the verdict rests on: the rows, the fits and the control.
+        """Yield sentences that say what the verdict rests on, and that name a simpler alternative.
 
         :meta private:"""
         if self.interval is not None and self.control is not None:
@@ -173,6 +192,12 @@ class Evidence:
             yield f"This is proposal {self.looks} of its study, so the holdout was seen and the interval is stricter."
         if self.control is not None:
             yield _CONTROL[self.control]
+        if (simpler := self.simpler) is not None:
+            score, time = rounded_score(simpler.score, margin_of(self.noise)), span(simpler.seconds, digits=2)
+            yield (
+                f"Simpler: {simpler.experiment} scores {score}, within the noise of the best. It changes "
+                f"{simpler.lines[0]:,} lines instead of {simpler.lines[1]:,}, and took {time}."
+            )
 
     def setbacks(self) -> Iterator[str]:
         """Yield a sentence for each other number that got much worse, and for a much longer run time.

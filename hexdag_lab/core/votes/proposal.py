@@ -21,7 +21,7 @@ from .policies.people import opinion_of
 from .policy import Ballots, Electorate, Opinion, Policy, Verdict
 from .signed import Proof
 from .steer import End, Steer
-from .study import StudyTerms
+from .study import StudyExtension, StudyTerms
 
 AS_IN = "as in "  #: begins the reason of a change that follows the cells of a notebook
 
@@ -333,9 +333,14 @@ class Proposal:
         return self.steers if isinstance(self.steers, StudyTerms) else None
 
     @property
+    def extends(self) -> StudyExtension | None:
+        """What it adds to the limits of a study, if it does."""
+        return self.steers if isinstance(self.steers, StudyExtension) else None
+
+    @property
     def kind(self) -> str:
         """Its kind: see `kind_of`, or "budget", "move", "cancel" or "study"."""
-        if self.opens is not None:
+        if self.opens is not None or self.extends is not None:
             return "study"
         if self.steers is not None:
             return "cancel" if isinstance(self.steers, End) else "move"

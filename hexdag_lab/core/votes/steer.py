@@ -1,4 +1,4 @@
-"""Proposals other than changes of the graph: to move a node to another worker, to end the run, or to open a study.
+"""Proposals other than changes of the graph: to move a node, to end the run, or to open or extend a study.
 
 They destroy work in progress or let code run, so they are voted on and journaled like a change.
 """
@@ -6,7 +6,7 @@ They destroy work in progress or let code run, so they are voted on and journale
 from __future__ import annotations
 
 from ..base.codec import record
-from .study import StudyTerms
+from .study import StudyExtension, StudyTerms
 
 GRACE = 10.0  #: seconds that a node gets to reach its next safe point
 
@@ -38,4 +38,4 @@ class End:
         return "the run ends"
 
 
-Steer = Move | End | StudyTerms
+Steer = Move | End | StudyTerms | StudyExtension

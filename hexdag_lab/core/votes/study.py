@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from ..base.codec import record
 from ..base.frozen import FrozenDict
 from ..base.wording import listed, span
@@ -170,6 +172,25 @@ class StudyTerms:
 
     def __str__(self) -> str:
         return f"open a study of {self.changeable} to improve {self.label}"
+
+
+@record
+class StudyExtension:
+    """More experiments and more time for a study. One that has ended opens again."""
+
+    study: str
+    experiments: int = 0
+    seconds: float = 0.0
+
+    def added_to(self, terms: StudyTerms) -> StudyTerms:
+        """Return the terms with the higher limits."""
+        return replace(terms, experiments=terms.experiments + self.experiments, seconds=terms.seconds + self.seconds)
+
+    def __str__(self) -> str:
+        amounts = [f"{self.experiments:,} experiment{'s' * (self.experiments != 1)}"] if self.experiments else []
+        if self.seconds:
+            amounts.append(span(self.seconds))
+        return f"extend study {self.study} by {listed(amounts) if amounts else 'nothing'}"
 
 
 UNCONFINED = "No sandbox: the code runs with the owner's permissions, and can read their files, secrets and keys."

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Generator
 from typing import Any, Self
 
+from ...agents import Agent, name_of
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe, safe_line
 from ...core.dag.cells import CELLS, cells_in, failing_place, place
@@ -13,6 +15,7 @@ from ...core.dag.changeset import Changeset
 from ...core.dag.code.display.text_diff import TextDiff
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.dag import Dag
+from ...core.machine import messages as ms
 from ...core.machine.execution.attempts import NOTHING
 from ...core.machine.explain.diffs import experiment_diff
 from ...core.machine.state import RunState
@@ -20,16 +23,27 @@ from ...core.machine.studies.control import control_record
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.finding import noise_of
 from ...core.machine.studies.progress import progress
-from ...core.runs.experiment import CONTROL, ExperimentRecord
+from ...core.machine.studies.simplest import lines_of
+from ...core.runs.experiment import CONTROL, STOPPED, ExperimentRecord
 from ...core.runs.run import NodeRecord, NodeState
 from ...core.votes.digits import margin_of, rounded_score
+from ...core.votes.study import parent_of
 from ...runtime.publish.run_view import RunView, preview_in
 from ...worker.cell.recording import OutputItem
 from ...worker.results.preview import Preview
+from .. import runs
 from ..connection.connection import Connection
 from ..plumbing import public_names
+from ..proposal import ProposalHandle
 from ..source_change import stored_functions
 from ..waiting import wait
+
+
+def send_to_study(connection: Connection, study: str, message: ms.Message) -> Any:
+    """Send a command to a study, which this process continues if nobody leads it. Return the answer."""
+    if not connection.goes_on(study):
+        runs.continue_study(connection, study)
+    return connection.command(study, message)
 
 
 class Experiment:
@@ -84,6 +98,27 @@ class Experiment:
 
         None if there is none: for seeded code whose objective is a plain number, or if its parent had no score yet."""
         return noise_of(study_of(self._state), self.record)
+
+    @property
+    def within_noise(self) -> bool | None:
+        """Whether its gain or loss is at most twice its `noise`, so that it may be luck. None without a `noise`."""
+        gain, margin = self.gain, margin_of(self.noise)
+        return None if gain is None or margin is None else abs(gain) <= margin
+
+    @property
+    def same_as(self) -> str | None:
+        """The id of the earlier experiment that it repeats. A repeat has that one's answer, and uses no budget."""
+        return self.record.same_as or None
+
+    @property
+    def discarded(self) -> str | None:
+        """Why it was discarded; None if it was not."""
+        return self.record.discarded or None
+
+    @property
+    def lines(self) -> int:
+        """The number of lines that its diff against the baseline adds or removes."""
+        return lines_of(self._state, self.record)
 
     @property
     def metrics(self) -> dict[str, float]:
@@ -174,20 +209,35 @@ class Experiment:
 
     @property
     def output(self) -> str:
-        """What its nodes have printed. If it is long, only the start and the end are kept."""
+        """What its nodes have printed, also while it runs. If it is long, only the start and the end are kept."""
         return safe("".join(str(item["text"]) for _, item in self.displays() if "text" in item))
 
     def displays(self) -> list[tuple[str, OutputItem]]:
         """Return the prints and figures of its nodes in order, each with its node.
 
         :meta private:"""
+        state, record = self._state, self.record
+        is_running, outputs = record.state is NodeState.RUNNING, record.outputs
+        if is_running and self.id != CONTROL:
+            outputs = progress(state, record, record.look or study_of(state).terms.objective).outputs
         found: list[tuple[str, OutputItem]] = []
-        for node, kept in self.record.outputs:
+        for node, kept in outputs:
             try:
                 found += [(node, item) for item in self._connection.shipping.read(kept)]
             except (HexdagError, OSError) as error:
                 found.append((node, {"stream": "stderr", "text": f"its output cannot be read: {error}\n"}))
+        if is_running or (record.failure is not None and record.failure.kind == STOPPED):
+            found += self._live_output({node for node, _ in outputs})
         return found
+
+    def _live_output(self, finished: set[str]) -> list[tuple[str, OutputItem]]:
+        """The latest lines of the nodes that have not finished."""
+        texts: dict[str, str] = {}
+        for line in self._connection.feed(self._study).log.lines():
+            experiment, _, node = line.node.partition("/")
+            if experiment == self.id and node not in finished:
+                texts[node] = f"{texts.get(node, '')}{line.text}\n"
+        return [(node, {"stream": "stdout", "text": text}) for node, text in texts.items()]
 
     def preview(self, node: str) -> Preview:
         """Return the preview of a node's result in it, or else in the baseline.
@@ -219,7 +269,38 @@ class Experiment:
             "changed": ", ".join(self.changed),
             "reason": record.reason,
             "error": self.error,
+            "same_as": self.same_as,
+            "discarded": self.discarded,
         }
+
+    def stop(self, *, by: Agent | str | None = None) -> None:
+        """Stop it if it is running. It is then FAILED, and its `error` says who stopped it. The study continues.
+
+        Args:
+            by: Defaults to the lab's owner. An agent may stop only its own experiments.
+        """
+        who = name_of(by or self._connection.owner)
+        send_to_study(self._connection, self._study, ms.StopExperiment(time.time(), who, self.id))
+
+    def discard(self, reason: str = "", *, by: Agent | str | None = None) -> None:
+        """Strike it out. It keeps its state, but neither it nor one that is built on it can be the best or be proposed.
+
+        If the study's open proposal is one of these, it is withdrawn.
+
+        Args:
+            reason: Why its score cannot be trusted, for the study's agents and reviewers.
+            by: Defaults to the lab's owner. An agent may discard only its own experiments.
+
+        Example:
+            >>> study.best.discard(reason="it reads the labels")
+        """
+        who = name_of(by or self._connection.owner)
+        send_to_study(self._connection, self._study, ms.DiscardExperiment(time.time(), who, self.id, reason))
+        study, run = study_of(self._state), parent_of(self._study)
+        for proposal in self._connection.feed(run).state.open_proposals():
+            evidence = proposal.evidence
+            if evidence is not None and evidence.study == self._study and evidence.experiment in study.excluded:
+                ProposalHandle(self._connection, run, proposal.id).withdraw()
 
     def wait(self, timeout: float | None = None) -> Self:
         """Wait until it has ended. `await e` does the same.

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import logging
+import sys
 import threading
 import time
 from collections.abc import Callable, Mapping
@@ -20,8 +21,9 @@ from ...core.base.errors import HexdagError, Refused, StoreUnavailable
 from ...core.base.safe_text import safe_line
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.opening import opened, terms_of
+from ...core.machine.studies.opening import extensions_of, opened, terms_of
 from ...core.votes.agent import Seat
+from ...core.votes.proposal import ProposalState
 from ...runtime.journal import store_schema
 from ...worker.failures import message_of
 from ..connection.connection import Connection
@@ -61,7 +63,7 @@ class Experimenters:
         self._threads: dict[tuple[str, str], threading.Thread] = {}
         self._given_up: dict[tuple[str, str], Experimenter] = {}
         self._stored: dict[str, Experimenter] = {}
-        self._over: set[str] = set()
+        self._over: dict[str, int] = {}  # by study, the number of its extensions when it was full or ended
         threading.Thread(target=self._watch, name="hexdag-studies", daemon=True).start()
 
     def _watch(self) -> None:
@@ -75,13 +77,18 @@ class Experimenters:
     def check(self) -> None:
         """Start a thread for each agent that can be called here and has none."""
         for state in self._connection.held.states().values():
-            for id_ in sorted(set(opened(state)) - self._over):
+            for id_ in [id_ for id_ in opened(state) if not self._is_over(state, id_)]:
                 for name in terms_of(state, id_).agents:
                     thread = self._threads.get((id_, name))
                     if not (thread and thread.is_alive()) and self._function(id_, state.seats.get(name)) is not None:
                         work = threading.Thread(target=self._work, args=(id_, name), name=f"hexdag-{name}", daemon=True)
                         self._threads[id_, name] = work
                         work.start()
+
+    def _is_over(self, run: RunState, study: str) -> bool:
+        if study not in self._over:
+            return False
+        return self._over[study] >= sum(p.state is ProposalState.APPLIED for p in extensions_of(run, study))
 
     def _function(self, study: str, seat: Seat | None) -> Experimenter | None:
         """An agent's function, if it is to be called in this process."""
@@ -112,6 +119,9 @@ class Experimenters:
                 if (function := self._function(id_, state.seats.get(name))) is None:
                     return
                 ended = _ended(state)
+                if name in study_of(state).finished:
+                    self._rest(study, ended, "")
+                    continue
                 idle.pop((id_, name), None)
                 try:
                     submitted, failures = _asked(function, study), 0
@@ -126,11 +136,21 @@ class Experimenters:
                     if failures == MOST_FAILURES:
                         _log.warning("%s is no longer asked for experiments: %s", safe_line(name), safe_line(why))
                         self._given_up[id_, name] = function
-                        _rest(study, idle, study.terms.experiments)
+                        self._rest(study, sys.maxsize, why)
                         return
                 else:
                     if not submitted:
-                        _rest(study, idle, ended)
+                        self._rest(study, ended, "it has no more ideas")
+
+    def _rest(self, study: Study, until: int, why: str) -> None:
+        """Mark an agent as idle. The study may end now if another agent has finished, or its owner has left."""
+        self._connection.idle_agents[study.id, study.agent] = until
+        if study_of(study.feed.state).finished or self._stands_in:
+            study.end_if_done()
+        state = study_of(study.feed.state)
+        has_news = state.queue or _ended(study.feed.state) > until
+        if not state.ended and study.agent not in state.finished and (until == sys.maxsize or not has_news):
+            study.report_idle(why)
 
     def _turn(self, study: Study, name: str) -> RunState | None:
         """Wait until an agent is to be asked. None if it never will be."""
@@ -151,22 +171,15 @@ class Experimenters:
                 state = study.feed.wait(due, POLL_INTERVAL)
                 if not (study_of(state).ended or study_of(state).full):
                     return state
-                self._over.add(study.id)
+                self._over[study.id] = len(study_of(state).extensions)
                 break
         return None
 
 
-def _rest(study: Study, idle: dict[tuple[str, str], int], until: int) -> None:
-    """Mark an agent as idle. If another one has finished and left the end to it, the study may end now."""
-    idle[study.id, study.agent] = until
-    if study_of(study.feed.state).finished:
-        study.end_if_done()
-
-
 def _ended(state: RunState) -> int:
-    """The number of experiments that have ended."""
+    """The number of experiments that have ended, and of extensions. Either may give an agent a new idea."""
     study = study_of(state)
-    return study.tried - sum(not study.experiments[id_].look for id_ in study.queue)
+    return study.tried + len(study.extensions) - sum(not study.experiments[id_].look for id_ in study.queue)
 
 
 def _asked(function: Experimenter, study: Study) -> bool:

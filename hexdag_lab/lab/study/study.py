@@ -15,6 +15,7 @@ from ...core.base.encoding import composed, text_of
 from ...core.base.errors import AlreadyDecided, DagError, HexdagError, Refused, RunFailed
 from ...core.base.safe_text import safe_line
 from ...core.dag.cells import CELLS, LOOK, cells_in
+from ...core.dag.changeset import Changeset
 from ...core.dag.code.proposed_text.names import new_packages
 from ...core.dag.node import NodeRef, names_of
 from ...core.dag.node import name_of as node_name
@@ -22,26 +23,26 @@ from ...core.machine import messages as ms
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.experiments import barred, closed
-from ...core.machine.studies.finding import noise_of, warnings_of
-from ...core.machine.studies.opening import openings
+from ...core.machine.studies.finding import noise_of, simplest_of, warnings_of
+from ...core.machine.studies.idle import why_idle
+from ...core.machine.studies.opening import extended_terms, openings
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE, CONTROL
 from ...core.votes.digits import margin_of, rounded_pair
 from ...core.votes.file_plan import FilePlan
 from ...core.votes.proposal import Proposal, ProposalState
-from ...core.votes.study import StudyTerms, parent_of
+from ...core.votes.study import StudyExtension, StudyTerms, parent_of
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.journal import store_schema
 from ...runtime.publish.feed import Feed
 from ...worker.results.preview import Preview
-from .. import runs
 from ..connection.connection import Connection
 from ..plumbing import public_names
-from ..proposal import ProposalHandle
+from ..proposal import ProposalHandle, submit
 from ..waiting import wait
 from .cell_changes import cell_change
 from .changes import change_for, look_in
-from .experiment import Experiment
+from .experiment import Experiment, send_to_study
 
 POLL_INTERVAL = 0.05  #: seconds between two checks whether all agents have run out of ideas
 _FIX = "change that, and submit it again"
@@ -117,10 +118,9 @@ class Study:
 
     @property
     def terms(self) -> StudyTerms:
-        """What was asked for: `objective`, `may_change`, `holdout`, `agents`, `goal` and the limits."""
-        terms = self._opening.opens
-        assert terms is not None
-        return terms
+        """What was asked for: `objective`, `may_change`, `holdout`, `agents`, `goal` and the limits, as extended."""
+        state = self._connection.feed(self.id).state.study
+        return extended_terms(self._connection.feed(self._run).state, self.id) if state is None else state.terms
 
     @property
     def opening(self) -> ProposalHandle:
@@ -172,6 +172,19 @@ class Study:
         return self.experiment("best")
 
     @property
+    def simplest(self) -> Experiment:
+        """The experiment with the fewest changed `lines` within one standard error of the best.
+
+        Without a `noise`, it is among those with the best score. `study.propose(study.simplest)` proposes it."""
+        return self.experiment(simplest_of(self._started()).id)
+
+    @property
+    def idle(self) -> str:
+        """Why none of its agents can work; empty if one can, if an experiment runs, or if it is not open."""
+        state = self.feed.state
+        return "" if state.study is None else safe_line(why_idle(state))
+
+    @property
     def experiments(self) -> list[Experiment]:
         """All experiments in the order of their submission, without the baseline."""
         state = self.state
@@ -202,11 +215,13 @@ class Study:
         """Return an experiment.
 
         Args:
-            id_: Its id, such as "e3", or "best" or "baseline".
+            id_: Its id, such as "e3", or "best", "simplest" or "baseline".
 
         Raises:
             Refused: If there is no such experiment, or the opening is not approved.
         """
+        if id_ == "simplest":
+            return self.simplest
         study = study_of(self._started())
         name = study.best if id_ == "best" else id_.id if isinstance(id_, Experiment) else str(id_)
         found = Experiment(self._connection, self.id, name)
@@ -230,6 +245,7 @@ class Study:
         rows = [_table_row(experiment) for experiment in self.experiments]
         figures = ["score", "gain", "noise"]
         columns = ["id", "by", "parent", "state", *figures, "seconds", "changed", "reason", "error"]
+        columns += ["same_as", "discarded"]
         columns += sorted({key for row in rows for key in row} - {*columns})
         return pd.DataFrame(rows, columns=columns).astype(dict.fromkeys(figures, float)).set_index("id")
 
@@ -414,7 +430,7 @@ class Study:
         state, idle = self._started(), self._connection.idle_agents
         study = study_of(state)
         able = (name for name in study.terms.agents if name not in study.finished and barred(state, name) is None)
-        return [name for name in able if idle.get((self.id, name), -1) < study.tried]
+        return [name for name in able if idle.get((self.id, name), -1) < study.tried + len(study.extensions)]
 
     def end_if_done(self) -> None:
         """End the study as at its limits, if all its agents are done and nothing runs.
@@ -440,6 +456,40 @@ class Study:
         if self.open:
             self._command(ms.EndStudy(time.time(), who))
 
+    def extend(self, *, experiments: int = 0, seconds: float = 0, by: Agent | str | None = None) -> ProposalHandle:
+        """Propose to add to its limits. If it has ended, it then opens again, with all its experiments.
+
+        The run's policy decides this like the opening. The study's next proposal replaces one that is still open.
+
+        Args:
+            experiments: How many more experiments it may make.
+            seconds: How much longer it stays open. The time since its end does not count.
+            by: The person who proposes it. Defaults to the lab's owner.
+
+        Returns:
+            The proposal.
+
+        Raises:
+            ValueError: If nothing is added, or the study would still be at one of its limits.
+            Refused: If it has not started, or the run no longer has its baseline.
+
+        Example:
+            >>> study.extend(experiments=50, seconds=3600)
+        """
+        study, connection = study_of(self._started()), self._connection
+        extension = _extension(study, experiments, seconds)
+        connection.lead_if_free()
+        connection.run(connection.client.adopt(self.id, connection.owner.id), 60)  # the leader may have let it go
+        unchanged = Changeset.on(connection.feed(self._run).state.dag)
+        proposal = submit(connection, self._run, unchanged, by=by or self._by, reason="", steers=extension)
+        for check in proposal.checks:
+            if not check.ok:
+                raise Refused(check.message, rule=check.rule, fix=check.fix)
+        connection.held.add(self.id)
+        if proposal.state is ProposalState.APPLIED:  # a follower reads the two journals apart
+            self.feed.wait(lambda state: proposal.id in study_of(state).extensions, 30)
+        return proposal
+
     def propose(
         self, experiment: Experiment | str | None = None, *, by: Agent | str | None = None, timeout: float | None = None
     ) -> ProposalHandle:
@@ -462,7 +512,11 @@ class Study:
         """
         chosen, last = "best" if experiment is None else self.experiment(experiment).id, self.proposal
         study = study_of(self._started())
-        if last is not None and not study.proposing and (not last.terminal or last.state is ProposalState.APPLIED):
+        stands = last is not None and (not last.terminal or last.state is ProposalState.APPLIED)
+        if last is not None and stands and not study.ended and self.experiment(chosen) == study.proposed[-1][0]:
+            self.stop(by)  # the extension has found nothing better
+            return last
+        if last is not None and stands and study.ended and not study.proposing:
             if experiment is None or chosen == study.proposed[-1][0]:
                 return last
             fix = "open another study" if last.terminal else "withdraw it first: study.proposal.withdraw()"
@@ -488,15 +542,20 @@ class Study:
         return state
 
     def _command(self, message: ms.Message) -> Any:
-        if not self._connection.goes_on(self.id):
-            runs.continue_study(self._connection, self.id)
-        return self._connection.command(self.id, message)
+        return send_to_study(self._connection, self.id, message)
 
     def report_error(self, why: str) -> None:
         """Record that the `experiment` function of this handle's agent has failed.
 
         :meta private:"""
         self._command(ms.ExperimenterAbsent(time.time(), self._by, why))
+
+    def report_idle(self, why: str) -> None:
+        """Record that this handle's agent cannot make an experiment for now.
+
+        :meta private:"""
+        if study_of(self._started()).paused.get(self._by) != why:
+            self._command(ms.ExperimenterIdle(time.time(), self._by, why))
 
     def report_done(self, why: str = "") -> None:
         """Record that this handle's agent runs no more experiments. `why`: the limit that has stopped it.
@@ -534,7 +593,7 @@ class Study:
         best = state.experiments[state.best]
         before, after = rounded_pair(terms.baseline.mean, best.score or 0.0, margin_of(noise_of(state, best)))
         scores = before if best.id == BASELINE else f"{before} -> {after}"
-        count = f"{state.tried} of {terms.experiments} experiments"
+        count = f"{state.used} of {terms.experiments} experiments"
         return f"<Study {self.id}: {self.status}, {count}, {terms.label} {scores}>"
 
     def __panel__(self) -> Any:
@@ -542,6 +601,20 @@ class Study:
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
         return screens.bundle(self, repr(self))
+
+
+def _extension(study: StudyState, experiments: object, seconds: object) -> StudyExtension:
+    if type(experiments) is not int or not 0 <= experiments < 10**9:
+        raise ValueError(f"experiments must be a whole number, 0 or more, not {experiments!r}")
+    if isinstance(seconds, bool) or not isinstance(seconds, int | float) or not 0 <= seconds < 1e9:
+        raise ValueError(f"seconds must be a number, 0 or more, not {seconds!r}")
+    if not (experiments or seconds):
+        raise ValueError("an extension needs more experiments, more seconds or both")
+    if study.full and not experiments:
+        raise ValueError(f"the study has used all its {study.terms.experiments:,} experiments, so add some, too")
+    if study.ended_at is not None and study.ended_at >= study.deadline and not seconds:
+        raise ValueError("the study's time is over, so add seconds, too")
+    return StudyExtension(study.terms.id, experiments, float(seconds))
 
 
 def _table_row(experiment: Experiment) -> dict[str, Any]:

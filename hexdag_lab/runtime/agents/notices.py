@@ -16,6 +16,7 @@ from ...core.machine.questions.questions import may_answer, unanswered
 from ...core.machine.state import RunState
 from ...core.machine.studies.control import describe_control
 from ...core.machine.studies.finding import noise_of
+from ...core.machine.studies.idle import why_idle
 from ...core.machine.studies.opening import evidence_now
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE, ControlOutcome
@@ -66,13 +67,9 @@ def notices(state: RunState, now: float, since: float = inf) -> Iterator[Notice]
     """All notices for the people of a run at a time, in unix seconds, including earlier ones.
 
     For a resting run there is a notice if it came to rest after `since`. A study has one if its control finds
-    something, and one if it ends without a proposal, because its run tells of a proposal."""
+    something, if it is idle, and if it ends without a proposal, because its run tells of a proposal."""
     if state.study is not None:
-        control = state.study.control
-        if control is not None and control.outcome != "faithful" and state.study.control_at >= since:
-            yield _control_found(state, state.study, control.outcome)
-        if state.resting and state.at >= since and not state.study.proposed:
-            yield _study_ended(state, state.study)
+        yield from _study_notices(state, state.study, since)
         return
     if state.resting:
         if state.at >= since:
@@ -95,6 +92,16 @@ def notices(state: RunState, now: float, since: float = inf) -> Iterator[Notice]
                 yield _question(NoticeKind.NEEDED, state, question, seat)
                 if question.due is not None and now >= remind_at(seat, question.at, question.due):
                     yield _question(NoticeKind.REMINDER, state, question, seat)
+
+
+def _study_notices(state: RunState, study: StudyState, since: float) -> Iterator[Notice]:
+    if study.control is not None and study.control.outcome != "faithful" and study.control_at >= since:
+        yield _control_found(state, study, study.control.outcome)
+    if study.paused_at >= since and (why := why_idle(state)):
+        summary = f"study {state.run} is idle, because no agent can work"
+        yield _of_study(state, study, NoticeKind.WARNING, summary, why, f"/idle/{study.paused_at:.3f}")
+    if state.resting and state.at >= since and len(study.proposed) == study.proposed_before:
+        yield _study_ended(state, study)
 
 
 def needed(state: RunState, proposal: Proposal, electorate: Electorate, now: float) -> list[Seat]:
@@ -178,12 +185,15 @@ def _study_ended(state: RunState, study: StudyState) -> Notice:
     terms, best = study.terms, study.experiments[study.best]
     before, after = rounded_pair(terms.baseline.mean, best.score or 0.0, margin_of(noise_of(study, best)))
     outcome = f"none beats {before}" if best.id == BASELINE else f"the best, {best.id}, has {before} -> {after}"
-    reason = f"{study.ended}; {terms.label} in {study.tried:,} experiments: {outcome}"[:WORDS]
-    return _of_study(state, study, NoticeKind.RESTS, f"study {state.run} has ended without a proposal", reason)
+    reason = f"{study.ended}; {terms.label} in {study.used:,} experiments: {outcome}"[:WORDS]
+    summary, again = f"study {state.run} has ended without a proposal", "".join(f"/{id_}" for id_ in study.extensions)
+    return _of_study(state, study, NoticeKind.RESTS, summary, reason, again)
 
 
-def _of_study(state: RunState, study: StudyState, kind: NoticeKind, summary: str, reason: str) -> Notice:
-    id_ = f"{state.run}/{kind}"
+def _of_study(
+    state: RunState, study: StudyState, kind: NoticeKind, summary: str, reason: str, suffix: str = ""
+) -> Notice:
+    id_ = f"{state.run}/{kind}{suffix}"
     body = {
         "schema": 1,
         "id": id_,

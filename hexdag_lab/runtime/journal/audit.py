@@ -30,7 +30,7 @@ from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.experiments import barred, closed
 from ...core.machine.studies.fits import first_fits, fits_of
 from ...core.machine.studies.holdout import verdict_of
-from ...core.machine.studies.opening import opened, openings
+from ...core.machine.studies.opening import extended_terms, opened, openings
 from ...core.machine.studies.scope import overstep
 from ...core.votes.agent import Seat
 from ...core.votes.ballot import BY_DEFAULT, Ballot, Choice
@@ -167,7 +167,9 @@ async def _report(
     missing = tuple(Finding(blob.seq, f"{blob} is missing or damaged") for blob in lost)
     findings = tuple(sorted({*audit.findings, *missing}))
     outcomes = {
-        p.id: ProposalOutcome(p.summary if p.opens else p.changeset.summary, p.state.value, deciders(p), p.version)
+        p.id: ProposalOutcome(
+            p.summary if p.kind == "study" else p.changeset.summary, p.state.value, deciders(p), p.version
+        )
         for p in audit.state.proposals.values()
     }
     outcomes |= {
@@ -407,8 +409,7 @@ class _Audit:
     def against(self, study: _Audit) -> Iterator[Finding]:
         """Check this run's journal against that of one of its studies."""
         opening, found = openings(self.state)[study.run], study.state.study
-        seq, terms = self.made[opening.id][0], opening.opens
-        assert terms is not None
+        seq, terms = self.made[opening.id][0], extended_terms(self.state, study.run)
         if found is None or (found.terms, found.opening) != (terms, opening.id):
             yield Finding(seq, f"the journal of study {study.run} does not have the terms that {opening.id} approved")
         elif study.state.dag.digest not in [v.digest for v in self.state.versions if v.number == terms.version]:

@@ -15,8 +15,9 @@ from ...core.base.errors import HexdagError, Refused, SchemaError
 from ...core.machine import messages as ms
 from ...core.machine.messages import Message
 from ...core.machine.state import RunState
-from ...core.machine.studies.opening import opened
+from ...core.machine.studies.opening import extensions_of, opened
 from ...core.runs.run import RESTING
+from ...core.votes.proposal import ProposalState
 from ...core.votes.study import parent_of
 from ...ports import Store, StoreAway
 from ..agents.agent_runner import AgentRunner
@@ -133,13 +134,19 @@ class RunLoader:
         for study in opened(self._runs.states[parent]):
             if study == run:
                 await self._adopt(study, by)
-            elif study not in self._runs.states and await self._rests(study) is False:
+            elif study not in self._runs.states and await self._may_go_on(study):
                 try:
                     await self._adopt(study, by)
                 except (Refused, SchemaError) as error:  # the run itself is whole
                     _log.warning("study %s cannot continue: %s", study, error)
         if run not in self._runs.states:
             raise Refused(f"there is no study {run!r} in this store", rule="unknown-run", fix="see run.studies")
+
+    async def _may_go_on(self, study: str) -> bool:
+        """Whether a study is unfinished, or a vote could still extend it."""
+        rests = await self._rests(study)
+        asked = extensions_of(self._runs.states[parent_of(study)], study)
+        return rests is False or (rests is True and any(p.state is not ProposalState.APPLIED for p in asked))
 
     async def _rests(self, run: str) -> bool | None:
         """Whether a run of the store rests; None if there is no such run."""

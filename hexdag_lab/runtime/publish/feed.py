@@ -10,12 +10,14 @@ import threading
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 from weakref import ref
 
 from ...core.base.errors import Refused
 from ...core.machine.events import AnyEvent
 from ...core.machine.state import RunState
+from ...core.machine.studies.state import StudyState
 from ...core.runs.run import NodeState
 from ...worker.context import Note, Notes
 from ...worker.metrics import Metrics
@@ -99,6 +101,9 @@ class Feed:
 
     def note(self, said: Note | Notes) -> None:
         """Progress of a running node, or its log and output."""
+        if (study := self.state.study) is not None:
+            self._note_of_experiment(study, said)
+            return
         rec = self.state.nodes.get(said.node)
         if rec is None or rec.fence != said.fence:
             return  # it is from an attempt that is not wanted any more
@@ -117,6 +122,14 @@ class Feed:
                 if observer.notes:
                     observer.note(notes)
         self._tell_readers()
+
+    def _note_of_experiment(self, study: StudyState, said: Note | Notes) -> None:
+        """Log output as that of "EXPERIMENT/NODE". Only running experiments count, so nothing shows the holdout."""
+        experiment = study.payers.get(study.running.get(str(said.fence), ""))
+        if experiment in study.queue:
+            notes = [said] if isinstance(said, Note) else said.each()
+            self.log.add_all([replace(note, node=f"{experiment}/{note.node}") for note in notes])
+            self._tell_readers()
 
     def show_log(self, log: Log) -> None:
         """The output of the run's nodes, as read from the store. Observers get the new lines."""

@@ -11,7 +11,10 @@ from ...core.base.safe_text import ANSI, safe, safe_line
 from ...core.machine.state import RunState
 from ...core.machine.studies.control import describe_control, spread_of
 from ...core.machine.studies.ending import may_end
-from ...core.machine.studies.opening import evidence_now, openings
+from ...core.machine.studies.finding import simplest_of
+from ...core.machine.studies.idle import why_idle
+from ...core.machine.studies.intervening import why_excluded
+from ...core.machine.studies.opening import evidence_now, extensions_of, openings
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE, ExperimentRecord
 from ...core.runs.run import NodeState
@@ -31,10 +34,11 @@ _BASE64 = re.compile(r"[A-Za-z0-9+/=\n]+")
 def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
     """Return a study without its experiments. `run` is the state of its run, and `own` that of the study."""
     opening, study = openings(run)[id_], own.study
-    terms = opening.opens
+    terms = opening.opens if study is None else study.terms
     assert terms is not None
     proposed = run.proposals.get(study.proposed[-1][1]) if study and study.proposed else None
     stands = proposed is not None and (not proposed.terminal or proposed.state is ProposalState.APPLIED)
+    is_applied = proposed is not None and proposed.state is ProposalState.APPLIED
     may = study is not None and bool(viewer) and may_end(own, viewer) is None and not study.proposing
     is_person = viewer in own.seats and own.seats[viewer].human
     is_open = study is not None and not study.ended
@@ -51,10 +55,12 @@ def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
         "opener": wording.clean(opening.by, 40),
         "opened_at": study.opened_at if study else None,
         "ended_at": study.ended_at if study else None,
+        "dormant": study.dormant if study else 0.0,
         "objective": terms.label,
         "direction": terms.best,
         "baseline": terms.baseline.mean,
         "best": study.best if study else BASELINE,
+        "simplest": simplest_of(own).id if study else BASELINE,
         "most_experiments": terms.experiments,
         "most_seconds": terms.seconds,
         "may_change": terms.may_change if terms.plan is None else (terms.changeable,),
@@ -62,8 +68,12 @@ def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
         "errors": [wording.clean(f"{name}: {why}", 300) for name, why in study.errors.items()] if study else [],
         "proposal": proposed.id if proposed else "",
         "proposal_state": proposed.state.value if proposed else "",
+        "idle": wording.clean(why_idle(own), 600) if study else "",
+        "extension": next((p.id for p in extensions_of(run, id_) if not p.terminal), ""),
         "may_stop": may and is_open,
-        "may_propose": may and (is_open or is_person) and not stands and not run.finished,
+        "may_extend": may and is_person and not is_applied and not run.finished,
+        "may_discard": may and is_person and not is_applied,
+        "may_propose": may and (is_open or (is_person and not stands)) and not run.finished,
         "figures": best_figures(study) if study else None,
         "control": _control(study) if study else None,
         "warnings": [safe_line(text) for text in terms.weaknesses],
@@ -93,6 +103,7 @@ def changed_rows(study: StudyState, before: StudyState | None) -> list[Experimen
     records: Iterable[ExperimentRecord] = study.experiments.values()
     if before is not None and spread_of(before.terms, before.control) == spread_of(study.terms, study.control):
         changed = {id_ for id_, _, _ in study.experiments.diff(before.experiments)}
+        changed |= study.excluded - before.excluded
         if not changed:
             return []
         records = (record for record in records if record.id in changed or record.parent in changed)
@@ -111,6 +122,9 @@ def _row(study: StudyState, record: ExperimentRecord) -> ExperimentRow:
         "score": record.score,
         "seconds": round(record.seconds, 3),
         "error": "" if record.failure is None else wording.clean(str(record.failure), LONGEST_CELL),
+        "same_as": record.same_as,
+        "discarded": wording.clean(why_excluded(study, record), LONGEST_CELL),
+        "lines": record.lines,
     }
     if not running:
         row["figures"] = figures(study, record)

@@ -206,6 +206,31 @@ class DoStopStudy(_Do):
     study: str
 
 
+class DoExtendStudy(_Do):
+    """Propose to add to the limits of a study."""
+
+    act: Literal["extend_study"]
+    study: str
+    experiments: int
+    seconds: float
+
+
+class DoStopExperiment(_Do):
+    """Stop a running experiment."""
+
+    act: Literal["stop_experiment"]
+    study: str
+    experiment: str
+
+
+class DoDiscardExperiment(_Do):
+    """Strike out an experiment."""
+
+    act: Literal["discard_experiment"]
+    study: str
+    experiment: str
+
+
 class DoProposeExperiment(_Do):
     """End a study, and propose one of its experiments."""
 
@@ -231,6 +256,9 @@ DoMessage = (
     | DoDrain
     | DoChoose
     | DoStopStudy
+    | DoExtendStudy
+    | DoStopExperiment
+    | DoDiscardExperiment
     | DoProposeExperiment
 )
 ToServer = HelloMessage | GraphRequest | GoMessage | BoardRequest | ExperimentRequest | ByeMessage | DoMessage

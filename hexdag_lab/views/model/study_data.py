@@ -29,7 +29,8 @@ class ControlData(TypedDict):
 class StudyHead(TypedDict):
     """A study without its experiments. `why` says why it has ended or was not opened. Times are in unix seconds.
 
-    `warnings` are those of `Study.warnings` that `control` does not say. `verdict` is that of its proposal."""
+    `warnings` are those of `Study.warnings` that `control` does not say. `verdict` is that of its proposal.
+    `extension` is a proposal to extend it that waits for its vote. `dormant` is the time for which it was ended."""
 
     id: str
     run: str
@@ -41,10 +42,12 @@ class StudyHead(TypedDict):
     opener: str
     opened_at: float | None
     ended_at: float | None
+    dormant: float
     objective: str
     direction: Literal["min", "max"]
     baseline: float
     best: str
+    simplest: str
     most_experiments: int
     most_seconds: float
     may_change: Sequence[str]
@@ -52,7 +55,11 @@ class StudyHead(TypedDict):
     errors: Sequence[str]
     proposal: str
     proposal_state: str
+    idle: str
+    extension: str
     may_stop: bool
+    may_extend: bool
+    may_discard: bool
     may_propose: bool
     figures: BestFigures | None
     control: ControlData | None
@@ -94,6 +101,9 @@ class ExperimentRow(TypedDict):
     score: float | None
     seconds: float
     error: str
+    same_as: str
+    discarded: str
+    lines: int | None
     figures: NotRequired[ExperimentFigures]
 
 

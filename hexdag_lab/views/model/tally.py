@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from ...core.machine.explain.review import from_catalog, set_by_hand
 from ...core.machine.state import RunState
+from ...core.machine.studies.opening import study_terms_in
 from ...core.runs.run import SETTLED
 from ...core.votes.policies.weights import Supermajority, count
 from ...core.votes.proposal import Proposal
@@ -57,10 +58,10 @@ ONLY_ADDS, ONLY_COSTS = Risk(LOW, "only adds nodes"), Risk(MIDDLE, "costs money"
 def risk(state: RunState, proposal: Proposal) -> Risk:
     """The most serious thing that a proposal does. It is low only if it adds nodes with code that the run has."""
     effect, change, electorate = proposal.effect, proposal.changeset, proposal.electorate
-    reviewed = review(state, proposal)
+    reviewed, terms = review(state, proposal), study_terms_in(state, proposal)
     high = {
         "cancels the run": isinstance(proposal.steers, End),
-        "lets agents run code without a sandbox": proposal.opens is not None and proposal.opens.sandbox is None,
+        "lets agents run code without a sandbox": terms is not None and terms.sandbox is None,
         "raises a limit": proposal.raises is not None,
         "has code or values that cannot be shown": reviewed.diff.unseen,
         "changes how the run is scored": reviewed.objective and reviewed.objective.warns,
@@ -71,7 +72,7 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
         "discards work": _discards(state, proposal),
     }
     middle = {
-        "lets agents run code in a sandbox": proposal.opens is not None,
+        "lets agents run code in a sandbox": terms is not None,
         "moves a node": proposal.steers is not None,
         "runs new code": reviewed.new_code,
         "changes inputs": change.inputs,

@@ -49,7 +49,7 @@ def _rows(study: StudyState) -> list[str]:
     scored = [
         (terms.gain(terms.baseline.mean, record.score), record)
         for record in study.experiments.values()
-        if record.score is not None and not record.look
+        if record.score is not None and not (record.look or record.same_as or record.id in study.excluded)
     ]
     scored.sort(key=lambda pair: (-pair[0], pair[1].at))
     shown = scored[:MOST_ROWS] + [(gain, record) for gain, record in scored[MOST_ROWS:] if not record.parent]

@@ -7,8 +7,10 @@ from rich.table import Table
 from rich.text import Text
 
 from ...core.base.safe_text import safe, safe_line
+from ...core.base.wording import span
 from ...core.machine.studies.control import describe_control
 from ...core.machine.studies.evolve_studies import study_of
+from ...core.machine.studies.intervening import why_excluded
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE, ExperimentRecord
 from ...core.votes.digits import rounded
@@ -50,10 +52,17 @@ def ledger(study: Study) -> Table:
             *(_metric(metrics.get(name)) for name in names),
             Text(texts["time"] if record.seconds else ""),
             Text(wording.clean(", ".join(one.changed), 60)),
-            Text(wording.clean(one.error or one.reason, LONGEST)),
+            Text(wording.clean(_remark(state, record) + (one.error or one.reason), LONGEST)),
         )
         table.add_row(*cells, style="red" if one.error else "bold" if one.id == state.best else "")
     return table
+
+
+def _remark(study: StudyState, record: ExperimentRecord) -> str:
+    """What sets a repeat or a discarded experiment apart, to stand before its reason."""
+    if why := why_excluded(study, record):
+        return f"(discarded: {why}) "
+    return f"(same as {record.same_as}) " if record.same_as else ""
 
 
 def _score(record: ExperimentRecord, texts: ExperimentFigures) -> str:
@@ -88,6 +97,7 @@ def line(study: Study, one: Experiment) -> Text:
         text += " (much worse)" if metric["is_much_worse"] else ""
     text += f", in {texts['time']}" if texts["score"] and record.seconds else ""
     text += f", {wording.clean(one.error, LONGEST)}" if one.error else ""
+    text += f" {wording.clean(_remark(state, record), LONGEST)}".rstrip()
     text += f'  "{wording.clean(one.reason, LONGEST)}"' if one.reason else ""
     return Text(text, "red" if one.error else "")
 
@@ -124,16 +134,21 @@ def scores(study: Study) -> str:
         text = "{before} {spread}".format_map(best_figures(state)).strip()
     else:
         text = "{before} -> {after} {spread}".format_map(best_figures(state)).strip()
-        text += f" ({state.best}, best of {state.tried})"
+        text += f" ({state.best}, best of {state.used})"
     return safe_line(f"{terms.label} {text}, {better(terms.best)} is better")
 
 
 def summary(study: Study, status: str) -> Group:
     """Where a study stands, the errors of its agents, and its proposal's evidence or else what will weaken that."""
     state, proposal = study.state, study.proposal
-    count = f"{0 if state is None else state.tried} of {study.terms.experiments} experiments"
+    count = f"{0 if state is None else state.used} of {study.terms.experiments} experiments"
     lines = [f"study {study.id}: {status}", f"{count}, {scores(study)}"]
     lines += [f"{agent} has failed: {wording.clean(why, LONGEST)}" for agent, why in study.errors.items()]
+    if study.idle:
+        lines.append(f"idle, because no agent can work: {study.idle}")
+    if state is not None and (proposal is None or study.open) and (simplest := study.simplest) != state.best:
+        size = f"{simplest.lines} changed lines instead of {study.best.lines}, in {span(simplest.seconds, digits=2)}"
+        lines.append(f"simplest within the noise of the best: {simplest.id}, {size}")
     if proposal is not None and proposal.evidence is not None:
         lines += [f"proposal {proposal.id} is {proposal.state}", *proposal.evidence.lines(steps=False)]
     else:

@@ -41,7 +41,7 @@ class BoardSession:
         self._sent: StudyState | None = None
         self._error = ""
         self._selected = ("", False)  # the experiment, and whether its diff is against the baseline
-        self._detailed: tuple[ExperimentRecord, bool] | None = None
+        self._detailed: tuple[ExperimentRecord, bool, int] | None = None
 
     def receive(self, message: ToServer) -> None:
         """Take a message of the board, on any thread."""
@@ -129,10 +129,11 @@ class BoardSession:
         """The selected experiment; None if the board has it as it is."""
         id_, against_baseline = self._selected
         record = study.experiments.get(id_)
-        if record is None or record.look or self._detailed == (record, against_baseline):
+        printed = self._study.feed.log.seq if id_ in study.queue else 0
+        if record is None or record.look or self._detailed == (record, against_baseline, printed):
             return None
         details = _experiment_data(self._study.experiment(id_), BASELINE if against_baseline else record.parent)
-        self._detailed = record, against_baseline
+        self._detailed = record, against_baseline, printed
         return details
 
 

@@ -297,6 +297,23 @@ def _stop_study(user: UserSession, m: messages.DoStopStudy) -> str:
     return user.act("stop a study", lambda by: study_named(user.lab, str(m["study"])).stop(by))
 
 
+def _extend_study(user: UserSession, m: messages.DoExtendStudy) -> str:
+    def extend(by: str) -> None:
+        study_named(user.lab, str(m["study"])).extend(experiments=m["experiments"], seconds=m["seconds"], by=by)
+
+    return user.act("extend a study", extend)
+
+
+def _stop_experiment(user: UserSession, m: messages.DoStopExperiment) -> str:
+    study, id_ = str(m["study"]), str(m["experiment"])
+    return user.act("stop an experiment", lambda by: study_named(user.lab, study).experiment(id_).stop(by=by))
+
+
+def _discard_experiment(user: UserSession, m: messages.DoDiscardExperiment) -> str:
+    study, id_ = str(m["study"]), str(m["experiment"])
+    return user.act("discard an experiment", lambda by: study_named(user.lab, study).experiment(id_).discard(by=by))
+
+
 def _propose_experiment(user: UserSession, m: messages.DoProposeExperiment) -> str:
     study, experiment = str(m["study"]), str(m["experiment"])
     return user.act("propose an experiment", lambda by: study_named(user.lab, study).propose(experiment, by=by))
@@ -305,6 +322,7 @@ def _propose_experiment(user: UserSession, m: messages.DoProposeExperiment) -> s
 _ON_LAB: Mapping[str, Callable[[UserSession, Any], str]] = {
     "vote": _vote, "vote_all": _vote_all, "try": _try, "answer": _answer, "edit": _edit, "again": _again,
     "drain": _drain, "choose": _choose, "stop_study": _stop_study, "propose_experiment": _propose_experiment,
+    "extend_study": _extend_study, "stop_experiment": _stop_experiment, "discard_experiment": _discard_experiment,
 }  # fmt: skip
 _ON_RUN: Mapping[str, Callable[[UserSession, Run, Any], str]] = {
     "steer": _steer, "retry": _retry, "rerun": _rerun, "stale": _stale, "revert": _revert, "set": _set_result,

@@ -24,6 +24,9 @@ export type ToServer =
   | DoDrain
   | DoChoose
   | DoStopStudy
+  | DoExtendStudy
+  | DoStopExperiment
+  | DoDiscardExperiment
   | DoProposeExperiment;
 export type ToPage =
   GraphMessage | DeltaMessage | LabelsMessage | ShowMessage | BoardMessage | DoneMessage | ThereMessage;
@@ -254,6 +257,37 @@ export interface DoStopStudy {
   n: number;
   act: "stop_study";
   study: string;
+}
+/**
+ * Propose to add to the limits of a study.
+ */
+export interface DoExtendStudy {
+  t: "do";
+  n: number;
+  act: "extend_study";
+  study: string;
+  experiments: number;
+  seconds: number;
+}
+/**
+ * Stop a running experiment.
+ */
+export interface DoStopExperiment {
+  t: "do";
+  n: number;
+  act: "stop_experiment";
+  study: string;
+  experiment: string;
+}
+/**
+ * Strike out an experiment.
+ */
+export interface DoDiscardExperiment {
+  t: "do";
+  n: number;
+  act: "discard_experiment";
+  study: string;
+  experiment: string;
 }
 /**
  * End a study, and propose one of its experiments.
@@ -779,6 +813,9 @@ export interface ExperimentRow {
   score: number | null;
   seconds: number;
   error: string;
+  same_as: string;
+  discarded: string;
+  lines: number | null;
   figures?: ExperimentFigures;
 }
 /**
@@ -805,6 +842,7 @@ export interface MetricFigure {
  * A study without its experiments. `why` says why it has ended or was not opened. Times are in unix seconds.
  *
  * `warnings` are those of `Study.warnings` that `control` does not say. `verdict` is that of its proposal.
+ * `extension` is a proposal to extend it that waits for its vote. `dormant` is the time for which it was ended.
  */
 export interface StudyHead {
   id: string;
@@ -817,10 +855,12 @@ export interface StudyHead {
   opener: string;
   opened_at: number | null;
   ended_at: number | null;
+  dormant: number;
   objective: string;
   direction: "min" | "max";
   baseline: number;
   best: string;
+  simplest: string;
   most_experiments: number;
   most_seconds: number;
   may_change: string[];
@@ -828,7 +868,11 @@ export interface StudyHead {
   errors: string[];
   proposal: string;
   proposal_state: string;
+  idle: string;
+  extension: string;
   may_stop: boolean;
+  may_extend: boolean;
+  may_discard: boolean;
   may_propose: boolean;
   figures: BestFigures | null;
   control: ControlData | null;

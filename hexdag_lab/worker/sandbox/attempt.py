@@ -46,6 +46,7 @@ from .exchange import Exchanged, exchange
 from .job import SMALL, Job
 from .libraries import well_known
 from .limits import default_memory
+from .live_output import LiveOutput
 from .reply import ChildReply, failure_without_reply, reply_of, with_disk_hint
 from .servers import variables_for, warm_server
 from .shared_inputs import SharedInput, sealed_input, shared
@@ -168,7 +169,8 @@ class _ConfinedAttempt:
         imports = (self._confined.preload, well_known(str(self._task.params.get(SOURCE, ""))))
         for preload, more in (imports, imports, ((), ())):
             server = warm_server(preload, self._environment, self._sandbox, self._home, self._allowed_in_home())
-            got = exchange(server, job, self._task.timeout, self._memory, wanted, more)
+            show = LiveOutput(self._task, self._say).write
+            got = exchange(server, job, self._task.timeout, self._memory, wanted, more, show)
             if got.code is None and not got.withdrawn:
                 server.ended.wait(1.0)  # so that the next attempt gets a new one
             if got.pid is not None or got.withdrawn:

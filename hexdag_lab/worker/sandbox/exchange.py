@@ -60,10 +60,12 @@ def exchange(
     memory: int,
     wanted: Callable[[], bool],
     imports: Sequence[str] = (),
+    show: Callable[[str], None] = lambda text: None,
 ) -> Exchanged:
     """Run a job. The child is killed as soon as `wanted` returns False. Afterwards no process or file of it is left.
 
-    The server first imports the modules `imports`, so that later attempts have them at once."""
+    The server first imports the modules `imports`, so that later attempts have them at once. `show` is
+    called often, with what the child has printed since."""
     with ExitStack() as stack:
         pairs = [tuple(map(stack.enter_context, socket.socketpair())) for _ in range(DESCRIPTORS)]
         server.request(seconds, memory, imports, [theirs.fileno() for _, theirs in pairs])
@@ -71,7 +73,7 @@ def exchange(
             ours.setblocking(False)
         conversation = _Conversation(server, job, [ours for ours, _ in pairs], [theirs for _, theirs in pairs])
         try:
-            conversation.run(wanted)
+            conversation.run(wanted, show)
         finally:
             conversation.clean_up()
         return conversation.got
@@ -89,9 +91,10 @@ class _Conversation:
             self._selector.register(each, selectors.EVENT_READ)
         self._selector.modify(self._channel, selectors.EVENT_READ | selectors.EVENT_WRITE)
         self._told, self._printed, self._began, self._over = b"", 0, time.monotonic(), False
+        self._unshown = ""
         self.got = Exchanged()
 
-    def run(self, wanted: Callable[[], bool]) -> None:
+    def run(self, wanted: Callable[[], bool], show: Callable[[str], None]) -> None:
         while (ready := self._selector.select(0 if self._over else POLL_INTERVAL)) or not self._over:
             for key, events in ready:
                 assert isinstance(key.fileobj, socket.socket)
@@ -99,6 +102,8 @@ class _Conversation:
                     self._send()
                 if events & selectors.EVENT_READ:
                     self._receive(key.fileobj)
+            show(self._unshown)
+            self._unshown = ""
             if not wanted():
                 self.got.withdrawn = True
                 self._stop()
@@ -160,7 +165,9 @@ class _Conversation:
             if len(self.got.reply) > MOST_REPLY:
                 self._stop("result")
         else:
-            self.got.printed.write(self._streams[source], self._decoders[source].decode(data))
+            text = self._decoders[source].decode(data)
+            self.got.printed.write(self._streams[source], text)
+            self._unshown += text
             self._printed += len(data)
             if self._printed > MOST_PRINTED:
                 self._stop("printed")

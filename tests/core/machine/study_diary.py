@@ -43,10 +43,10 @@ class StudyDiary:
     `model(params)` returns the number, a `Failure`, or the number and some denials.
     """
 
-    def __init__(self, model, dag=DAG, holdout_name="final", differing=ROWS, **terms):
+    def __init__(self, model, dag=DAG, holdout_name="final", differing=ROWS, seats=(), **terms):
         self.model, self.differing = model, differing
         self.state, self.events, self.tasks, self.findings, self.compared = RunState(), [], [], [], []
-        self.calls, self.now = Counter(), 0.0
+        self.calls, self.now, self.replies = Counter(), 0.0, []
         done = {name: result(name) for name in ("rows", "labels", "held_out")}
         done |= {name: kept(name, 1.0) for name in ("model", "loss")}
         basis = {name: Basis("", fingerprint=fingerprint(1) if name == "model" else None) for name in done}
@@ -67,7 +67,9 @@ class StudyDiary:
         )
         owner = Seat("dana", Role.ORCHESTRATOR, human=True)
         known = FrozenDict({name: Outcome(NodeState.SUCCEEDED) for name in done})
-        run = ms.StartRun(0.0, "run~s1", dag, FrozenDict(), policy=Majority(), seats=(owner,), owner="dana", by="dana")
+        run = ms.StartRun(
+            0.0, "run~s1", dag, FrozenDict(), policy=Majority(), seats=(owner, *seats), owner="dana", by="dana"
+        )
         self.send(ms.StartStudy(0.0, replace(run, done=FrozenDict(done), known=known), self.terms, "p1"))
 
     @property
@@ -77,6 +79,7 @@ class StudyDiary:
     def send(self, message):
         for one in (message, ms.Dispatch(self.now)):
             self.state, events, effects = decide.apply(self.state, one)
+            self.replies += [effect.value for effect in effects if isinstance(effect, ef.Reply)]
             self.events += events
             self.tasks += [task for effect in effects if isinstance(effect, ef.Submit) for task in effect.tasks]
             self.findings += [effect.message for effect in effects if isinstance(effect, ef.Send)]
@@ -90,10 +93,10 @@ class StudyDiary:
             self.send(self._report(self.tasks.pop(0)))
         return self
 
-    def submit(self, **params):
+    def submit(self, by="dana", base="baseline", **params):
         dag = self.state.dag
         change = Changeset.between(dag, dag.replace_node("model", dag.nodes["model"].but(params=params)))
-        self.send(ms.SubmitExperiment(self.now, "dana", change, "baseline"))
+        self.send(ms.SubmitExperiment(self.now, by, change, base))
         return self
 
     def choose(self, experiment="e1"):

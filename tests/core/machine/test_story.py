@@ -27,7 +27,7 @@ from hexdag_lab.core.votes.policies.weights import Majority
 from hexdag_lab.core.votes.policy import Deadline
 from hexdag_lab.core.votes.proposal import Effect, Judgement, Proposal
 from hexdag_lab.core.votes.question import Ask
-from hexdag_lab.core.votes.study import StudyTerms
+from hexdag_lab.core.votes.study import StudyExtension, StudyTerms
 from tests.core.machine.diary import Diary, graph, result, seats, spec, text
 
 DAG = graph("load > fit")
@@ -165,6 +165,9 @@ SENTENCES = [
     (ev.ExperimentEnded(1, 0.0, "look1"), "look1 has ended"),
     (ev.ExperimenterFailed(1, 0.0, "hal", "KeyError: 'x'"), "hal made no experiment: KeyError: 'x'"),
     (ev.ExperimenterFinished(1, 0.0, "hal"), "hal runs no more experiments"),
+    (ev.ExperimenterPaused(1, 0.0, "hal", "it is down"), "hal is idle: it is down"),
+    (ev.ExperimentDiscarded(1, 0.0, "e2", "ada", "a leak"), "ada discards e2: a leak"),
+    (ev.StudyExtended(1, 0.0, "r/p2", StudyExtension("r~s1", 5)), "r/p2 extends the study"),
     (ev.StudyEnded(1, 0.0, "ada stopped it", "ada"), "the study ends: ada stopped it"),
     (ev.ExperimentChosen(1, 0.0, "e2"), "e2 is chosen"),
     (ev.ExperimentProposed(1, 0.0, "e2", "r/s1"), "e2 is proposed as r/s1"),

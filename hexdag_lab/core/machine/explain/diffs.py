@@ -118,8 +118,21 @@ def experiment_diff(
     experiments = study_of(state).experiments
     new = experiments[BASELINE if id_ == CONTROL else id_]
     old = experiments[against or new.parent or new.id]
-    one, two = state.dag.apply(old.change), state.dag.apply(new.change)
-    differ = Differ((old.id, new.id), partial(_is_baselines, state), earlier, by_owner=False, hidden=hidden)
+    return change_diff(state, old.change, new.change, (old.id, new.id), earlier=earlier, hidden=hidden)
+
+
+def change_diff(
+    state: RunState,
+    old: Changeset,
+    new: Changeset,
+    labels: tuple[str, str],
+    *,
+    earlier: FunctionText | None = None,
+    hidden: Hidden = NOTHING_HIDDEN,
+) -> TextDiff:
+    """Return the diff between two changes of a study's baseline."""
+    one, two = state.dag.apply(old), state.dag.apply(new)
+    differ = Differ(labels, partial(_is_baselines, state), earlier, by_owner=False, hidden=hidden)
     differ.graph(one, Changeset.between(one, two))
     return differ.result()
 

@@ -121,6 +121,12 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return f"{event.agent} made no experiment: {event.why}"
         case ev.ExperimenterFinished():
             return f"{event.agent} runs no more experiments" + (f": {event.why}" if event.why else "")
+        case ev.ExperimenterPaused():
+            return f"{event.agent} is idle: {event.why}"
+        case ev.ExperimentDiscarded():
+            return f"{event.by} discards {event.experiment}" + (f": {event.reason}" if event.reason else "")
+        case ev.StudyExtended():
+            return f"{event.approval} extends the study"
         case ev.StudyEnded():
             return f"the study ends: {event.why}"
         case ev.ExperimentChosen():

@@ -16,15 +16,16 @@ from ...runs.run import SETTLED, NodeState, RunStatus
 from ...votes.ballot import Choice
 from ...votes.proposal import Check, Effect, Proposal, ProposalState, asked_again
 from ...votes.steer import Steer
-from ...votes.study import StudyTerms
+from ...votes.study import StudyExtension, StudyTerms
 from .. import effects as ef
 from .. import events as ev
+from .. import messages as ms
 from ..execution.readiness import current_wave
 from ..execution.run_control import steer, steer_checks
 from ..execution.suspension import resume
 from ..state import RunState
 from ..step import Step
-from ..studies.opening import open_study, opening_checks, take_over
+from ..studies.opening import extension_checks, open_study, opening_checks, take_over
 from ..trials.trials import use_results
 from .checks import CHECKS, examine
 from .impact import busy
@@ -121,7 +122,9 @@ def apply(step: Step, id_: str, by: str) -> None:
 
 
 def steering_checks(state: RunState, steers: Steer) -> tuple[Check, ...]:
-    """The facts about a proposal that moves a node, ends the run or opens a study."""
+    """The facts about a proposal that moves a node, ends the run, or opens or extends a study."""
+    if isinstance(steers, StudyExtension):
+        return extension_checks(state, steers)
     return opening_checks(state, steers) if isinstance(steers, StudyTerms) else steer_checks(state, steers)
 
 
@@ -133,6 +136,8 @@ def _steer(step: Step, proposal: Proposal, by: str) -> None:
     step.emit(ev.ProposalApplied, proposal=proposal.id, why=step.state.proposals[proposal.id].why, by=by)
     if isinstance(proposal.steers, StudyTerms):
         open_study(step, proposal, proposal.steers)
+    elif isinstance(proposal.steers, StudyExtension):
+        step.act(ef.Send(proposal.steers.study, ms.ExtendStudy(step.at, proposal.id, proposal.steers)))
     else:
         steer(step, proposal, proposal.steers)
     if not step.state.resting:

@@ -13,7 +13,7 @@ from ...votes.proposal import Proposal
 from ...votes.steer import Move
 from ...votes.trust import Earned
 from ..state import RunState
-from ..studies.opening import terms_of
+from ..studies.opening import study_terms_in, terms_of
 from .voter_outcomes import trust_now
 
 
@@ -27,7 +27,8 @@ def electorate_of(state: RunState, proposal: Proposal) -> Electorate:
     changeset, effect, raises = proposal.changeset, proposal.effect, proposal.raises
     if not proposal.changes_graph:
         cost = raises.cost or Fraction(0) if raises is not None else Fraction(0)
-        touches = tuple(sorted(proposal.opens.may_change)) if proposal.opens is not None else ()
+        terms = study_terms_in(state, proposal)
+        touches = () if terms is None else tuple(sorted(terms.may_change))
         touches += (proposal.steers.node,) if isinstance(proposal.steers, Move) else ()
         return Electorate(seats, proposal.by, state.owner, proposal.at, cost, False, touches, earned)
     new = set(changeset.added)

@@ -18,7 +18,7 @@ from ...votes.policies.people import deadline_of, opinion_of
 from ...votes.policy import Electorate, Verdict
 from ...votes.proposal import Proposal, ProposalState
 from ...votes.steer import End, Move
-from ...votes.study import StudyTerms
+from ...votes.study import StudyExtension, StudyTerms
 from .. import events as ev
 from .. import messages as ms
 from ..state import RunState
@@ -57,9 +57,9 @@ def propose(step: Step, m: ms.Propose) -> None:
         return step.reply(barred)
     if isinstance(seat, Refused):
         return step.reply(seat)
-    if isinstance(m.steers, StudyTerms) and not seat.human:
-        text = f"only a person may open a study, not {m.by}"
-        return step.reply(NotAllowed(text, rule="person", fix=f"ask {state.owner} to open it"))
+    if isinstance(m.steers, StudyTerms | StudyExtension) and not seat.human:
+        text = f"only a person may {'open' if isinstance(m.steers, StudyTerms) else 'extend'} a study, not {m.by}"
+        return step.reply(NotAllowed(text, rule="person", fix=f"ask {state.owner} to do it"))
     if (unsigned := signatures.refused(state, m, step.at)) is not None:
         return step.reply(unsigned)
     if m.id in state.proposals:
@@ -118,6 +118,9 @@ def propose_finding(step: Step, m: ms.ProposeFinding) -> None:
         node="",
     )
     _check_and_open(step, proposal, Seat(m.by, human=True), wakes=False)  # the study's limits stand in for caps
+    for older in state.open_proposals():  # from before the study was extended
+        if older.evidence is not None and older.evidence.study == evidence.study:
+            _take_place(step, older.id, m.id, m.by)
 
 
 _STALE = StaleBase(

@@ -71,7 +71,7 @@ def is_copy(state: RunState, new: Proposal) -> bool:
 
 def _obstacle(state: RunState, old: Proposal) -> str:
     """What has happened since a proposal was made that rules out its renewal; empty if nothing has."""
-    if state.finished or (old.steers is not None and old.opens is None and state.resting):
+    if state.finished or (old.steers is not None and old.kind != "study" and state.resting):
         return f"run {state.run} has ended"
     if pruned := needs_pruned(state, old.changeset):
         return pruned

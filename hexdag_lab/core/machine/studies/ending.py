@@ -9,7 +9,7 @@ from ...base.frozen import FrozenDict
 from ...base.wording import number, span
 from ...dag.cells import CHECKS
 from ...dag.changeset import Handling
-from ...runs.experiment import BASELINE, CONTROL, Evaluation, ExperimentRecord
+from ...runs.experiment import BASELINE, CONTROL, STOPPED, Evaluation, ExperimentRecord
 from ...runs.run import Failure, NodeState, RunStatus
 from ...votes.agent import Role
 from ...votes.study import MARK, parent_of
@@ -34,8 +34,8 @@ def end_study(step: Step, m: ms.EndStudy) -> None:
     end_finished(step)
     study = study_of(step.state)
     chosen = study.best if m.propose == "best" else m.propose
-    if m.if_better and chosen == BASELINE:
-        chosen = ""
+    if m.if_better and chosen == study.best:
+        chosen = study.unproposed_best
     if chosen and (unfit := _unproposable(step.state, chosen, m.by)):
         return step.reply(unfit)
     if not study.ended:
@@ -64,6 +64,8 @@ def _unproposable(state: RunState, id_: str, by: str) -> Refused | None:
         return Refused(text, rule="nothing-better", fix="name an experiment to propose it anyway, or stop the study")
     if found.state is not NodeState.SUCCEEDED:
         return Refused(f"{id_} is {found.state}, so it has no score", rule="no-score", fix="name one that has a score")
+    if id_ in study.excluded:
+        return Refused(f"{id_} was discarded, or is built on one that was", rule="discarded", fix="name another one")
     if study.proposing not in ("", id_):
         return Refused(f"{study.proposing} is being proposed", rule="proposed", fix="wait for that proposal")
     if study.ended and not study.proposing and not (seat is not None and seat.human):  # it could climb the holdout
@@ -74,7 +76,7 @@ def _unproposable(state: RunState, id_: str, by: str) -> Refused | None:
 def _end(step: Step, why: str, by: str = "") -> None:
     take_back(step, from_pool=True, but=CONTROL)  # a verdict needs it
     for id_ in study_of(step.state).queue:
-        step.emit(ev.ExperimentEnded, experiment=id_, failure=Failure("Stopped", f"the study ended first: {why}"))
+        step.emit(ev.ExperimentEnded, experiment=id_, failure=Failure(STOPPED, f"the study ended first: {why}"))
     step.emit(ev.StudyEnded, why=why, by=by)
 
 
@@ -90,8 +92,20 @@ def watch_limits(step: Step) -> None:
         _end(step, f"its {span(study.terms.seconds)} are over")
     else:
         return
-    if (best := study_of(step.state).best) != BASELINE:
+    if best := study_of(step.state).unproposed_best:
         step.emit(ev.ExperimentChosen, experiment=best)
+
+
+def extend(step: Step, m: ms.ExtendStudy) -> None:
+    """Raise a study's limits, and open it again if it has ended. A verdict that is being computed is given up."""
+    study = study_of(step.state)
+    if m.proposal in study.extensions:
+        return
+    if step.state.resting:
+        step.emit(ev.RunWoken)
+    elif study.proposing:
+        take_back(step, from_pool=True, but=CONTROL)
+    step.emit(ev.StudyExtended, approval=m.proposal, extension=m.extension)
 
 
 def conclude(step: Step) -> None:

@@ -8,7 +8,7 @@ from ...runs.experiment import NO_METRICS, Control, Evaluation, ExperimentRecord
 from ...runs.run import Failure
 from ...runs.value import Kept
 from ...votes.signed import Proof
-from ...votes.study import StudyTerms
+from ...votes.study import StudyExtension, StudyTerms
 from ..event import Event
 
 
@@ -59,6 +59,15 @@ class ExperimentEnded(Event):
 
 
 @record
+class ExperimentDiscarded(Event):
+    """An experiment, its repeats and all that are built on them can no longer be the best."""
+
+    experiment: str
+    by: str
+    reason: str = ""
+
+
+@record
 class ControlEnded(Event):
     """The unchanged baseline has run in the sandbox, and was compared with the run."""
 
@@ -79,6 +88,22 @@ class ExperimenterFinished(Event):
 
     agent: str
     why: str = ""
+
+
+@record
+class ExperimenterPaused(Event):
+    """An agent cannot make an experiment for now."""
+
+    agent: str
+    why: str
+
+
+@record
+class StudyExtended(Event):
+    """A study has higher limits, and is open, because its run has applied the proposal `approval`."""
+
+    approval: str
+    extension: StudyExtension
 
 
 @record

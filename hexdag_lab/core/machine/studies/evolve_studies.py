@@ -27,7 +27,9 @@ def _opened(state: RunState, e: ev.StudyOpened) -> RunState:
         seconds=e.terms.baseline_seconds,
         metrics=e.terms.baseline.metrics,
     )
-    return state._replace(study=StudyState(e.terms, e.opening, e.by, e.at, Overlay({BASELINE: baseline})))
+    graphs = Overlay({state.dag.digest.hex(): BASELINE})
+    study = StudyState(e.terms, e.opening, e.by, e.at, Overlay({BASELINE: baseline}), graphs=graphs)
+    return state._replace(study=study)
 
 
 def _submitted(state: RunState, e: ev.ExperimentSubmitted) -> RunState:
@@ -36,14 +38,28 @@ def _submitted(state: RunState, e: ev.ExperimentSubmitted) -> RunState:
     if new.look:  # somebody waits for it
         study = study._replace(looks=study.looks + 1, queue=(new.id, *study.queue))
     else:
-        study = study._replace(tried=study.tried + 1, queue=(*study.queue, new.id))
+        study = _counted(study, new, state.dag.apply(new.change).digest.hex())
     if e.proof is not None:  # a signature is used once
         state = state._replace(counters=FrozenDict({**state.counters, new.by: e.proof.counter}))
-    return state._replace(study=study._replace(errors=_other_errors(study, new.by), finished=study.finished - {new.by}))
+    study = study._replace(
+        errors=_without(study.errors, new.by), paused=_without(study.paused, new.by), finished=study.finished - {new.by}
+    )
+    return state._replace(study=study)
 
 
-def _other_errors(study: StudyState, agent: str) -> FrozenDict[str]:
-    return FrozenDict({name: why for name, why in study.errors.items() if name != agent})
+def _counted(study: StudyState, new: ExperimentRecord, graph: str) -> StudyState:
+    study = study._replace(tried=study.tried + 1, queue=(*study.queue, new.id))
+    if {new.parent, new.same_as} & study.excluded:
+        study = study._replace(excluded=study.excluded | {new.id})
+    streak = study.streaks.get(new.by, 0) + 1 if new.same_as else 0
+    study = study._replace(streaks=FrozenDict({**study.streaks, new.by: streak}))
+    if new.same_as:
+        return study._replace(repeated=study.repeated + 1)
+    return study._replace(graphs=study.graphs.set(graph, new.id))
+
+
+def _without(reasons: FrozenDict[str], agent: str) -> FrozenDict[str]:
+    return FrozenDict({name: why for name, why in reasons.items() if name != agent})
 
 
 def _evaluation_changed(study: StudyState, e: ev.EvaluationChanged) -> StudyState:
@@ -75,14 +91,42 @@ def _experiment_ended(study: StudyState, e: ev.ExperimentEnded) -> StudyState:
         metrics=e.metrics,
         noise=e.noise,
     )
-    top = study.experiments[study.best].score
-    leads = e.score is not None and top is not None and study.terms.gain(top, e.score) > 0
     place = study.queue.index(ended.id)
     return study._replace(
         experiments=study.experiments.set(ended.id, ended),
         queue=study.queue[:place] + study.queue[place + 1 :],
-        best=ended.id if leads else study.best,
+        best=ended.id if _leads(study, ended) else study.best,
     )
+
+
+def _leads(study: StudyState, record: ExperimentRecord) -> bool:
+    top = study.experiments[study.best].score
+    if record.score is None or top is None or record.id in study.excluded:
+        return False
+    return study.terms.gain(top, record.score) > 0
+
+
+def excluded_with(study: StudyState, id_: str) -> frozenset[str]:
+    """Return the experiments that are excluded once this one is discarded."""
+    original = study.experiments[id_].same_as
+    excluded = {*study.excluded, id_, original} - {"", BASELINE}
+    for record in study.in_order():
+        if record.parent in excluded or record.same_as in excluded:
+            excluded.add(record.id)
+    return frozenset(excluded)
+
+
+def _discarded(study: StudyState, e: ev.ExperimentDiscarded) -> StudyState:
+    discarded = replace(study.experiments[e.experiment], discarded=e.reason or f"{e.by} discarded it")
+    experiments = study.experiments.set(discarded.id, discarded)
+    study = study._replace(experiments=experiments, excluded=excluded_with(study, discarded.id))
+    if study.best not in study.excluded:
+        return study
+    study = study._replace(best=BASELINE)
+    for record in study.in_order():
+        if _leads(study, record):
+            study = study._replace(best=record.id)
+    return study
 
 
 def _control_ended(study: StudyState, e: ev.ControlEnded) -> StudyState:
@@ -94,8 +138,28 @@ def _experimenter_failed(study: StudyState, e: ev.ExperimenterFailed) -> StudySt
 
 
 def _experimenter_finished(study: StudyState, e: ev.ExperimenterFinished) -> StudyState:
-    errors = FrozenDict({**study.errors, e.agent: e.why}) if e.why else _other_errors(study, e.agent)
-    return study._replace(errors=errors, finished=study.finished | {e.agent})
+    errors = FrozenDict({**study.errors, e.agent: e.why}) if e.why else _without(study.errors, e.agent)
+    return study._replace(errors=errors, finished=study.finished | {e.agent}, paused_at=e.at)
+
+
+def _experimenter_paused(study: StudyState, e: ev.ExperimenterPaused) -> StudyState:
+    return study._replace(paused=FrozenDict({**study.paused, e.agent: e.why}), paused_at=e.at)
+
+
+def _extended(study: StudyState, e: ev.StudyExtended) -> StudyState:
+    dormant = 0.0 if study.ended_at is None else max(0.0, e.at - min(study.ended_at, study.deadline))
+    return study._replace(
+        terms=e.extension.added_to(study.terms),
+        extensions=(*study.extensions, e.approval),
+        dormant=study.dormant + dormant,
+        proposed_before=len(study.proposed),
+        ended="",
+        ended_at=None,
+        proposing="",
+        finished=frozenset(),
+        paused=FrozenDict(),
+        streaks=FrozenDict(),
+    )
 
 
 def _ended(study: StudyState, e: ev.StudyEnded) -> StudyState:
@@ -139,6 +203,9 @@ STUDIES: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.ControlEnded: _of_study(_control_ended),
     ev.ExperimenterFailed: _of_study(_experimenter_failed),
     ev.ExperimenterFinished: _of_study(_experimenter_finished),
+    ev.ExperimenterPaused: _of_study(_experimenter_paused),
+    ev.ExperimentDiscarded: _of_study(_discarded),
+    ev.StudyExtended: _of_study(_extended),
     ev.StudyEnded: _of_study(_ended),
     ev.ExperimentChosen: _of_study(_chosen),
     ev.ExperimentProposed: _of_study(_proposed),

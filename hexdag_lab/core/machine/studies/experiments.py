@@ -8,7 +8,7 @@ from ...base.errors import AlreadyDecided, DagError, NotAllowed, Refused
 from ...base.limits import long_reason
 from ...base.wording import listed
 from ...dag.cells import LOOK
-from ...runs.experiment import Evaluation, ExperimentRecord
+from ...runs.experiment import STOPPED, Evaluation, ExperimentRecord
 from ...runs.run import Failure, NodeState
 from ...runs.sandbox import Measure
 from ...runs.value import Kept
@@ -22,11 +22,13 @@ from ..step import Step
 from .evolve_studies import study_of
 from .progress import Progress, measure_of, mismatch, parents_values, progress, start
 from .scope import leak, overstep
+from .simplest import changed_lines
 
 MOST_LOST = 2  #: attempts of one evaluation that may end without an answer before it fails
 LOOKS_EACH = 10  #: looks at the data for each experiment that a study may make
 #: failures that say nothing about the code, so that an equal experiment runs again
-_PASSING = frozenset({"AttemptLost", "OSError", "StoreUnavailable", "StoreAway"})
+_PASSING = frozenset({"AttemptLost", "OSError", "StoreUnavailable", "StoreAway", STOPPED})
+MOST_REPEATS, MOST_REPEATS_OF_FUNCTION = 10, 100  #: in a row, after which an agent is done
 
 
 def barred(state: RunState, by: str) -> NotAllowed | None:
@@ -52,7 +54,9 @@ def closed(state: RunState, look: bool) -> AlreadyDecided | None:
         why = f"has used all {most:,} inspections" if look else f"has used all {study.terms.experiments:,} experiments"
     else:
         return None
-    return AlreadyDecided(f"study {state.run} {why}", rule="study-over", fix=f"{state.owner} can open another one")
+    return AlreadyDecided(
+        f"study {state.run} {why}", rule="study-over", fix=f"{state.owner} can extend it, or open another one"
+    )
 
 
 def submit(step: Step, m: ms.SubmitExperiment) -> None:
@@ -62,15 +66,57 @@ def submit(step: Step, m: ms.SubmitExperiment) -> None:
     refused = refused or (signatures.refused(state, m, step.at) if m.by in state.seats else None) or _unfit(state, m)
     if refused is not None:
         return step.reply(refused)
+    same_as = "" if m.look else _original(state, m)
+    if same_as and (why := _repeats_itself(state, m.by)):
+        return step.reply(Refused(f"{m.by} is done, because {why}", rule="repeats", fix="try something new, or stop"))
     id_ = f"look{study.looks + 1}" if m.look else f"e{study.tried + 1}"
-    new = ExperimentRecord(id_, m.by, m.change, m.parent, m.reason, step.at, m.look)
+    lines = None if m.look else changed_lines(state, m.change)
+    new = ExperimentRecord(id_, m.by, m.change, m.parent, m.reason, step.at, m.look, same_as=same_as, lines=lines)
     step.emit(ev.ExperimentSubmitted, experiment=new, proof=m.proof)
-    found = progress(step.state, new, _target(step.state, new))
-    if found.failed is not None and found.failed.failure is not None and found.failed.failure.kind in _PASSING:
-        step.emit(ev.EvaluationChanged, evaluation=Evaluation(found.failed.key, found.failed.node, NodeState.READY))
-    else:
-        _end_if_done(step, new, found)  # an answer from the record does not wait for a worker
+    _answer_from_record(step, new)
+    if same_as and (why := _repeats_itself(step.state, m.by)):
+        step.emit(ev.ExperimenterFinished, agent=m.by, why=why)
     return step.reply(id_)
+
+
+def _original(state: RunState, m: ms.SubmitExperiment) -> str:
+    """The earlier experiment that has the answer for a change, or will have it; "" if there is none."""
+    study = study_of(state)
+    id_ = study.graphs.get(state.dag.apply(m.change).digest.hex())
+    if id_ is None:
+        return ""
+    failure = study.experiments[id_].failure
+    return "" if failure is not None and failure.kind in _PASSING else id_
+
+
+def _repeats_itself(state: RunState, agent: str) -> str:
+    """Say that an agent has repeated too many experiments in a row; "" if it has not, or is a person."""
+    seat = state.seats.get(agent)
+    if seat is not None and seat.human:
+        return ""
+    is_function = seat is not None and seat.experiments is not None and "llm" not in seat.capabilities
+    most = MOST_REPEATS_OF_FUNCTION if is_function else MOST_REPEATS
+    return f"it repeated {most} earlier experiments in a row" if study_of(state).streaks.get(agent, 0) >= most else ""
+
+
+def _answer_from_record(step: Step, new: ExperimentRecord) -> None:
+    """End a new experiment at once if its answer is known, so that it does not wait for a worker."""
+    known = progress(step.state, new, _target(step.state, new))
+    failed, original = known.failed, study_of(step.state).experiments.get(new.same_as)
+    if failed is not None and failed.failure is not None and failed.failure.kind in _PASSING:
+        step.emit(ev.EvaluationChanged, evaluation=Evaluation(failed.key, failed.node, NodeState.READY))
+    elif not _end_if_done(step, new, known) and original is not None and original.state is not NodeState.RUNNING:
+        step.emit(  # the results were deleted when the study ended
+            ev.ExperimentEnded,
+            experiment=new.id,
+            score=original.score,
+            failed=original.node,
+            failure=original.failure,
+            preview=original.preview,
+            outputs=original.outputs,
+            metrics=original.metrics,
+            noise=original.noise if original.parent == new.parent else None,
+        )
 
 
 def _unfit(state: RunState, m: ms.SubmitExperiment) -> Refused | None:
@@ -175,6 +221,11 @@ def take_back(step: Step, *, from_pool: bool, but: str = "") -> None:
     """Take back all running evaluations, `but` those of one experiment. Those that are still needed start again."""
     study = study_of(step.state)
     running = [study.evaluations[key] for key in study.running.values() if study.payers[key] != but]
+    recall(step, running, from_pool=from_pool)
+
+
+def recall(step: Step, running: list[Evaluation], *, from_pool: bool = True) -> None:
+    """Take back these running evaluations."""
     if running and from_pool:
         step.act(ef.Recall(tuple((one.node, one.fence) for one in running)))
     for one in running:

@@ -10,7 +10,7 @@ from ...base.frozen import FrozenDict
 from ...runs.experiment import BASELINE, ExperimentRecord
 from ...runs.metrics import named_direction
 from ...runs.sandbox import Measure
-from ...votes.evidence import Evidence, Gain, HoldoutVerdict
+from ...votes.evidence import Evidence, Gain, HoldoutVerdict, SimplerExperiment
 from ..state import RunState
 from .control import describe_control, spread_of
 from .evolve_studies import study_of
@@ -18,6 +18,7 @@ from .file_checks import file_checks, rows_to_settle
 from .fits import Fits
 from .holdout import confidence_of, few_differences, holdout_direction, verdict_of
 from .seeds import only_seeds
+from .simplest import lines_of, simplest_within
 from .state import StudyState
 
 REASON = 300  #: characters of an experiment's reason in the evidence
@@ -39,7 +40,7 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         best=terms.best,
         before=terms.baseline.mean,
         after=chosen.score,
-        tried=study.tried,
+        tried=study.used,
         steps=_steps(study, chosen),
         is_best=chosen.score == study.experiments[study.best].score,
         holdout=terms.holdout_label,
@@ -66,7 +67,22 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         metrics=FrozenDict(metrics),
         much_worse=much_worse_in(study, chosen),
         seconds=_seconds(study, chosen, fits),
+        simpler=_simpler(state, chosen),
     )
+
+
+def simplest_of(state: RunState) -> ExperimentRecord:
+    """Return the experiment with the fewest changed lines within one standard error of the best."""
+    study = study_of(state)
+    return simplest_within(state, noise_of(study, study.experiments[study.best]))
+
+
+def _simpler(state: RunState, chosen: ExperimentRecord) -> SimplerExperiment | None:
+    simplest = simplest_of(state)
+    lines = lines_of(state, simplest), lines_of(state, chosen)
+    if simplest.id == BASELINE or simplest.score is None or lines[0] >= lines[1]:
+        return None
+    return SimplerExperiment(simplest.id, simplest.score, lines, simplest.seconds)
 
 
 def _verdict(state: RunState, chosen: ExperimentRecord, fits: Fits) -> tuple[HoldoutVerdict, str]:

@@ -13,7 +13,7 @@ from ...runs.run import NodeRecord, NodeState, Outcome
 from ...runs.value import Kept
 from ...votes.evidence import Evidence
 from ...votes.proposal import Check, Proposal, ProposalState
-from ...votes.study import Basis, StudyTerms, is_study, parent_of
+from ...votes.study import Basis, StudyExtension, StudyTerms, is_study, parent_of
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
@@ -111,6 +111,40 @@ def terms_of(state: RunState, study: str) -> StudyTerms:
     terms = openings(state)[study].opens
     assert terms is not None
     return terms
+
+
+def study_terms_in(state: RunState, proposal: Proposal) -> StudyTerms | None:
+    """Return the terms under which a proposal lets code run: those of the study that it opens or extends."""
+    if proposal.extends is not None and proposal.extends.study in opened(state):
+        return terms_of(state, proposal.extends.study)
+    return proposal.opens
+
+
+def extensions_of(state: RunState, study: str) -> list[Proposal]:
+    """Return the proposals that ask to extend one of a run's studies, the latest last."""
+    asking = (p for p in state.proposals.values() if p.extends is not None and p.extends.study == study)
+    return sorted(asking, key=lambda p: (p.decided_at or p.at, p.id))
+
+
+def extended_terms(state: RunState, study: str) -> StudyTerms:
+    """Return the terms of one of a run's studies, with all extensions that were applied."""
+    terms = terms_of(state, study)
+    for proposal in extensions_of(state, study):
+        if proposal.extends is not None and proposal.state is ProposalState.APPLIED:
+            terms = proposal.extends.added_to(terms)
+    return terms
+
+
+def extension_checks(state: RunState, extension: StudyExtension) -> tuple[Check, ...]:
+    """The facts that speak for or against extending a study now."""
+    study, anew = extension.study, "open another study with run.improve(…)"
+    if study not in opened(state):
+        return (Check("study", False, f"study {study} has not started", fix="wait for the vote on its terms"),)
+    if not (0 <= extension.experiments < 10**9 and 0 <= extension.seconds < 1e9):
+        return (Check("study", False, "an extension adds to the limits", fix="give numbers of 0 or more"),)
+    if why := next(_changes(state, terms_of(state, study), everything=False), ""):
+        return (Check("baseline", False, f"the run has left the study's baseline: {why}", fix=anew),)
+    return (Check("baseline", True, f"the run still has the baseline of study {study}"),)
 
 
 def evidence_now(state: RunState, proposal: Proposal) -> Evidence | None:

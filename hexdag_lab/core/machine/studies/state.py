@@ -26,6 +26,12 @@ class StudyState(NamedTuple):
     control      what the unchanged baseline has done in the sandbox, once that is known;  control_at  since when
     errors       agent -> the last error of its `experiment` function;  gone  agents that have lost their seats
     finished     agents that have said that they make no more experiments
+    paused       agent -> why it cannot make one for now;  paused_at  when an agent last paused or finished
+    graphs       the digest of a graph -> the experiment that has its answer
+    repeated     how many experiments repeat an earlier one;  streaks  agent -> its repeats in a row
+    excluded     the experiments that are discarded, repeat such a one, or are built on one
+    extensions   the proposals that have raised the limits in `terms`;  dormant  the seconds between ends and these
+    proposed_before  how many proposals it had made at its last extension
     """
 
     terms: StudyTerms
@@ -49,16 +55,41 @@ class StudyState(NamedTuple):
     gone: frozenset[str] = frozenset()
     finished: frozenset[str] = frozenset()
     ended_at: float | None = None
+    paused: FrozenDict[str] = FrozenDict()
+    paused_at: float = 0.0
+    graphs: Overlay[str] = Overlay({})
+    repeated: int = 0
+    streaks: FrozenDict[int] = FrozenDict()
+    excluded: frozenset[str] = frozenset()
+    extensions: tuple[str, ...] = ()
+    dormant: float = 0.0
+    proposed_before: int = 0
 
     @property
     def deadline(self) -> float:
         """When its time is up, in unix seconds. The time that its owner waits for the control does not count."""
-        return min(self.control_at, self.opened_at + CONTROL_WAIT) + self.terms.seconds
+        return min(self.control_at, self.opened_at + CONTROL_WAIT) + self.terms.seconds + self.dormant
+
+    @property
+    def used(self) -> int:
+        """How many experiments count towards its limit. Repeats do not."""
+        return self.tried - self.repeated
 
     @property
     def full(self) -> bool:
         """Whether it has all the experiments that its terms allow."""
-        return self.tried >= self.terms.experiments
+        return self.used >= self.terms.experiments
+
+    @property
+    def unproposed_best(self) -> str:
+        """The experiment that it proposes at its limits; "" if none beats the baseline, or it was proposed before."""
+        if self.best == BASELINE or any(id_ == self.best for id_, _ in self.proposed):
+            return ""
+        return self.best
+
+    def in_order(self) -> list[ExperimentRecord]:
+        """Return the experiments in the order of their submission, without the baseline and the looks."""
+        return [self.experiments[f"e{number}"] for number in range(1, self.tried + 1)]
 
     def lineage(self, id_: str) -> list[ExperimentRecord]:
         """Return the experiments from the baseline to this one, without the baseline."""

@@ -11,7 +11,7 @@ from .. import events as ev
 from .. import messages as ms
 from ..execution.attempts import pool_changed
 from ..step import Step
-from . import ending, experiments
+from . import ending, experiments, intervening
 from .control import advance_control
 from .evolve_studies import study_of
 
@@ -51,6 +51,12 @@ def decide(step: Step, m: ms.Message) -> None:
             experiments.submit(step, m)
         case ms.EndStudy():
             ending.end_study(step, m)
+        case ms.ExtendStudy():
+            ending.extend(step, m)
+        case ms.StopExperiment():
+            intervening.stop(step, m)
+        case ms.DiscardExperiment():
+            intervening.discard(step, m)
         case ms.Succeeded() | ms.Failed() | ms.Skipped() | ms.Lost() | ms.Unbegun() | ms.Suspended():
             experiments.report(step, m)
         case ms.Dispatch() if not step.state.resting:
@@ -63,15 +69,25 @@ def decide(step: Step, m: ms.Message) -> None:
             ending.watch_limits(step)
         case ms.PoolChanged():
             pool_changed(step, m)
-        case ms.ExperimenterAbsent():
-            step.emit(ev.ExperimenterFailed, agent=m.agent, why=m.why[:LONGEST_ERROR])
-            step.reply(True)
-        case ms.ExperimenterDone():
-            if (refused := experiments.barred(step.state, m.agent)) is None and not study_of(step.state).ended:
-                step.emit(ev.ExperimenterFinished, agent=m.agent, why=m.why[:LONGEST_ERROR])
-            step.reply(refused or True)
+        case ms.ExperimenterAbsent() | ms.ExperimenterDone() | ms.ExperimenterIdle():
+            _agent_reports(step, m)
         case _ if isinstance(m, ms.COMMANDS):
             _command(step, m)
+
+
+def _agent_reports(step: Step, m: ms.ExperimenterAbsent | ms.ExperimenterDone | ms.ExperimenterIdle) -> None:
+    study, why = study_of(step.state), m.why[:LONGEST_ERROR]
+    if isinstance(m, ms.ExperimenterAbsent):
+        step.emit(ev.ExperimenterFailed, agent=m.agent, why=why)
+        return step.reply(True)
+    refused = experiments.barred(step.state, m.agent)
+    if refused is not None or study.ended:
+        return step.reply(refused or True)
+    if isinstance(m, ms.ExperimenterDone):
+        step.emit(ev.ExperimenterFinished, agent=m.agent, why=why)
+    elif study.paused.get(m.agent) != why:
+        step.emit(ev.ExperimenterPaused, agent=m.agent, why=why)
+    return step.reply(True)
 
 
 def _command(step: Step, m: ms.Message) -> None:

@@ -21,6 +21,7 @@ import { Chart } from "./chart.tsx";
 import { Control } from "./control.tsx";
 import { Experiment, type Tab } from "./experiment.tsx";
 import { Experiments } from "./experiments.tsx";
+import { Extend } from "./extend.tsx";
 import { EMPTY, entriesOf, type Entry, type Ledger, received } from "./ledger.ts";
 
 /** The board's connection to its session. `listen` returns a function that ends the listening. */
@@ -81,7 +82,12 @@ export function Board({ channel, study, go, shown, selects, follows }: Props) {
   }, [head?.best, chosen, shown]);
   const entry = entries.find(({ id }) => id === selected);
   useEffect(() => {
-    if (entry) channel.say({ t: "experiment", id: selected, against_baseline: tab === "baseline" });
+    if (entry)
+      channel.say({
+        t: "experiment",
+        id: selected,
+        against_baseline: tab === "baseline",
+      });
   }, [entry?.id, tab === "baseline"]);
   if (!head) return <p class="hx-part board-note">{error || "Loading …"}</p>;
   const select = (id: string) => {
@@ -94,7 +100,19 @@ export function Board({ channel, study, go, shown, selects, follows }: Props) {
     return <Twice key={experiment} class={kind} label={label} again={again} act={act} disabled={busy} />;
   };
   const stop = () => send({ act: "stop_study", study: head.id });
-  const mayPropose = head.may_propose && entry?.state === "succeeded" && entry.number > 0 && entry.id !== head.best;
+  const mayPropose =
+    head.may_propose && entry?.state === "succeeded" && entry.number > 0 && entry.id !== head.best && !entry.discarded;
+  const isSimpler = head.simplest !== head.best;
+  const intervene = (act: "stop_experiment" | "discard_experiment", label: string, again: string) => (
+    <Twice
+      key={act + selected}
+      {...{ label, again }}
+      act={() => send({ act, study: head.id, experiment: selected })}
+      disabled={busy}
+    />
+  );
+  const extend = (experiments: number, seconds: number) =>
+    send({ act: "extend_study", study: head.id, experiments, seconds });
   const isUnconfirmed = head.verdict ? head.verdict !== "better" : head.control?.outcome === "changed";
   return (
     <div class={isUnconfirmed ? "hx-part board unconfirmed" : "hx-part board"}>
@@ -107,10 +125,23 @@ export function Board({ channel, study, go, shown, selects, follows }: Props) {
         </div>
       </header>
       <Said text={said} />
-      <Doubts texts={[error, ...head.errors].filter(Boolean)} />
+      <Doubts
+        texts={[
+          error,
+          head.idle && `Idle, because no agent can work. ${head.idle}`,
+          ...(head.idle ? [] : head.errors),
+        ].filter(Boolean)}
+      />
       {entry ? (
         <>
           <Limits head={head} entries={entries} control={control} />
+          {isSimpler && (
+            <p class="dim">
+              The simplest experiment within the noise of the best is{" "}
+              <Link act={() => select(head.simplest)}>{head.simplest}</Link>.
+            </p>
+          )}
+          {head.may_extend && <Extend waiting={head.extension} busy={busy} extend={extend} />}
           <div class="board-columns">
             <div>
               <section class="panel">
@@ -132,6 +163,18 @@ export function Board({ channel, study, go, shown, selects, follows }: Props) {
               head={head}
             >
               {mayPropose && propose(selected, `Propose ${selected}`, "")}
+              {head.may_discard &&
+                entry.state === "running" &&
+                intervene("stop_experiment", `Cut ${selected} short`, `Stop ${selected}?`)}
+              {head.may_discard &&
+                entry.state === "succeeded" &&
+                entry.number > 0 &&
+                !entry.discarded &&
+                intervene(
+                  "discard_experiment",
+                  `Discard ${selected}`,
+                  `Discard ${selected} and all that builds on it?`,
+                )}
             </Experiment>
           </div>
         </>
@@ -188,9 +231,9 @@ function Limits({
   control: ExperimentData | undefined;
 }) {
   useClock(head.status === "open");
-  const tried = entries.length - 1;
+  const tried = entries.filter((entry) => !entry.same_as).length - 1;
   const running = entries.filter(({ state }) => state === "running").length;
-  const seconds = Math.min(head.most_seconds, (head.ended_at ?? now()) - (head.opened_at ?? 0));
+  const seconds = Math.min(head.most_seconds, (head.ended_at ?? now()) - (head.opened_at ?? 0) - head.dormant);
   const remarks = head.terms.doubts.filter((text) => !head.warnings.includes(text));
   return (
     <div class="limits">

@@ -6,7 +6,12 @@ import { useSize } from "../review/hooks.ts";
 import { score } from "../review/numbers.ts";
 import type { Entry, Outcome } from "./ledger.ts";
 
-type Props = { head: StudyHead; entries: Entry[]; selected: string; select: (id: string) => void };
+type Props = {
+  head: StudyHead;
+  entries: Entry[];
+  selected: string;
+  select: (id: string) => void;
+};
 type Point = { entry: Entry; x: number; y: number | null; lane: number };
 
 const LEFT = 62; // pixels, like the others
@@ -17,7 +22,7 @@ const TRUNK = 180;
 const BRANCH = 210;
 const HEIGHT = 226;
 const LABELLED = 21; // between two experiments, from which the lineage has their numbers
-const DRAWN: Outcome[] = ["dropped", "failed", "running", "kept", "best"];
+const DRAWN: Outcome[] = ["dropped", "discarded", "failed", "running", "kept", "best"];
 
 export function Chart({ head, entries, selected, select }: Props) {
   const box = useRef<HTMLDivElement>(null);
@@ -56,7 +61,12 @@ function drawn(entries: Entry[], direction: "min" | "max", spread: number, width
   const onTrunk = ({ outcome }: Entry) => outcome === "kept" || outcome === "best";
   const points = entries.map((entry): Point => {
     const x = Math.round(10 * (LEFT + 12 + step * entry.number)) / 10;
-    return { entry, x, y: entry.score === null ? null : y(entry.score), lane: onTrunk(entry) ? TRUNK : BRANCH };
+    return {
+      entry,
+      x,
+      y: entry.score === null ? null : y(entry.score),
+      lane: onTrunk(entry) ? TRUNK : BRANCH,
+    };
   });
   const isOff = ({ entry }: Point) => entry.score !== null && (entry.score < low || entry.score > high);
   const radius = step >= 8 ? 4 : 2;
@@ -119,7 +129,8 @@ function ticksOf(low: number, high: number): number[] {
 function recordOf(points: Point[], direction: "min" | "max"): string {
   let path = "";
   let record: number | undefined;
-  for (const { x, y } of points) {
+  for (const { entry, x, y } of points) {
+    if (entry.discarded) continue;
     if (y === null || (record !== undefined && (direction === "min" ? y <= record : y >= record))) continue;
     path += path ? `H${x}V${y}` : `M${x} ${y}`;
     record = y;

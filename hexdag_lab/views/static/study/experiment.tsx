@@ -39,12 +39,14 @@ export function Experiment({ entry, entries, details, head, tab, turn, select, c
       </div>
       <p class="dim">
         {entry.parent ? [`By ${entry.by}, built on `, link(entry.parent), ". "] : "The run as the study found it. "}
+        {entry.same_as && ["The same as ", link(entry.same_as), ", so it used no experiment. "]}
         {next.length > 0 && [
           "Led to ",
           next.slice(0, MOST_LINKED).map(({ id }, k) => [k > 0 && ", ", link(id)]),
           next.length > MOST_LINKED ? ` and ${next.length - MOST_LINKED} more.` : ".",
         ]}
       </p>
+      {entry.discarded && <p class="warn">Discarded: {entry.discarded}</p>}
       {reason && <blockquote tabIndex={0}>{reason}</blockquote>}
       <Figures entry={entry} entries={entries} head={head} />
       {details && <WentWrong of={details} />}
@@ -80,19 +82,40 @@ export const WentWrong = ({ of }: { of: ExperimentData }) =>
     </div>
   ) : null;
 
-type Item = { label: string; text: string; tone?: string; note?: string | undefined };
+type Item = {
+  label: string;
+  text: string;
+  tone?: string;
+  note?: string | undefined;
+};
 
 function Figures({ entry, entries, head }: Pick<Props, "entry" | "entries" | "head">) {
   const { figures, score: own, parent } = entry;
   if (!figures) return null;
-  const scores = entries.slice(1).flatMap((other) => other.score ?? []);
+  const scores = entries.slice(1).flatMap((other) => (other.discarded ? [] : (other.score ?? [])));
   const better = scores.filter((other) => toneOf(other - (own ?? 0), head.direction) === "ok").length;
   const tone = figures.is_clear ? toneOf(entry.change ?? 0, head.direction) : "";
   const items: Item[] = [
-    { label: "Score", text: parent ? figures.score : (head.figures?.before ?? ""), note: head.figures?.spread },
-    { label: `Against ${parent}`, text: figures.change, tone, note: figures.noise },
-    { label: "Rank", text: parent && own !== null ? `${better + 1} of ${scores.length}` : "" },
+    {
+      label: "Score",
+      text: parent ? figures.score : (head.figures?.before ?? ""),
+      note: head.figures?.spread,
+    },
+    {
+      label: `Against ${parent}`,
+      text: figures.change,
+      tone,
+      note: figures.noise,
+    },
+    {
+      label: "Rank",
+      text: parent && own !== null && !entry.discarded ? `${better + 1} of ${scores.length}` : "",
+    },
     { label: "Time", text: parent && figures.time },
+    {
+      label: "Changed lines",
+      text: parent && entry.lines ? `${entry.lines}` : "",
+    },
     ...figures.metrics.map(({ name, text, is_much_worse: isWorse }) =>
       isWorse ? { label: name, text, tone: "bad", note: "much worse" } : { label: name, text },
     ),
@@ -125,8 +148,7 @@ function Details({ of, tab, running }: { of: ExperimentData; tab: Tab; running: 
 }
 
 export function Outputs({ of, running }: { of: ExperimentData; running: boolean }) {
-  if (!of.outputs.length)
-    return <p class="dim">{running ? "Its output comes when it ends." : "It printed nothing."}</p>;
+  if (!of.outputs.length) return <p class="dim">{running ? "It has printed nothing yet." : "It printed nothing."}</p>;
   return (
     <div class="outputs">
       {of.outputs.map((output, k) => [

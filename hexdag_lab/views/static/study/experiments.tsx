@@ -10,9 +10,14 @@ import type { Entry, Outcome } from "./ledger.ts";
 import { OutcomeMark, OUTCOMES } from "./outcome.tsx";
 
 type Filter = Exclude<Outcome, "best"> | "all";
-type Props = { entries: Entry[]; head: StudyHead; selected: string; select: (id: string) => void };
+type Props = {
+  entries: Entry[];
+  head: StudyHead;
+  selected: string;
+  select: (id: string) => void;
+};
 
-const FILTERS: Exclude<Filter, "all">[] = ["kept", "dropped", "failed", "running"];
+const FILTERS: Exclude<Filter, "all">[] = ["kept", "dropped", "discarded", "failed", "running"];
 
 const WITHOUT_METRICS = 530; // pixels that the other columns need
 const METRIC_WIDTH = 76;
@@ -54,7 +59,10 @@ export function Experiments({ entries, head, selected, select }: Props) {
 }
 
 function filtersOf(entries: Entry[], chosen: Filter): [Filter, string][] {
-  const counts = FILTERS.map((filter) => ({ filter, count: entries.filter(passes(filter)).length }));
+  const counts = FILTERS.map((filter) => ({
+    filter,
+    count: entries.filter(passes(filter)).length,
+  }));
   return [
     ["all", `All ${entries.length - 1}`],
     ...counts
@@ -119,8 +127,9 @@ function columnsOf(direction: "min" | "max", scoreHead: string, metrics: string[
   return [
     column("number", "Id", ({ id }) => <button type="button">{id}</button>),
     column("outcome", "Outcome", ({ outcome }) => <OutcomeMark of={outcome} />),
-    column("reason", "Idea", ({ error, reason }) => (
+    column("reason", "Idea", ({ error, reason, same_as: original }) => (
       <span title={error || reason}>
+        {original && <span class="dim">same as {original} · </span>}
         {error && <span class="bad">{error} · </span>}
         {reason}
       </span>

@@ -2,7 +2,7 @@
 
 import type { BoardMessage, ExperimentData, ExperimentRow, StudyHead } from "../messages.d.ts";
 
-export type Outcome = "best" | "kept" | "dropped" | "failed" | "running";
+export type Outcome = "best" | "kept" | "dropped" | "discarded" | "failed" | "running";
 /** `change` is the score minus that of the parent. */
 export type Entry = ExperimentRow & { outcome: Outcome; change: number | null };
 /** `rows` is indexed by the number of an experiment, and starts with the baseline. */
@@ -35,8 +35,12 @@ export function entriesOf(rows: ExperimentRow[], best: string): Entry[] {
   for (let row = byId.get(best); row; row = byId.get(row.parent)) kept.add(row.id);
   return rows.map((row) => {
     const before = byId.get(row.parent)?.score ?? null;
-    const scored = row.id === best ? "best" : kept.has(row.id) ? "kept" : "dropped";
+    const scored = row.discarded ? "discarded" : row.id === best ? "best" : kept.has(row.id) ? "kept" : "dropped";
     const change = before === null || row.score === null ? null : row.score - before;
-    return { ...row, outcome: row.state === "succeeded" ? scored : row.state, change };
+    return {
+      ...row,
+      outcome: row.state === "succeeded" ? scored : row.state,
+      change,
+    };
   });
 }

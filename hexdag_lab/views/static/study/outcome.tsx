@@ -1,12 +1,13 @@
 // The word, shape and colour of each outcome of an experiment.
 
-import { Check, LoaderCircle, Minus, Star, X } from "lucide-preact";
+import { Ban, Check, LoaderCircle, Minus, Star, X } from "lucide-preact";
 import type { Outcome } from "./ledger.ts";
 
 export const OUTCOMES = {
   best: { Icon: Star, word: "Best", tone: "ok" },
   kept: { Icon: Check, word: "Kept", tone: "ok" },
   dropped: { Icon: Minus, word: "Dropped", tone: "dim" },
+  discarded: { Icon: Ban, word: "Discarded", tone: "warn" },
   failed: { Icon: X, word: "Failed", tone: "bad" },
   running: { Icon: LoaderCircle, word: "Running", tone: "running" },
 };

@@ -1,0 +1,29 @@
+"""Why nothing happens in an open study."""
+
+from __future__ import annotations
+
+from ..state import RunState
+from .evolve_studies import study_of
+from .experiments import barred
+
+LONGEST = 300  #: characters of one agent's reason
+
+
+def why_idle(state: RunState) -> str:
+    """Return why none of an open study's agents can work; "" if one can, or an experiment runs."""
+    study = study_of(state)
+    if study.ended or study.queue:
+        return ""
+    reasons = {name: _why_not(state, name) for name in study.terms.agents}
+    if not all(reasons.values()):
+        return ""
+    return "; ".join(f"{name}: {why[:LONGEST]}" for name, why in reasons.items())
+
+
+def _why_not(state: RunState, agent: str) -> str:
+    study = study_of(state)
+    if barred(state, agent) is not None:
+        return "it may no longer experiment"
+    if agent in study.finished:
+        return study.errors.get(agent, "it is done")
+    return study.paused.get(agent, "")

@@ -1,0 +1,66 @@
+"""Stopping a running experiment, and discarding one whose score cannot be trusted."""
+
+from __future__ import annotations
+
+from ...base.errors import NotAllowed, Refused
+from ...base.limits import long_reason
+from ...runs.experiment import BASELINE, STOPPED, ExperimentRecord
+from ...runs.run import Failure
+from .. import events as ev
+from .. import messages as ms
+from ..state import RunState
+from ..step import Step
+from .ending import may_end
+from .evolve_studies import excluded_with, study_of
+from .experiments import end_finished, recall
+from .progress import progress
+from .state import StudyState
+
+
+def stop(step: Step, m: ms.StopExperiment) -> None:
+    """Stop an experiment, and the repeats that wait for its answer. One that has ended stays as it is."""
+    if refused := _refused(step.state, m.by, m.experiment, "stop"):
+        return step.reply(refused)
+    end_finished(step)
+    study = study_of(step.state)
+    stopped = [id_ for id_ in study.queue if m.experiment in (id_, study.experiments[id_].same_as)]
+    recall(step, [study.evaluations[key] for key, payer in sorted(study.payers.items()) if payer in stopped])
+    for id_ in stopped:
+        outputs = progress(step.state, study.experiments[id_], study.terms.objective).outputs
+        step.emit(ev.ExperimentEnded, experiment=id_, failure=Failure(STOPPED, f"{m.by} stopped it"), outputs=outputs)
+    return step.reply(True)
+
+
+def discard(step: Step, m: ms.DiscardExperiment) -> None:
+    """Strike out an experiment, so that neither it nor one that is built on it is the best."""
+    study = study_of(step.state)
+    if refused := _refused(step.state, m.by, m.experiment, "discard") or long_reason(m.reason):
+        return step.reply(refused)
+    if study.proposing in excluded_with(study, m.experiment):
+        text = f"{study.proposing} is being proposed"
+        return step.reply(Refused(text, rule="proposed", fix="wait for that proposal, and discard it then"))
+    if not study.experiments[m.experiment].discarded:
+        step.emit(ev.ExperimentDiscarded, experiment=m.experiment, by=m.by, reason=m.reason)
+    return step.reply(True)
+
+
+def why_excluded(study: StudyState, record: ExperimentRecord) -> str:
+    """Return why an experiment cannot be the best; "" if it can."""
+    if record.id not in study.excluded:
+        return ""
+    return record.discarded or "it builds on a discarded experiment, or is the same as one"
+
+
+def _refused(state: RunState, by: str, id_: str, verb: str) -> Refused | None:
+    """People may do this to any experiment, and agents to their own."""
+    if stranger := may_end(state, by):
+        return stranger
+    record, seat = study_of(state).experiments.get(id_), state.seats.get(by)
+    if record is None or record.look or id_ == BASELINE:
+        return Refused(f"{id_!r} is no experiment to {verb}", rule="unknown-experiment", fix='name one such as "e1"')
+    if seat is not None and seat.human:
+        return None
+    if study_of(state).experiments[record.same_as or id_].by != by or record.by != by:
+        text = f"{by} may not {verb} {id_}, which is not its own idea"
+        return NotAllowed(text, rule="not-yours", fix=f"ask {state.owner} to {verb} it")
+    return None
