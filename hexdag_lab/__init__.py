@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from .agents import Agent, HumanAgent
     from .agents.model_config import Endpoint
     from .agents.python_source import python_source
+    from .command_agents.agent import CommandAgent
     from .core.base.errors import (
         AlreadyDecided,
         CycleError,
@@ -70,7 +71,8 @@ if TYPE_CHECKING:
 __version__ = "0.2.0"
 
 __all__ = [
-    "Agent", "AlreadyDecided", "Ballot", "Budget", "Caps", "Catalog", "Changeset", "Conflict", "CycleError", "Dag",
+    "Agent", "AlreadyDecided", "Ballot", "Budget", "Caps", "Catalog", "Changeset", "CommandAgent", "Conflict",
+    "CycleError", "Dag",
     "DagError", "Deadline", "Delegate", "Diff", "DuplicateNode", "Endpoint", "Evidence", "Experiment", "FrozenNode",
     "HexdagError", "HumanAgent", "HumanApproval", "InvalidAnswer", "InvalidName", "LLMAgent", "Lab", "LabInUse",
     "LogOdds", "Majority", "NoRetry", "Node", "NodeSpec", "NodeState", "NotAllowed", "NotFinished", "Note", "Operation",
@@ -84,6 +86,7 @@ __all__ = [
 _NAMES = {
     ".agents": "Agent HumanAgent",
     ".llm": "LLMAgent",
+    ".command_agents.agent": "CommandAgent",
     ".agents.model_config": "Endpoint",
     ".agents.python_source": "python_source",
     ".core.base.errors": (

@@ -12,7 +12,7 @@ from __future__ import annotations
 import re
 import warnings
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from functools import partial
 from typing import Any, ClassVar, Literal, NamedTuple, get_type_hints
@@ -21,7 +21,18 @@ from .agent_tools.model_experimenter import Experiments
 from .agent_tools.reviews import thread_text
 from .agents.agent import Agent
 from .agents.answers import MAX_STEPS, BallotAnswer, change_form, change_of, objections
-from .agents.model_config import ANSWER, SECONDS, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer, check_extra
+from .agents.model_config import (
+    ANSWER,
+    SECONDS,
+    STUDY_ANSWER,
+    STUDY_SECONDS,
+    Endpoint,
+    Mind,
+    MissingExtra,
+    ModelQuestion,
+    NoAnswer,
+    check_extra,
+)
 from .agents.prompt_context import (
     added_operations,
     brief,
@@ -90,14 +101,15 @@ class LLMAgent(Agent):
         proposes: The events after which it may propose, such as `{"NodeFailed", "NodeSucceeded:fit_*"}`.
         runs: Whether it runs the nodes that are assigned to it.
         may: "add" only adds nodes of the catalog. "edit" also removes nodes, and adds or removes edges.
-        seconds: The timeout for one question with all retries, after which the agent counts as absent.
+        seconds: The timeout for one question with all retries, after which the agent counts as absent. Defaults
+            to a minute, and for a turn in a study to ten.
         retries: How many times it may correct an invalid answer.
         looks: How many times it may ask for more of the graph. Defaults to 2, or to 0 with `url`.
         tokens: The token limit for all its calls in one run and that run's studies.
         cost: The cost limit for these calls. They also count towards the run's budget.
         price: The price of a million tokens as (in, out), if it is not publicly known.
         output: How the schema of the answer is sent; see `Endpoint`.
-        answer_tokens: The longest answer, including the model's reasoning.
+        answer_tokens: The longest answer, including the model's reasoning. Defaults to 4,000, and in a study to 25,000.
         context_tokens: The token limit for each description of the graph in a prompt. Code gets twice as many.
         temperature: The sampling temperature. None leaves it to the model.
         record: A file to record answers in.
@@ -127,7 +139,7 @@ class LLMAgent(Agent):
     cost: Any = None
     price: tuple[Any, Any] | None = None
     output: Literal["native", "tool"] | None = None
-    answer_tokens: int = ANSWER
+    answer_tokens: int | None = None
     context_tokens: int = 1500
     temperature: float | None = 0.0
     record: str | None = None
@@ -143,6 +155,11 @@ class LLMAgent(Agent):
             raise SchemaError(f"{self.id}: may must be 'add' or 'edit', not {self.may!r}")
         looks = (0 if self.url else 2) if self.looks is None else self.looks
         seconds = SECONDS if self.seconds is None else self.seconds
+        study_limits: dict[str, Any] = {
+            "seconds": self.seconds or STUDY_SECONDS,
+            "answer_tokens": self.answer_tokens or STUDY_ANSWER,
+        }
+        self.answer_tokens = ANSWER if self.answer_tokens is None else self.answer_tokens
         self.mind = mind = Mind(
             tuple(each for each in (first, second) if each is not None), self.goal, seconds, self.retries, looks,
             self.answer_tokens, self.context_tokens, self.temperature, self.tokens, self.cost,
@@ -158,7 +175,7 @@ class LLMAgent(Agent):
         if self.runs and self.run is None:
             self.run = Runs(mind)
         if self.experiment is None and self.public_key is None:
-            self.experiment = Experiments(mind)
+            self.experiment = Experiments(replace(mind, **study_limits))
         if not self.family:
             self.family = f"{first.host}/{first.name}"
         self.capabilities = frozenset({*self.capabilities, "llm"})

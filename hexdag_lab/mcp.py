@@ -146,7 +146,8 @@ def _listed_in_study(tools: Mapping[str, Tool], confined: bool) -> list[dict[str
         "inputSchema": {"type": "object", "properties": properties, "required": ["tool"]},
         "annotations": _hints(reads=False, unconfined=not confined),  # it reaches the study's tools too
     }
-    return [*(_listed(tool, confined) for name, tool in tools.items() if name in STUDY_TOOLS), other]
+    listed = [_listed(tool, confined) for name, tool in tools.items() if name in STUDY_TOOLS]
+    return [*listed, other] if others else listed
 
 
 async def _other(toolbox: Toolbox, given: Mapping[str, Any], tools: Mapping[str, Tool]) -> ToolAnswer:
@@ -167,12 +168,19 @@ async def _other(toolbox: Toolbox, given: Mapping[str, Any], tools: Mapping[str,
 class Served:
     """A server on loopback: `url`, and `tokens`, agent -> bearer token. `close()` stops it."""
 
-    def __init__(self, lab: Lab, agents: tuple[str, ...], port: int, rows: bool = False) -> None:
-        toolboxes = {agent: _toolbox(lab, agent, rows) for agent in agents}
+    def __init__(
+        self,
+        lab: Lab,
+        agents: tuple[str, ...],
+        port: int,
+        rows: bool = False,
+        *,
+        servers: Mapping[str, Any] | None = None,
+    ) -> None:
+        servers = servers or {agent: server_of(_toolbox(lab, agent, rows), focused=True) for agent in agents}
         self._socket = socket.create_server(("127.0.0.1", port))
         self.url = f"http://127.0.0.1:{self._socket.getsockname()[1]}{PATH}"
         self.tokens = {agent: secrets.token_urlsafe(24) for agent in agents}
-        servers = {agent: server_of(toolbox, focused=True) for agent, toolbox in toolboxes.items()}
         apps = {self.tokens[agent]: server.streamable_http_app() for agent, server in servers.items()}
         import uvicorn
 

@@ -58,6 +58,8 @@ async def converse(
     *,
     stop: Callable[[], bool] = lambda: False,
     turns: int = TURNS,
+    remind: Callable[[], str] = lambda: "",
+    retry: Callable[[NoAnswer], Awaitable[bool]] | None = None,
 ) -> ConversationEnd:
     """Let a model call tools, until it answers without calling one.
 
@@ -71,6 +73,8 @@ async def converse(
         tools: The tools.
         stop: Called before each request and each tool. The conversation ends if it returns True.
         turns: The most turns.
+        remind: Returns what to say after an answer without a call; "" ends the conversation.
+        retry: Gets the error of a turn, and returns whether to ask again. It may take its time.
 
     Raises:
         NoAnswer: If a limit is reached, or no endpoint answers; `ContextFull` if the conversation is too long for one.
@@ -89,19 +93,32 @@ async def converse(
     async def next_answer(attempt: ModelAttempt) -> ModelResponse:
         if attempt.endpoint not in models:
             models[attempt.endpoint] = await connections.enter_async_context(connected(attempt.endpoint, mind))
-        model = LimitedModel(models[attempt.endpoint], attempt, partial(_turn_key, question))
+        model = LimitedModel(models[attempt.endpoint], attempt, partial(_turn_key, question), cached=True)
         response = await model_request(model, messages, model_request_parameters=parameters)
         if response.finish_reason == "length":
             raise NoAnswer(CallOutcome.TRUNCATED, attempt.cut_off())
         return response
 
+    async def patient_answer() -> ModelResponse:
+        while True:
+            try:
+                return await _first_answer(mind, question, account, next_answer)
+            except NoAnswer as error:
+                if retry is None or not await retry(error):
+                    raise
+
     async with AsyncExitStack() as connections:
         for turn in range(turns):
             if stop():
                 return ConversationEnd("stopped", turn)
-            response = await _first_answer(mind, question, account, next_answer)
+            response = await patient_answer()
             if not response.tool_calls:
-                return ConversationEnd("answered", turn + 1, response.text or "")
+                if not (reminder := remind()):
+                    return ConversationEnd("answered", turn + 1, response.text or "")
+                if (response.text or "").strip():  # providers refuse an empty message
+                    messages.append(response)
+                messages.append(ModelRequest([UserPromptPart(reminder)], instructions=question.instructions))
+                continue
             results = []
             for call in response.tool_calls:
                 if stop():

@@ -25,6 +25,7 @@ MILLION = 10**6
 SECONDS = 60.0
 EXAMPLE = "openai:gpt-6.1-terra"  #: the provider's model that messages and documentation name
 ANSWER = 4000  #: tokens of an answer, for models that reason first
+STUDY_ANSWER, STUDY_SECONDS = 25_000, 600.0  #: for a turn in a study, in which a model may reason at length
 SHORT = 800  #: tokens that are enough without reasoning, where limits or a server leave no room for more
 
 

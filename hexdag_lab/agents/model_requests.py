@@ -35,7 +35,7 @@ from pydantic_ai.usage import RequestUsage
 
 from ..core.base.errors import SchemaError
 from ..core.votes.calls import Call, CallOutcome
-from .model_config import EXAMPLE, SHORT, ContextFull, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer
+from .model_config import ANSWER, EXAMPLE, SHORT, ContextFull, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer
 from .model_limits import Account, TokenAmount
 from .prompt_context import tokens_of
 from .recordings import Tape
@@ -59,11 +59,12 @@ BEFORE_FALLBACK = 3.0  #: seconds for which a rate limit is waited out if there 
 POLL_INTERVAL = 0.02  #: seconds between two checks whether other requests have released their reservations
 PART_TOKENS = 10  #: what a server adds around each part of a message, at most
 IMAGE_TOKENS = 5000  #: reserved for an image
+CACHE_WRITE = Fraction(5, 4)  #: the price of a token that is written to a provider's cache, against a plain one
 _ABOUT_LENGTH = re.compile(r"token|length|context", re.IGNORECASE)
 _ABOUT_CONTEXT = re.compile(r"context[ _](length|size|window)|prompt is too long", re.IGNORECASE)
 _VARIABLE = re.compile(r"\b[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+\b")
 _EXTRA = re.compile(r"pydantic-ai-slim\[[\w,-]+\]")
-_SHORT_CONTEXT = set[tuple[Endpoint, int]]()  # servers that refuse this length of an answer and accept a short one
+_SHORT_CONTEXT: dict[tuple[Endpoint, int], int] = {}  # for a length of answers that a server refuses, one it accepts
 
 RecordingKey = Callable[[list[ModelMessage]], str]
 """Returns the text by which a recording finds the answer to some messages."""
@@ -216,17 +217,20 @@ class ModelAttempt:
 class LimitedModel(WrapperModel):
     """A model whose requests keep to the limits, and count for an attempt."""
 
-    def __init__(self, wrapped: Model, attempt: ModelAttempt, recording_key: RecordingKey) -> None:
+    def __init__(
+        self, wrapped: Model, attempt: ModelAttempt, recording_key: RecordingKey, *, cached: bool = False
+    ) -> None:
         super().__init__(wrapped)
         self._attempt, self._recording_key = attempt, recording_key
         self._mind, self._endpoint = attempt.mind, attempt.endpoint
+        self._cached = cached and attempt.endpoint.url is None  # other servers may refuse the fields
 
     async def request(
         self, messages: list[ModelMessage], model_settings: ModelSettings | None, parameters: ModelRequestParameters
     ) -> ModelResponse:
         """Return the answer. Retries after a rate limit, and with a short answer if the server refuses a long one."""
         wanted = self._endpoint, self._mind.answer_tokens
-        longest = SHORT if wanted in _SHORT_CONTEXT else self._mind.answer_tokens
+        longest = _SHORT_CONTEXT.get(wanted, self._mind.answer_tokens)
         retries = count()
         while True:
             try:
@@ -240,10 +244,10 @@ class LimitedModel(WrapperModel):
                 about_length = not error.body or _ABOUT_LENGTH.search(str(error.body))
                 if error.status_code != 400 or not about_length or self._attempt.answer_tokens <= SHORT:
                     raise
-                longest = SHORT
+                longest = ANSWER if self._attempt.answer_tokens > ANSWER and len(messages) == 1 else SHORT
             else:
                 if longest < self._mind.answer_tokens and len(messages) == 1:  # a long conversation proves nothing
-                    _SHORT_CONTEXT.add(wanted)
+                    _SHORT_CONTEXT[wanted] = longest
                 return response
 
     async def _request_once(
@@ -273,13 +277,15 @@ class LimitedModel(WrapperModel):
         mind, account = self._mind, self._attempt.account
 
         def amount(answer: int) -> TokenAmount:
-            return TokenAmount(prompt + answer, self._price((prompt_bytes, answer)))
+            priced = int(prompt_bytes * CACHE_WRITE) if self._cached else prompt_bytes
+            return TokenAmount(prompt + answer, self._price((priced, answer)))
 
         while True:
             journaled, answer = self._attempt.question.spending(), longest
             # After a long answer, a short one would be cut off and paid for in vain.
-            if account.exceeded(mind, journaled, amount(answer)) and account.last_answer <= SHORT:
-                answer = min(answer, SHORT)
+            for shorter in (ANSWER, SHORT):
+                if account.exceeded(mind, journaled, amount(answer)) and account.last_answer <= shorter:
+                    answer = min(answer, shorter)
             if why := account.exceeded(mind, journaled, amount(answer)):
                 raise NoAnswer(CallOutcome.OVER_LIMIT, why)
             if account.reserve(mind, journaled, reserved := amount(answer)):
@@ -293,6 +299,8 @@ class LimitedModel(WrapperModel):
             run = self._attempt.question.spending().run
             return _response(tape_of(mind.rehearse).play(self._recording_key(messages), run))
         settings = ModelSettings(max_tokens=self._attempt.answer_tokens, timeout=self._attempt.seconds)
+        if self._cached:
+            settings["cache"] = True
         reasons = self._endpoint.url is None and self.profile.get("supports_thinking")
         if mind.temperature is not None and (mind.temperature or not reasons):  # these models refuse the default
             settings["temperature"] = mind.temperature

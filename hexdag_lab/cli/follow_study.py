@@ -44,6 +44,15 @@ def follow_opening(lab: Lab, run: Run, study: Study, console: Console, *, wait: 
         console.print(f"another process leads it; to watch: hexdag-lab experiments {run.id} --follow", soft_wrap=True)
 
 
+def say_detached(study: Study, morning: str) -> None:
+    """Say how to watch and stop a study that another process leads. `morning`: the command that shows its outcome."""
+    run = study.run.id
+    print(f"study {study.id} continues in the background, also when this terminal is closed")
+    print(f"  to watch:   hexdag-lab experiments {run} --follow")
+    print(f"  to stop:    hexdag-lab finish-study {run}, or stop-study without a proposal")
+    print(f"  to decide:  {morning}")
+
+
 def follow_with_studies(lab: Lab, run: Run, console: Console, person: str | None) -> bool:
     """Show a run until it rests, and its open studies until they end.
 

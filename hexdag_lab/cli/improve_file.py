@@ -31,8 +31,8 @@ from ..plain_files.improve import (
 )
 from ..plain_files.preparation import FileRequest, PreparedFile
 from ..views.render import terminal, terminal_study
-from .follow_study import follow_study
-from .parser import must_exist, screen
+from .follow_study import follow_study, say_detached
+from .parser import improving_lab, must_exist, screen
 
 Data = dict[str, Any]
 
@@ -52,12 +52,14 @@ def improve_file(
     with ExitStack() as stack:
 
         def open_lab() -> Lab:
-            return stack.enter_context(Lab(pool=options.pool, store=options.store))
+            return stack.enter_context(improving_lab(options))
 
         lab = open_lab() if _has_lab(options.store) and not options.check else None
         study = None if lab is None else unfinished_study(lab, request, options.agents)
         if lab is not None and study is not None:
             print(safe(f"{study.plan}\n{continuing(study, request)}"))
+            if absent := [name for name in map(name_of, options.agents or ()) if name not in study.terms.agents]:
+                print(safe(f"Its terms do not name {listed(absent)}. To change its agents, end it and start anew."))
         else:
             with planned(request) as (plan, wait_for_rest):
                 agents = map(name_of, default_agents() if options.agents is None else options.agents)
@@ -122,6 +124,9 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
         console.print(
             f"study {study.id} waits for experiments: {example}, then hexdag-lab finish-study {run}", soft_wrap=True
         )
+    if options.detach and not study.feed.state.resting:
+        say_detached(study, f"hexdag-lab improve {shlex.quote(options.run)}")
+        return 0
     if not options.wait:
         return 0
     follow_study(lab, study, console)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import asyncio
 import contextlib
 import json
 import os
@@ -13,7 +14,9 @@ from typing import Any
 
 from .. import __version__
 from ..lab import Lab
+from ..lab.connection.service import leader_of
 from ..lab.lab import DEFAULT_STORE
+from ..runtime.journal import store_schema
 from .output import screen as screen
 
 STORE = f"the lab's store; default: the environment variable HEXDAG_STORE, else {DEFAULT_STORE}"
@@ -102,6 +105,15 @@ def must_exist(store: str) -> None:
     """Raise an error if the store does not exist, so that a command that only reads does not create it."""
     if store.startswith("sqlite:///") and not Path(store.removeprefix("sqlite:///")).exists():
         raise ValueError(f"there is no lab in {store} yet; create one with hexdag-lab demo, or use --store")
+
+
+def improving_lab(options: argparse.Namespace) -> Lab:
+    """The lab of `improve`. With `--detach`, a service leads it, which is started if there is none."""
+    lab = Lab(pool=options.pool, store=options.store, controller="process" if options.detach else "here")
+    if options.detach and not (asyncio.run(leader_of(options.store)) or "").endswith(store_schema.SERVICE):
+        lab.close()
+        raise ValueError("another program leads this lab, and a study pauses when that ends; end it, or omit --detach")
+    return lab
 
 
 def watched(store: str) -> Lab:

@@ -141,6 +141,48 @@ def test_an_endpoint_that_fails_for_a_moment_costs_no_study(lab, serve):
     assert (study.wait(30).evidence.after, study.errors) == (0, {})
 
 
+def test_a_model_is_asked_to_go_on_after_words_and_empty_answers(lab, serve):
+    endpoint = serve(in_turn("", trying(2.0), "Next I will try 3.", *[""] * 7, trying(3.0), FINISH))
+    study = improved(started(lab), agents=[model("solo", endpoint, seconds=5)])
+    assert (study.wait(30).evidence.after, study.errors) == (0, {})
+    assert "Next I will try 3." in endpoint.asked[3].prompt
+
+
+def test_a_model_outlasts_an_outage_in_one_conversation_and_the_study_says_why_it_is_idle(lab, serve, monkeypatch):
+    from hexdag_lab.agent_tools import model_experimenter
+
+    pauses = [model_experimenter.pause_after(failures) for failures in range(1, 37)]
+    assert (pauses[:3], pauses[-1], sum(pauses) > 3600) == ([1, 2, 4], 120, True)
+    monkeypatch.setattr(model_experimenter, "LONGEST_PAUSE", 0.01)
+    back, script = threading.Event(), in_turn(trying(3.0), FINISH)
+
+    def flaky(prompt):
+        if len(endpoint.asked) == 1:
+            return READ
+        return script(prompt) if back.is_set() and len(endpoint.asked) > 1 + len(pauses) else Misbehaviour(500)
+
+    endpoint = serve(flaky)
+    study = improved(started(lab), agents=[model("solo", endpoint)])
+    study.feed.wait(lambda state: state.study.paused, 30)
+    assert "internal error (HTTP 500)" in study.idle
+    back.set()
+    assert (study.wait(60).evidence.after, study.errors) == (0, {})
+    assert len(endpoint.asked[-2].body["messages"]) == 4
+
+
+def test_a_model_that_only_repeats_itself_is_done_without_using_the_budget(lab, serve):
+    study = improved(started(lab), agents=[model("solo", serve(trying(2.0)))], experiments=5)
+    assert (study.wait(30).evidence.tried, len(study.experiments)) == (1, 11)
+    assert study.errors == {"solo": "it repeated 10 earlier experiments in a row"}
+
+
+def test_a_turn_has_room_for_reasoning_and_less_where_the_server_refuses_that(lab, serve):
+    too_long = Misbehaviour(400, json.dumps({"error": {"message": "max_tokens is too large"}}).encode())
+    endpoint = serve(in_turn(too_long, trying(3.0), FINISH))
+    improved(started(lab), agents=[model("solo", endpoint)]).wait(30)
+    assert [asked.body["max_tokens"] for asked in endpoint.asked] == [25_000, 4000, 4000]
+
+
 def test_orders_in_the_reasons_errors_and_outputs_of_experiments_stay_in_their_frames(lab, serve):
     from hexdag_lab.runtime.agents.notices import notices
 

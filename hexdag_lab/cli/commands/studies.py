@@ -17,7 +17,8 @@ from ...core.votes.proposal import ProposalState
 from ...core.votes.study import UNCONFINED
 from ...lab import Experiment, Lab, Run, Study
 from ...text_files import read_text
-from ..parser import Commands, must_exist, node_parameter, pair, screen, watched
+from ..named_agents import add_options, named_agents
+from ..parser import Commands, improving_lab, must_exist, node_parameter, pair, screen, watched
 
 POOL = 'where experiments run if no process leads the lab: "dask" (own workers), "inline" or a scheduler address'
 SANDBOX_FLAGS = ("read", "env", "network", "gpu", "memory", "shared_memory")
@@ -32,6 +33,9 @@ def add(commands: Commands) -> None:
     improve.set_defaults(usage_error=improve.error)
     _add_file_options(improve)
     _add_terms(improve)
+    add_options(improve)
+    text = "hand the study to a leader in the background, and print how to watch and stop it"
+    improve.add_argument("--detach", action="store_true", help=text)
     ledger = commands.add("experiments", _experiments, "list the experiments of a study, or show one of them", "run")
     ledger.add_argument("experiment", nargs="?", help='show its diff, error and output: an id such as e3, or "best"')
     ledger.add_argument("--follow", action="store_true", help="show each experiment as it ends, until the study ends")
@@ -130,16 +134,19 @@ def _sandbox(options: argparse.Namespace) -> Sandbox | bool:
 
 
 def _improve(options: argparse.Namespace) -> int:
-    from ..follow_study import follow_opening
+    from ..follow_study import follow_opening, print_proposal, say_detached
 
     sandbox = _sandbox(options)
+    options.agents = named_agents(options)
     if options.objective is None and not options.may_change:
         return _improve_file(options, sandbox)
     if options.objective is None or not options.may_change:
         options.usage_error("the study of a run needs an objective and --may-change")
     if flags := [name for name in ("score", "cells", "folds", "yes", "check") if getattr(options, name)]:
         options.usage_error(f"--{flags[0]} is for a notebook or a script, and not for a run")
-    with _lab(options) as lab:
+    must_exist(options.store)
+    options.started = options.run
+    with improving_lab(options) as lab:
         with redirect_stdout(sys.stderr) if options.json else nullcontext():
             run = lab.attach(options.run)
             try:
@@ -149,7 +156,11 @@ def _improve(options: argparse.Namespace) -> int:
                     raise
                 _ask_to_go_unconfined(refused)
                 study = _open(run, options, False)
-            follow_opening(lab, run, study, screen(), wait=options.wait)
+            if options.detach and (study.state is not None or not study.opening.terminal):
+                print_proposal(lab, run, study.opening.id, screen())
+                say_detached(study, f"hexdag-lab attach {run.id}")
+            else:
+                follow_opening(lab, run, study, screen(), wait=options.wait)
         if options.json:
             _print_json(_as_data(lab, study))
         return 1 if study.state is None and study.opening.terminal else 0

@@ -140,7 +140,7 @@ class Experimenters:
                         return
                 else:
                     if not submitted:
-                        self._rest(study, ended, "it has no more ideas")
+                        self._rest(study, ended, study.errors.get(name, "it has no more ideas"))
 
     def _rest(self, study: Study, until: int, why: str) -> None:
         """Mark an agent as idle. The study may end now if another agent has finished, or its owner has left."""

@@ -38,9 +38,17 @@ def agents_for(
         return tuple(sorted(seat.id for seat in able if seat.role is not Role.OBSERVER))
     agents = [given] if isinstance(given, Agent | str) else list(given)
     for agent in agents:
-        if isinstance(agent, Agent) and agent.id not in connection.feed(run_id).state.seats:
+        if isinstance(agent, Agent) and _needs_seat(connection, run_id, agent):
             connection.command(run_id, ms.Join(time.time(), seated(connection, agent)))
     return tuple(dict.fromkeys(map(name_of, agents)))
+
+
+def _needs_seat(connection: Connection, run_id: str, agent: Agent) -> bool:
+    """Whether an agent is new to a run, or brings another `experiment` function than the member of its name."""
+    seat = connection.feed(run_id).state.seats.get(agent.id)
+    if seat is None:
+        return True
+    return agent.experiment is not None and not seat.human and connection.agents.get(agent.id) is not agent
 
 
 def open_study(connection: Connection, run_id: str, asked: StudyRequest, by: str) -> Study:

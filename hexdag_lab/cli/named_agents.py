@@ -1,0 +1,83 @@
+"""The agents that `improve --with` names."""
+
+from __future__ import annotations
+
+import argparse
+import re
+import shlex
+from pathlib import Path
+
+from ..agents import Agent
+from ..command_agents.agent import CommandAgent
+from ..command_agents.programs import PROGRAMS
+
+_PROVIDERS_MODEL = re.compile(r"[\w-]+:\S+")
+_MODEL_AT_URL = re.compile(r"\w\S*")
+
+
+def add_options(improve: argparse.ArgumentParser) -> None:
+    """Add `--with` and the options of its models."""
+    group = improve.add_argument_group("who experiments")
+    text = "tuner, claude, codex, a model such as openai:MODEL, or a command such as './agent.sh {prompt}'; repeatable"
+    group.add_argument("--with", dest="named", action="append", default=[], metavar="AGENT", help=text)
+    group.add_argument("--url", help="the address of an OpenAI-compatible server that has the models")
+    group.add_argument("--key", metavar="VARIABLE", help="the environment variable with the key for --url")
+    group.add_argument("--cost", type=float, metavar="AMOUNT", help="the cost limit of each model")
+
+
+def named_agents(options: argparse.Namespace) -> list[Agent | str] | None:
+    """Return the agents of `--agents` and `--with`; None if there are none.
+
+    Raises for a missing program, key or extra."""
+    texts = list(dict.fromkeys(text.strip() for text in options.named))
+    flags = [name for name in ("url", "key", "cost") if getattr(options, name) is not None]
+    if flags and not any(_is_model(text, options) for text in texts):
+        raise ValueError(f"--{flags[0]} is for a model; name one, as in --with openai:MODEL")
+    if options.key and not options.url:
+        raise ValueError("--key is for --url; a provider has its own variable, such as OPENAI_API_KEY")
+    agents: list[Agent | str] = list(options.agents or ())
+    for text in texts:
+        agents.append(_agent(text, options, taken=[str(agent) for agent in agents]))
+    return agents if texts else options.agents
+
+
+def _is_model(text: str, options: argparse.Namespace) -> bool:
+    if text == "tuner" or text in PROGRAMS:
+        return False
+    return bool((_MODEL_AT_URL if options.url else _PROVIDERS_MODEL).fullmatch(text))
+
+
+def _agent(text: str, options: argparse.Namespace, taken: list[str]) -> Agent:
+    if text == "tuner":
+        from ..tuner.agent import Tuner
+
+        return Tuner()
+    if text in PROGRAMS:
+        return CommandAgent(text)
+    if _is_model(text, options):
+        return _model(text, options, taken)
+    if not (command := shlex.split(text)):
+        raise ValueError("--with is empty; name tuner, claude, codex, a model or a command")
+    return CommandAgent(_free_name(Path(command[0]).stem, taken), command)
+
+
+def _model(text: str, options: argparse.Namespace, taken: list[str]) -> Agent:
+    from ..agents.model_config import NoAnswer
+    from ..llm import LLMAgent
+
+    model = text.removeprefix("openai:") if options.url else text
+    name = _free_name(model if options.url else model.partition(":")[2], taken)
+    agent = LLMAgent(
+        name, "executor", model=model, url=options.url, key=options.key, cost=options.cost, votes=False, runs=False
+    )
+    try:
+        agent.mind.endpoints[0].secret()
+    except NoAnswer as error:
+        raise ValueError(str(error)) from None
+    return agent
+
+
+def _free_name(text: str, taken: list[str]) -> str:
+    name = re.sub(r"[^A-Za-z0-9_.-]+", "-", text.rpartition("/")[2]).strip("-_.")[:40] or "agent"
+    candidates = (name, *(f"{name}-{number}" for number in range(2, len(taken) + 3)))
+    return next(candidate for candidate in candidates if candidate not in taken)

@@ -1,0 +1,1 @@
+"""Programs that the lab starts as agents of a study: `hx.CommandAgent`."""

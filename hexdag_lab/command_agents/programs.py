@@ -1,0 +1,72 @@
+"""How known coding assistants are started: without a terminal, and with only the study's tools.
+
+The flags are those of Claude Code's CLI reference and Agent SDK, and of Codex's `codex-rs/exec` and `codex-rs/config`.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+SERVER = "hexdag"  #: the name of the MCP server in a program's settings
+TOKEN = "HEXDAG_TOKEN"
+
+
+class Program(NamedTuple):
+    """A command with placeholders, and what the program can reach besides the study's tools."""
+
+    command: tuple[str, ...]
+    reach: str = "your files, your variables and the network"
+
+
+_CODEX_SETTINGS = (
+    f"mcp_servers.{SERVER}.command={{mcp_program}}",
+    f"mcp_servers.{SERVER}.args={{mcp_arguments}}",
+    f'mcp_servers.{SERVER}.env_vars=["{TOKEN}", "PYTHONPATH"]',
+    f"mcp_servers.{SERVER}.required=true",
+    f"mcp_servers.{SERVER}.startup_timeout_sec=120",
+    f'mcp_servers.{SERVER}.default_tools_approval_mode="approve"',
+    "features.shell_tool=false",
+    'web_search="disabled"',
+    "tool_output_token_limit=25000",  # it would cut our longest answers
+)
+
+PROGRAMS = {
+    "claude": Program(
+        (
+            *("claude", "--print", "{prompt}", "--no-session-persistence"),
+            *("--mcp-config", "{mcp_config}", "--strict-mcp-config"),
+            *("--tools", "", "--allowedTools", f"mcp__{SERVER}"),
+        ),
+        "its provider, your login there, and your own hooks and instructions for it; its built-in tools are off",
+    ),
+    "codex": Program(
+        (
+            *("codex", "exec", "--skip-git-repo-check", "--ephemeral", "--ignore-user-config"),
+            *("--sandbox", "read-only"),
+            *(word for setting in _CODEX_SETTINGS for word in ("--config", setting)),
+            "{prompt}",
+        ),
+        "its provider and your login there; its shell and web search are off, but other built-in tools may read files",
+    ),
+}
+
+
+def mcp_settings(server: Sequence[str], token: str) -> dict[str, Any]:
+    """Return the content of the file `{mcp_config}`."""
+    return {"mcpServers": {SERVER: {"command": server[0], "args": list(server[1:]), "env": {TOKEN: token}}}}
+
+
+def filled_in(command: Sequence[str], prompt: str, config: str, server: Sequence[str]) -> list[str]:
+    """Return a command without placeholders. Other braces stay as they are."""
+    values = {
+        "{mcp_config}": config,
+        "{mcp_program}": json.dumps(server[0], ensure_ascii=False),
+        "{mcp_arguments}": json.dumps(list(server[1:]), ensure_ascii=False),
+        "{prompt}": prompt,
+    }
+    words = list(command)
+    for placeholder, value in values.items():
+        words = [word.replace(placeholder, value) for word in words]
+    return words

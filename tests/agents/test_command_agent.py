@@ -1,0 +1,108 @@
+"""`hx.CommandAgent`, with a script in place of an assistant."""
+
+import json
+import sys
+import tomllib
+from pathlib import Path
+
+import psutil
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.agent_tools.tools import STUDY_TOOLS
+from hexdag_lab.command_agents.programs import PROGRAMS, filled_in
+from tests.lab.conftest import until
+from tests.lab.study.conftest import DAG, improved
+
+STAND_IN = Path(__file__).with_name("stand_in_assistant.py")
+
+
+def stand_in(log, behaviour):
+    return [sys.executable, str(STAND_IN), str(log), behaviour, "{mcp_config}"]
+
+
+def starts_in(log):
+    return [json.loads(line) for line in log.read_text().splitlines()]
+
+
+def is_alive(pid):
+    try:
+        return psutil.Process(pid).status() != psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return False
+
+
+def all_ended(log):
+    return not any(is_alive(pid) for start in starts_in(log) for pid in start["pids"])
+
+
+@pytest.fixture
+def run():
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        run = lab.start(DAG, run_id="fit")
+        run.wait(30)
+        yield run
+
+
+@pytest.mark.slow
+def test_a_command_is_started_afresh_in_an_empty_folder_with_only_the_tools_of_the_study(run, tmp_path):
+    log = tmp_path / "starts"
+    study = improved(run, agents=[hx.CommandAgent("mine", stand_in(log, "works"))])
+    assert "outside the sandbox. It can reach your files" in "".join(study.terms.lines())
+    assert (study.wait(90).by, [e.reason for e in study.experiments]) == ("mine", ["start 1", "start 2"])
+    assert [(start["files"], set(start["tools"])) for start in starts_in(log)] == [([], set(STUDY_TOOLS))] * 2
+    until(lambda: all_ended(log))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("behaviour", "seconds", "outcome"),
+    [
+        ("exits", 60, "exited with 3: please log in"),
+        ("hangs", 4, "called no tool for 4 s"),
+        ("floods", 4, "more more"),
+    ],
+)
+def test_three_starts_without_an_experiment_end_a_command_and_leave_no_process(
+    run, tmp_path, behaviour, seconds, outcome
+):
+    log = tmp_path / "starts"
+    study = improved(run, agents=[hx.CommandAgent("mine", stand_in(log, behaviour), seconds=seconds)])
+    assert study.wait(60) is None
+    assert study.errors["mine"].startswith("3 starts in a row made no experiment")
+    assert outcome in study.errors["mine"]
+    assert all_ended(log)
+
+
+@pytest.mark.slow
+def test_a_command_does_not_outlive_its_study(run, tmp_path):
+    log = tmp_path / "starts"
+    study = improved(run, agents=[hx.CommandAgent("mine", stand_in(log, "hangs"))])
+    until(log.exists, 30)
+    study.stop()
+    until(lambda: all_ended(log))
+
+
+@pytest.mark.slow
+def test_a_later_study_starts_the_command_that_it_is_given_under_an_earlier_name(run):
+    improved(run, agents=[hx.Agent("mine", "executor")]).stop()
+    study = improved(run, agents=[hx.CommandAgent("mine", ["echo", "no login"])])
+    assert study.wait(60) is None
+    assert study.errors["mine"].endswith("exited with 0: no login")
+
+
+def test_a_missing_program_is_named_at_once(monkeypatch, tmp_path):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with pytest.raises(hx.Refused, match="claude needs the program claude"):
+        hx.CommandAgent("claude")
+    with pytest.raises(ValueError, match="only claude and codex need no command"):
+        hx.CommandAgent("mine")
+    with pytest.raises(ValueError, match="must be a list"):
+        hx.CommandAgent("mine", "./agent.sh {prompt}")
+
+
+def test_the_settings_of_codex_are_toml_and_name_our_server():
+    words = filled_in(PROGRAMS["codex"].command, "task", "mcp.json", ['/my "env"/python', "-m", "hexdag_lab"])
+    settings = tomllib.loads("\n".join(words[at + 1] for at, word in enumerate(words) if word == "--config"))
+    server = settings["mcp_servers"]["hexdag"]
+    assert (server["command"], server["args"], words[-1]) == ('/my "env"/python', ["-m", "hexdag_lab"], "task")
