@@ -17,7 +17,7 @@ from ..core.dag.dag import Dag
 from ..core.votes.study import StudyTerms
 from ..lab.study.study import Study
 from ..runtime.artifacts.shipping import Shipping
-from .programs import PROGRAMS, Program
+from .programs import PROGRAMS, AgentProgram
 
 PATIENCE = 900.0  #: seconds without a call of a tool
 
@@ -77,13 +77,13 @@ class CommandExperiments:
         return [self.remark]
 
 
-def _program(name: str, command: Sequence[str | os.PathLike[str]] | None) -> Program:
+def _program(name: str, command: Sequence[str | os.PathLike[str]] | None) -> AgentProgram:
     example = f'hx.CommandAgent({name!r}, ["./agent.sh", "{{prompt}}"])'
     if command is None and name not in PROGRAMS:
         raise ValueError(f"only {' and '.join(PROGRAMS)} need no command; pass one, as in {example}")
     if command is not None and (isinstance(command, str) or not command):
         raise ValueError(f"command must be a list of a program and its arguments, as in {example}")
-    program = PROGRAMS[name] if command is None else Program(tuple(map(str, command)))
+    program = PROGRAMS[name] if command is None else AgentProgram(tuple(map(str, command)))
     first, *arguments = program.command
     path = shutil.which(os.path.expanduser(first))  # noqa: PTH111 (a Path drops "./")
     if path is None:

@@ -13,7 +13,7 @@ SERVER = "hexdag"  #: the name of the MCP server in a program's settings
 TOKEN = "HEXDAG_TOKEN"
 
 
-class Program(NamedTuple):
+class AgentProgram(NamedTuple):
     """A command with placeholders, and what the program can reach besides the study's tools."""
 
     command: tuple[str, ...]
@@ -33,7 +33,7 @@ _CODEX_SETTINGS = (
 )
 
 PROGRAMS = {
-    "claude": Program(
+    "claude": AgentProgram(
         (
             *("claude", "--print", "{prompt}", "--no-session-persistence"),
             *("--mcp-config", "{mcp_config}", "--strict-mcp-config"),
@@ -41,7 +41,7 @@ PROGRAMS = {
         ),
         "its provider, your login there, and your own hooks and instructions for it; its built-in tools are off",
     ),
-    "codex": Program(
+    "codex": AgentProgram(
         (
             *("codex", "exec", "--skip-git-repo-check", "--ephemeral", "--ignore-user-config"),
             *("--sandbox", "read-only"),
