@@ -38,9 +38,8 @@ from ..core.machine.events import AnyEvent, ResultsPruned
 from ..core.machine.evolve import replayed
 from ..core.machine.execution import pruning
 from ..core.machine.execution.lost_results import lost
-from ..core.machine.explain.causal_order import OrderedEvent, chronicle
-from ..core.machine.explain.code import version_code
-from ..core.machine.explain.story import story
+from ..core.machine.explain.diffs import version_code
+from ..core.machine.explain.story import OrderedEvent, chronicle, story
 from ..core.machine.proposals import other_results
 from ..core.machine.state import RunState, Version
 from ..core.runs.metrics import Direction

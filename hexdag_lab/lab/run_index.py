@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from ..core.base.errors import Refused
 from ..core.base.serial import loads
-from ..core.machine.proposals.voter_outcomes import lessons
+from ..core.machine.proposals.outcomes import lessons
 from ..core.votes.study import is_study
 from ..core.votes.trust import Lesson
 from ..ports import Store

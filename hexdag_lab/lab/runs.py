@@ -13,7 +13,7 @@ from ..core.dag.dag import Dag
 from ..core.machine import messages as ms
 from ..core.machine.execution.pruning import to_make_again
 from ..core.machine.proposals.other_results import restored
-from ..core.machine.proposals.voter_outcomes import lessons
+from ..core.machine.proposals.outcomes import lessons
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import opened
 from ..core.runs.run import NodeState, Outcome

@@ -31,8 +31,8 @@ from .artifacts.results import Tell, kept_by_now
 from .artifacts.shipping import Shipping
 from .journal import store_schema
 from .journal.agent_keys import Keys
-from .journal.event_list import Past
 from .journal.hmac_key import HmacKey
+from .journal.journal import Past
 from .journal.run_list import Deletion
 from .journal.store_schema import LeaderRequest
 from .leader.health import health

@@ -44,8 +44,7 @@ from .actors import Actors
 from .audit import audit, differences
 from .confined_pool import ConfinedPool
 from .outcome import START, SeenTransitions, SimulatedRun, WorldBroken, in_words
-from .simleases import SimLeases
-from .simpool import Broken, SimPool
+from .simpool import Broken, SimLeases, SimPool
 from .study_audit import StudyAudit
 
 Apply = Callable[[RunState, Any], tuple[RunState, list[Any], list[ef.Effect]]]

@@ -24,8 +24,7 @@ from panel.models.esm import DataEvent, ESMEvent
 
 from .model.messages import GoMessage, ToPage, ToServer
 from .render.module import STATIC
-from .session.bench import Bench
-from .session.updates import Gone
+from .session.updates import Bench, Gone
 from .session.workbench import SendToPage
 
 PATIENCE = 5.0  #: seconds between two checks whether the page of an unsent message is still open

@@ -83,7 +83,7 @@ def _board_widget(study: Study) -> dict[str, Any]:
 def _draft_widget(draft: SharedDraft) -> dict[str, Any]:
     if not in_kernel():
         return {}
-    from .notebook.draft_widget import DraftWidget
+    from .notebook.widget import DraftWidget
 
     return _bundle_of(DraftWidget(draft))
 

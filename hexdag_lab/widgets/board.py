@@ -12,8 +12,8 @@ from ..lab import Study
 from ..lab.lab import lab_of
 from ..views.component import Component
 from ..views.model.messages import GoMessage
-from ..views.session.bench import Bench
 from ..views.session.board import BoardSession
+from ..views.session.updates import Bench
 from ..views.session.user_session import UserSession, study_named
 from ..views.session.workbench import SendToPage
 from .base import check_type

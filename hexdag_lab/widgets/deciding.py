@@ -12,7 +12,7 @@ from ..lab import Lab, Run
 from ..views.component import Component
 from ..views.model.messages import GoMessage
 from ..views.render.svg import run_svg
-from ..views.session.bench import Bench
+from ..views.session.updates import Bench
 from ..views.session.user_session import Identity
 from ..views.session.workbench import PageAddress, Scope, SendToPage, Workbench
 from ..views.web.logins import has_logins, logged_in

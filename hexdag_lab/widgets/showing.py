@@ -10,8 +10,8 @@ from ..core.dag.node import Node, NodeSpec, name_of
 from ..lab import Run
 from ..views.model.messages import GoMessage
 from ..views.render.svg import run_svg
-from ..views.session.bench import Bench
 from ..views.session.run_parts import DiffPart, NodeResultPart, WavesPart
+from ..views.session.updates import Bench
 from ..views.session.workbench import SendToPage
 from .base import RunComponent
 

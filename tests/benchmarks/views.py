@@ -27,7 +27,7 @@ from typing import Any
 import psutil
 
 import hexdag_lab as hx
-from hexdag_lab.views.model.layout import layout
+from hexdag_lab.views.model.graph import layout
 
 from .page import machine, publish
 

@@ -13,7 +13,7 @@ from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.votes.study import UNCONFINED
-from hexdag_lab.lab.pull.message import commit_message
+from hexdag_lab.lab.pull.pull import commit_message
 from hexdag_lab.lab.tools.audit import audit
 from hexdag_lab.ports import Row
 from hexdag_lab.runtime.agents.notices import as_message, notices

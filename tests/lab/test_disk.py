@@ -24,7 +24,7 @@ from hexdag_lab.core.machine.events import ResultsPruned
 from hexdag_lab.core.machine.execution import pruning
 from hexdag_lab.core.machine.proposals.other_results import reverted
 from hexdag_lab.lab import results
-from hexdag_lab.lab.connection import disk_notice, registry
+from hexdag_lab.lab.connection import registry, storage
 from hexdag_lab.lab.lazy_results import UnreadResults
 from hexdag_lab.lab.tools import disk
 from hexdag_lab.lab.tools.audit import audit
@@ -625,7 +625,7 @@ def test_a_follower_prunes_and_deletes_and_hears_of_the_leaders_delete(
 def test_the_lab_says_once_that_replaced_results_take_much_room(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(disk_notice, "MOST_REPLACED", 1.5 * SIZE)
+    monkeypatch.setattr(storage, "MOST_REPLACED", 1.5 * SIZE)
     with warnings.catch_warnings(record=True) as said:
         warnings.simplefilter("always")
         with opened(tmp_path) as lab:

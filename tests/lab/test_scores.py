@@ -10,7 +10,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
-from hexdag_lab.core.machine.proposals.objective_outcome import measured
+from hexdag_lab.core.machine.proposals.outcomes import measured
 from hexdag_lab.core.runs.result_metrics import journaled_direction
 from hexdag_lab.runtime.publish.receipts import VersionScores
 from hexdag_lab.views.model import run_list, run_panel

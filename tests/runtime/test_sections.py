@@ -18,7 +18,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.machine.state import RunState
-from hexdag_lab.core.runs.claim import Claim
+from hexdag_lab.core.runs.run import Claim
 from hexdag_lab.ports import CommitRefused
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.leader import locks

@@ -13,7 +13,7 @@ from hexdag_lab.core.replica.copies import Copy
 from hexdag_lab.core.replica.replica import Replica
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.views.model import drafts
-from hexdag_lab.views.notebook.draft_widget import DraftWidget
+from hexdag_lab.views.notebook.widget import DraftWidget
 from tests.lab.conftest import load
 from tests.runtime.kit import until
 from tests.views.screens import Screen

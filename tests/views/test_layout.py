@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import hexdag_lab as hx
-from hexdag_lab.views.model.layout import layout
+from hexdag_lab.views.model.graph import layout
 from tests.depth import examples
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hexdag_lab as hx
-from hexdag_lab.views.model.waves import MOST_WAVES, wave_progress
+from hexdag_lab.views.model.run_panel import MOST_WAVES, wave_progress
 
 
 def load() -> int:

@@ -14,7 +14,48 @@ from typing import Any
 
 _HOME = __name__.partition(".")[0] + "."
 
+#: Modules that became a part of another one, which keeps its own name in digests.
+_MERGED = {
+    "core.base.fast_replace": "core.base.speedups",
+    "core.base.gc_pause": "core.base.speedups",
+    "core.base.last_answer": "core.base.speedups",
+    "core.base.natural_order": "core.base.wording",
+    "core.base.rng": "core.runs.estimate",
+    "core.machine.execution.events": "core.machine.events",
+    "core.machine.explain.causal_order": "core.machine.explain.story",
+    "core.machine.explain.code": "core.machine.explain.diffs",
+    "core.machine.explain.objective": "core.machine.explain.work",
+    "core.machine.proposals.events": "core.machine.events",
+    "core.machine.proposals.objective_outcome": "core.machine.proposals.outcomes",
+    "core.machine.proposals.voter_outcomes": "core.machine.proposals.outcomes",
+    "core.machine.questions.events": "core.machine.events",
+    "core.machine.questions.evolve_questions": "core.machine.evolve",
+    "core.machine.trials.events": "core.machine.events",
+    "core.machine.trials.evolve_trials": "core.machine.evolve",
+    "core.runs.claim": "core.runs.run",
+    "core.runs.cleanup": "core.runs.plan",
+    "lab.connection.disk_notice": "lab.connection.storage",
+    "lab.connection.gitignore": "lab.connection.paths",
+    "lab.connection.proposal_ids": "lab.connection.connection",
+    "lab.pull.imports": "lab.pull.helpers",
+    "lab.pull.message": "lab.pull.pull",
+    "lab.pull.placement": "lab.pull.membership",
+    "lab.pull.problems": "lab.pull.project",
+    "runtime.journal.event_list": "runtime.journal.journal",
+    "runtime.leader.pool_commands": "runtime.leader.commands",
+    "runtime.pools.dask.bundler": "runtime.pools.dask.tasks",
+    "runtime.pools.dask.holders": "runtime.pools.dask.worker_table",
+    "runtime.pools.local.printed_output": "runtime.pools.local.cluster",
+    "runtime.pools.regions.load": "runtime.pools.regions.federation",
+    "testing.simleases": "testing.simpool",
+    "views.model.layout": "views.model.graph",
+    "views.model.waves": "views.model.run_panel",
+    "views.notebook.draft_widget": "views.notebook.widget",
+    "views.session.bench": "views.session.updates",
+    "views.web.pane": "views.web.dashboard",
+}
 MOVED = {
+    **_MERGED,
     "agents.llm": "llm",
     "agents.mcp": "mcp",
     "agents.mind": "agents.model_config",
@@ -71,7 +112,7 @@ MOVED = {
     "worker.sent_modules": "pickling.sent_modules",
     "worker.ship": "pickling.ship",
 }
-_RELEASED = {_HOME + new: _HOME + old for old, new in MOVED.items()}
+_RELEASED = {_HOME + new: _HOME + old for old, new in MOVED.items() if old not in _MERGED}
 
 
 def released_name(module: str) -> str:

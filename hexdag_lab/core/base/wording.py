@@ -1,7 +1,8 @@
-"""Lists, numbers, sizes and lengths of time in words, the same in every message and on every screen."""
+"""Lists, numbers, sizes and times in words, and the order of names: the same in every message and on every screen."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Sequence
 from itertools import islice
 
@@ -67,3 +68,13 @@ def duration(length: float) -> str:
     if length < 3600:
         return f"{length / 60:.0f} min"
     return f"{length / 3600:.0f} h" if length < 2 * 86400 else f"{length / 86400:.0f} days"
+
+
+# -- The order in which people expect names: `fit_2` before `fit_10`.
+
+_DIGITS = re.compile(r"[0-9]+")
+
+
+def natural(name: str) -> tuple[str, str]:
+    """Return a sort key that compares the numbers in a name by their value."""
+    return _DIGITS.sub(lambda digits: digits[0].zfill(20), name), name

@@ -15,10 +15,10 @@ from typing import TYPE_CHECKING, Any, Protocol
 from ..base.codec import register
 from ..base.encoding import composed
 from ..base.errors import DuplicateNode
-from ..base.gc_pause import in_bulk
 from ..base.persistent.merkle import MerkleMap
 from ..base.persistent.overlay import Overlay
 from ..base.screens import bundle
+from ..base.speedups import in_bulk
 from .code.source.text_nodes import is_text, own_params
 from .conflict import Conflict
 from .formats import dag_text

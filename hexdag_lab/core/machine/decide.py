@@ -20,7 +20,7 @@ from . import events as ev
 from . import messages as ms
 from .budget import budget_requests
 from .execution import attempt_failures, attempts, changed_files, locks, lost_results, pruning, run_control
-from .proposals import agent_suspension, apply_proposal, proposals, signatures, voter_outcomes
+from .proposals import agent_suspension, apply_proposal, outcomes, proposals, signatures
 from .questions import questions
 from .questions.questions import unanswered
 from .reuse import reuse
@@ -241,7 +241,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.DiscardExperiment: _no_study,
     ms.ExtendStudy: _no_study,
     ms.Withdraw: proposals.withdraw,
-    ms.Judge: voter_outcomes.judge,
+    ms.Judge: outcomes.judge,
     ms.VoterAbsent: proposals.voter_absent,
     ms.AnswererAbsent: questions.missing,
     ms.HooksReturned: agent_suspension.hooks_returned,

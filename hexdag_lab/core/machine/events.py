@@ -11,62 +11,27 @@ from fractions import Fraction
 from ..base.codec import record
 from ..base.frozen import FrozenDict
 from ..dag.catalog import Listed
+from ..dag.changeset import Changeset
+from ..dag.conflict import Conflict
 from ..dag.dag import Dag
 from ..runs.files import Files
 from ..runs.region import Reach
 from ..runs.reuse import Made
-from ..runs.run import Outcome, RunStatus
+from ..runs.run import Bookmark, Failure, Outcome, RunStatus
+from ..runs.trial import Tried
 from ..runs.value import Kept
 from ..runs.worker import WorkerState
 from ..votes.agent import Seat
+from ..votes.ballot import Ballot
 from ..votes.budget import Budget
 from ..votes.calls import Call
 from ..votes.policy import Policy
+from ..votes.proposal import Effect, Judgement, Proposal
+from ..votes.question import Ask
+from ..votes.signed import Proof
 from ..votes.trust import Trust
 from .event import Base as Base
 from .event import Event as Event
-from .execution.events import AttemptsSubmitted as AttemptsSubmitted
-from .execution.events import AttemptsWithdrawn as AttemptsWithdrawn
-from .execution.events import FilesMarked as FilesMarked
-from .execution.events import LeaseAwaited as LeaseAwaited
-from .execution.events import LeaseHeld as LeaseHeld
-from .execution.events import LeasesClaimed as LeasesClaimed
-from .execution.events import NodeCheckpointed as NodeCheckpointed
-from .execution.events import NodeFailed as NodeFailed
-from .execution.events import NodeKept as NodeKept
-from .execution.events import NodeMoved as NodeMoved
-from .execution.events import NodeMoving as NodeMoving
-from .execution.events import NodePreviewed as NodePreviewed
-from .execution.events import NodeRepeated as NodeRepeated
-from .execution.events import NodeResumed as NodeResumed
-from .execution.events import NodeRetrying as NodeRetrying
-from .execution.events import NodesBlocked as NodesBlocked
-from .execution.events import NodeSkipped as NodeSkipped
-from .execution.events import NodesSkipped as NodesSkipped
-from .execution.events import NodeStarted as NodeStarted
-from .execution.events import NodeSucceeded as NodeSucceeded
-from .execution.events import NodeSuspended as NodeSuspended
-from .execution.events import ResultHeld as ResultHeld
-from .execution.events import ResultsLost as ResultsLost
-from .execution.events import RetryDue as RetryDue
-from .execution.events import WaveCompleted as WaveCompleted
-from .proposals.events import BallotCast as BallotCast
-from .proposals.events import ProposalApplied as ProposalApplied
-from .proposals.events import ProposalApproved as ProposalApproved
-from .proposals.events import ProposalConflicted as ProposalConflicted
-from .proposals.events import ProposalExpired as ProposalExpired
-from .proposals.events import ProposalJudged as ProposalJudged
-from .proposals.events import ProposalMade as ProposalMade
-from .proposals.events import ProposalOpened as ProposalOpened
-from .proposals.events import ProposalRejected as ProposalRejected
-from .proposals.events import ProposalRevised as ProposalRevised
-from .proposals.events import ProposalSuperseded as ProposalSuperseded
-from .proposals.events import ProposalWithdrawn as ProposalWithdrawn
-from .proposals.events import VersionCommitted as VersionCommitted
-from .proposals.events import _Moved as _Moved
-from .questions.events import AnswerMissing as AnswerMissing
-from .questions.events import QuestionAnswered as QuestionAnswered
-from .questions.events import QuestionAsked as QuestionAsked
 from .studies.events import ControlEnded as ControlEnded
 from .studies.events import EvaluationChanged as EvaluationChanged
 from .studies.events import EvaluationsDropped as EvaluationsDropped
@@ -82,8 +47,6 @@ from .studies.events import StudyAttached as StudyAttached
 from .studies.events import StudyEnded as StudyEnded
 from .studies.events import StudyExtended as StudyExtended
 from .studies.events import StudyOpened as StudyOpened
-from .trials.events import NodeTried as NodeTried
-from .trials.events import TrialStarted as TrialStarted
 
 
 @record
@@ -303,6 +266,536 @@ class AgentSuspended(Event):
 
     agent: str
     why: str
+
+
+# -- The events about attempts: submitted, begun, ended, moved, waiting for a lock.
+
+
+@record
+class AttemptsSubmitted(Event):
+    """Attempts are about to be submitted. This is journaled before the pool gets them.
+
+    Attributes:
+        nodes: The node and fence of each attempt.
+        taken: The number of entries that left the frontier for them.
+        from_lanes: The same for each lane.
+    """
+
+    nodes: tuple[tuple[str, int], ...]
+    taken: int = 0
+    from_lanes: FrozenDict[int] = FrozenDict()
+
+
+@record
+class AttemptsWithdrawn(Event):
+    """Attempts were withdrawn. Their reports no longer count."""
+
+    nodes: tuple[str, ...]
+    why: str
+
+
+@record
+class NodeStarted(Event):
+    """An attempt started on a worker.
+
+    Attributes:
+        repeat: How often the pool has started this attempt before.
+        why: The reason for the repetition.
+    """
+
+    node: str
+    version: int
+    fence: int
+    worker: str = ""
+    why: str = ""
+    repeat: int = 0
+
+
+@record
+class NodeRepeated(Event):
+    """The pool ran an attempt whose result does not count.
+
+    Attributes:
+        in_vain: True if the attempt had failed or been withdrawn before the pool knew. False if the node already has a
+            result, which stays.
+    """
+
+    node: str
+    version: int
+    fence: int
+    worker: str
+    why: str
+    repeat: int
+    in_vain: bool = False
+
+
+@record
+class NodeSucceeded(Event):
+    """The result of the current attempt counts from now on."""
+
+    node: str
+    version: int
+    fence: int
+    seconds: float
+    result: Kept
+    worker: str = ""
+    preview: Kept | None = None
+    files: Files | None = None
+    output: Kept | None = None
+
+
+@record
+class ResultHeld(Event):
+    """A result arrived before the reports of its upstreams. It counts once they have arrived."""
+
+    node: str
+    version: int
+    fence: int
+    seconds: float
+    result: Kept
+    worker: str = ""
+    preview: Kept | None = None
+    files: Files | None = None
+    output: Kept | None = None
+
+
+@record
+class FilesMarked(Event):
+    """The files of these nodes' results have changed, and `why` says how. An empty reason: they are as they were."""
+
+    why: FrozenDict[str]
+
+
+@record
+class NodeKept(Event):
+    """A result that was only in the memory of workers is now in a blob.
+
+    Attributes:
+        fence: The attempt that made it, if another result has replaced it meanwhile. Earlier versions still have it.
+    """
+
+    node: str
+    version: int
+    result: Kept
+    fence: int = 0
+
+
+@record
+class NodePreviewed(Event):
+    """The preview of a result, which was reported without it, is ready.
+
+    Attributes:
+        replaces: The SHA-256 of the placeholder that the result was reported with.
+        output: The cell's output, now with the result.
+    """
+
+    node: str
+    version: int
+    replaces: str
+    preview: Kept | None
+    output: Kept | None = None
+
+
+@record
+class ResultsLost(Event):
+    """Results were lost, because they were only in the memory of workers that are gone.
+
+    Attributes:
+        nodes: The node and fence of each result.
+    """
+
+    nodes: tuple[tuple[str, int], ...]
+
+
+@record
+class NodeRetrying(Event):
+    """An attempt failed or was lost, or its result was lost, and the node is retried.
+
+    Attributes:
+        due: When it is retried; None for immediately.
+        rescue: If true, it is not retried, and the return value of its `on_error` will replace its result.
+    """
+
+    node: str
+    version: int
+    why: str
+    due: float | None = None
+    failure: Failure | None = None
+    rescue: bool = False
+
+
+@record
+class RetryDue(Event):
+    """The backoff of a node is over."""
+
+    node: str
+    version: int
+
+
+@record
+class NodeFailed(Event):
+    """The last attempt of a node failed. It is not retried."""
+
+    node: str
+    version: int
+    failure: Failure
+    seconds: float = 0.0
+
+
+@record
+class NodesBlocked(Event):
+    """Nodes will not run, because `node` failed."""
+
+    node: str
+    version: int
+    nodes: tuple[str, ...]
+
+
+@record
+class NodeCheckpointed(Event):
+    """A running node reached a safe point.
+
+    Attributes:
+        number: The number of the safe point; 0 before the node begins.
+        saved: The saved state; None if there is no new one.
+    """
+
+    node: str
+    version: int
+    fence: int
+    number: int
+    saved: Kept | None = None
+    bookmark: Bookmark | None = None
+
+
+@record
+class NodeMoving(Event):
+    """A running node will move at its next safe point.
+
+    Attributes:
+        due: When it moves at the latest, in unix seconds.
+    """
+
+    node: str
+    version: int
+    to: str
+    due: float
+    proposal: str = ""
+
+
+@record
+class NodeMoved(Event):
+    """A node moved to another worker, with the state that it saved last.
+
+    Attributes:
+        to: The worker; empty for any.
+        why: Why the move was possible.
+    """
+
+    node: str
+    version: int
+    to: str
+    why: str
+    afresh: bool = False
+
+
+@record
+class NodeSkipped(Event):
+    """A node skipped itself, or its condition was false. It has no result, and its downstreams continue without."""
+
+    node: str
+    version: int
+    fence: int
+    why: str
+    seconds: float = 0.0
+
+
+@record
+class NodesSkipped(Event):
+    """Nodes have no result because they need that of `node`, which was skipped, or failed and is optional."""
+
+    node: str
+    version: int
+    nodes: tuple[str, ...]
+
+
+@record
+class NodeSuspended(Event):
+    """A node waits for a decision. Its attempt has ended; the node is called again with its saved state."""
+
+    node: str
+    version: int
+    waits_for: str
+    saved: Kept | None = None
+
+
+@record
+class NodeResumed(Event):
+    """A node got the decision that it waited for, such as "APPLIED" or "REJECTED"."""
+
+    node: str
+    version: int
+    decision: str
+
+
+@record
+class WaveCompleted(Event):
+    """With `schedule="waves"`, all nodes of a wave are settled. If a change reopens the wave, this happens again.
+
+    Attributes:
+        wave: Its number, from 1.
+        waves: The number of waves.
+    """
+
+    wave: int
+    waves: int
+    nodes: int
+
+
+# -- leases of critical sections
+
+
+@record
+class LeasesClaimed(Event):
+    """Nodes are about to acquire leases before they run.
+
+    Attributes:
+        nodes: Each node with the name of its lease.
+    """
+
+    nodes: tuple[tuple[str, str], ...]
+
+
+@record
+class LeaseHeld(Event):
+    """The node holds the lease that it claimed."""
+
+    node: str
+    version: int
+
+
+@record
+class LeaseAwaited(Event):
+    """Another lab or node holds the lease."""
+
+    node: str
+    version: int
+    holder: str
+
+
+# -- The events about versions, proposals and ballots.
+
+
+@record
+class VersionCommitted(Event):
+    """The graph changed. `restarted` and `rerun` nodes lose their work.
+
+    Attributes:
+        scored: Whether its voters are judged by the objective. Earlier releases never set it.
+    """
+
+    version: int
+    changeset: Changeset
+    proposal: str
+    by: str
+    reason: str = ""
+    restarted: tuple[str, ...] = ()
+    rerun: tuple[str, ...] = ()
+    scored: bool = False
+
+
+@record
+class ProposalMade(Event):
+    """A proposal was made.
+
+    Attributes:
+        proposal: The proposal with its checks, effect and electorate.
+    """
+
+    proposal: Proposal
+
+
+@record
+class _Moved(Event):
+    proposal: str
+    why: str = ""
+    by: str = ""
+
+
+@record
+class ProposalOpened(_Moved):
+    """The vote on a proposal began."""
+
+
+@record
+class ProposalApproved(_Moved):
+    """A proposal was approved.
+
+    Attributes:
+        waits: The nodes that have to finish before it is applied.
+    """
+
+    waits: tuple[str, ...] = ()
+
+
+@record
+class ProposalApplied(_Moved):
+    """A proposal became part of the graph, as a new version.
+
+    Attributes:
+        lost: The seconds of work that were discarded for it.
+    """
+
+    version: int = 0
+    lost: float | None = None
+
+
+@record
+class ProposalRejected(_Moved):
+    """A proposal was rejected by its checks or its voters.
+
+    Attributes:
+        why: The reason.
+    """
+
+
+@record
+class ProposalExpired(_Moved):
+    """The deadline passed while the vote was pending, which its policy counts as a no."""
+
+
+@record
+class ProposalWithdrawn(_Moved):
+    """A proposal was withdrawn by its proposer."""
+
+
+@record
+class ProposalConflicted(_Moved):
+    """A proposal no longer fits the graph.
+
+    Attributes:
+        conflict: Both intents.
+        other: The proposal that was applied first.
+        told: The two proposers.
+    """
+
+    conflict: Conflict | None = None
+    other: str = ""
+    told: tuple[str, ...] = ()
+
+
+@record
+class ProposalSuperseded(_Moved):
+    """The graph already has a proposal's change, or another proposal replaces it.
+
+    Attributes:
+        other: The proposal that replaces it, if any.
+    """
+
+    other: str = ""
+
+
+@record
+class ProposalRevised(Event):
+    """The effect of a proposal changed with the graph, so it needs a new vote.
+
+    Attributes:
+        why: What changed.
+        asks: The voters who are asked again because their limits are exceeded; empty if all are.
+    """
+
+    proposal: str
+    changeset: Changeset
+    effect: Effect
+    why: str
+    asks: tuple[str, ...] = ()
+
+
+@record
+class BallotCast(Event):
+    """A voter has voted. The last ballot of each counts."""
+
+    proposal: str
+    ballot: Ballot
+
+
+@record
+class ProposalJudged(Event):
+    """A person has said how a decided proposal turned out; this may come after the end of the run."""
+
+    proposal: str
+    judged: Judgement
+
+
+# -- The events about questions.
+
+
+@record
+class QuestionAsked(Event):
+    """A node asks people or agents for a value, and waits for it without a worker."""
+
+    node: str
+    version: int
+    question: str
+    ask: Ask
+
+
+@record
+class QuestionAnswered(Event):
+    """A question was answered. The first answer counts.
+
+    Attributes:
+        value: The answer as JSON; None if there was none in time, so that the default counts.
+    """
+
+    node: str
+    version: int
+    question: str
+    value: str | None
+    by: str
+    via: str = ""
+    proof: Proof | None = None
+
+
+@record
+class AnswerMissing(Event):
+    """An agent was asked and has no answer. Others may still have one."""
+
+    node: str
+    version: int
+    question: str
+    agent: str
+    why: str
+
+
+# -- The events about trials.
+
+
+@record
+class TrialStarted(Event):
+    """A person let the nodes of a proposal run once before the vote.
+
+    Attributes:
+        sample: Whether nodes that have a sample run on it.
+    """
+
+    proposal: str
+    by: str
+    change: bytes
+    sample: bool
+    nodes: tuple[str, ...]
+    via: str = ""
+    proof: Proof | None = None
+
+
+@record
+class NodeTried(Event):
+    """A proposed node started or ended in a trial."""
+
+    proposal: str
+    node: str
+    version: int
+    tried: Tried
 
 
 #: every kind of event; `isinstance` and `match` narrow it to one

@@ -7,13 +7,16 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from typing import Any
 
 from ..base.frozen import FrozenDict
 from ..runs.rank import ranked
 from ..runs.reuse import UNUSED
 from ..runs.run import SETTLED, NodeRecord, NodeState, RunStatus
+from ..runs.trial import Trial, Tried
 from ..votes.budget import budget_of
+from ..votes.question import Question
 from . import events as ev
 from .budget.limits import charge, clocked
 from .execution.cleanup import cleanup_ready, cleanups_in, run_ending, without_rest
@@ -34,11 +37,9 @@ from .execution.readiness import counted_below, lacks, recounted, with_downs
 from .proposals.evolve_agents import AGENTS, seated
 from .proposals.evolve_proposals import PROPOSALS
 from .proposals.evolve_versions import version_committed
-from .questions.evolve_questions import QUESTIONS
 from .reuse.evolve_reuse import made, node_kept, node_reused, results_missed, results_sought, tried
 from .state import RunState, Version
 from .studies.evolve_studies import STUDIES
-from .trials.evolve_trials import TRIALS, without_trials
 
 REMEMBERED = 4  #: earlier submissions of a node whose executions may still be reported
 
@@ -365,6 +366,62 @@ def _node_resumed(state: RunState, e: ev.NodeResumed) -> RunState:
     return recounted(state, with_downs(state.dag, [e.node]))
 
 
+# -- questions
+
+
+def _asked(state: RunState, e: ev.QuestionAsked) -> RunState:
+    due = None if e.ask.seconds is None else e.at + e.ask.seconds
+    return _with_question(state, Question(e.question, e.node, e.ask, e.at, e.seq, due))
+
+
+def _answered(state: RunState, e: ev.QuestionAnswered) -> RunState:
+    if e.proof is not None:  # a signature is used once
+        state = state._replace(counters=FrozenDict({**state.counters, e.by: e.proof.counter}))
+    old = state.questions[e.question]
+    return _with_question(state, replace(old, value=e.value, by=e.by, via=e.via, answered_at=e.at))
+
+
+def _missing(state: RunState, e: ev.AnswerMissing) -> RunState:
+    old = state.questions[e.question]
+    return _with_question(state, replace(old, silent=(*old.silent, (e.agent, e.why))))
+
+
+def _with_question(state: RunState, question: Question) -> RunState:
+    return state._replace(questions=FrozenDict({**state.questions, question.id: question}))
+
+
+# -- trials
+
+
+def _trial_started(state: RunState, e: ev.TrialStarted) -> RunState:
+    if e.proof is not None:  # a signature is used once
+        state = state._replace(counters=FrozenDict({**state.counters, e.by: e.proof.counter}))
+    waiting = {name: Tried(NodeState.WAITING, -(e.seq * 100_000 + place)) for place, name in enumerate(e.nodes)}
+    trial = Trial(e.by, e.at, e.change, e.sample, e.seq, FrozenDict(waiting))
+    return state._replace(trials=FrozenDict({**state.trials, e.proposal: trial}))
+
+
+def _node_tried(state: RunState, e: ev.NodeTried) -> RunState:
+    trial = state.trials[e.proposal]
+    trial = replace(trial, nodes=FrozenDict({**trial.nodes, e.node: e.tried}))
+    if e.tried.state is NodeState.RUNNING:  # it counts on the budget as any attempt does
+        new = state.proposals[e.proposal].changeset.nodes[e.node].new
+        state = state._replace(paid=state.paid + (new.cost if new else 0), begun=state.begun + 1)
+    return state._replace(trials=FrozenDict({**state.trials, e.proposal: trial}))
+
+
+def without_trials(state: RunState, why: str) -> RunState:
+    """With all trials over: the pool has nothing of them any more."""
+    found = {}
+    for id_, trial in state.trials.items():
+        ended = {
+            name: tried if tried.state in SETTLED else replace(tried, state=NodeState.CANCELLED, why=why)
+            for name, tried in trial.nodes.items()
+        }
+        found[id_] = replace(trial, nodes=FrozenDict(ended))
+    return state._replace(trials=FrozenDict(found))
+
+
 _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.RunStarted: _run_started,
     ev.RunAttached: _run_attached,
@@ -409,8 +466,11 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.VersionCommitted: version_committed,
     **AGENTS,
     **PROPOSALS,
-    **QUESTIONS,
-    **TRIALS,
+    ev.QuestionAsked: _asked,
+    ev.QuestionAnswered: _answered,
+    ev.AnswerMissing: _missing,
+    ev.TrialStarted: _trial_started,
+    ev.NodeTried: _node_tried,
     **STUDIES,
 }
 _UNHOOKED = frozenset(ev.UNHOOKED)

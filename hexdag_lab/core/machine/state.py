@@ -6,18 +6,17 @@ from collections.abc import Iterator
 from fractions import Fraction
 from typing import NamedTuple
 
-from ..base.fast_replace import wide
 from ..base.frozen import FrozenDict
 from ..base.persistent.heap import Heap
 from ..base.persistent.overlay import Overlay
+from ..base.speedups import wide
 from ..dag.catalog import Listed
 from ..dag.dag import Dag
 from ..dag.node import NodeSpec
-from ..runs.claim import Claim
 from ..runs.files import Files
 from ..runs.rank import Ranks, ranked
 from ..runs.region import Reach
-from ..runs.run import RESTING, SETTLED, NodeRecord, NodeState, RunStatus
+from ..runs.run import RESTING, SETTLED, Claim, NodeRecord, NodeState, RunStatus
 from ..runs.spending import Spending
 from ..runs.trial import Trial
 from ..runs.value import Kept

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from ..base.canon import hash_of
-from ..base.fast_replace import wide
+from ..base.speedups import wide
 from ..dag.changeset import Changeset
 from .files import Site
 from .run import Bookmark, Failure

@@ -15,18 +15,34 @@ depends on everything else that runs (`core.votes.proposal.Estimate`).
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from hashlib import sha256
 from heapq import heappop, heappush, heapreplace
 from math import exp, log, sqrt
 from statistics import NormalDist
 from typing import NamedTuple
 
-from ..base.rng import WIDTH, chance
 from ..dag.dag import Dag
 from ..dag.node import NodeSpec
-from .cleanup import RecordOf
+from .plan import RecordOf
 from .run import SETTLED, NodeRecord, NodeState
 
 UNKNOWN_SECONDS = 1.0  #: assumed duration if nothing has been measured
+
+
+# -- Reproducible random bytes for the core: they depend on a seed and a name only.
+#
+# Counter-based (Salmon et al., "Parallel random numbers: as easy as 1, 2, 3", 2011), with SHA-256 as the function.
+# There is no state, so the same name gives the same bytes in any order and in any process. Seeds arrive in messages.
+# For simulation only, never for secrets.
+
+WIDTH = 32  #: bytes that one name gives
+
+
+def chance(seed: str, name: str) -> bytes:
+    """`WIDTH` bytes, each uniform over 0..255, for a name under a seed."""
+    return sha256(f"{len(seed)}:{seed}/{name}".encode("utf-8", "surrogatepass")).digest()
+
+
 DRAWS = WIDTH  #: simulations; each uses one random byte of a node
 FEWEST, MOST_STEPS = 8, 20_000  #: fewer draws for large graphs, so that an estimate takes a fraction of a second
 KNOWN = 3  #: measurements that a kind needs to count as known

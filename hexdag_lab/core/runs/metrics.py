@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from ..base.field_types import Direction as Direction
 from ..base.frozen import FrozenDict
-from ..base.last_answer import last_answer
+from ..base.speedups import last_answer
 from ..dag.code.source.text_nodes import is_text
 from ..dag.dag import Dag
 from ..dag.node import DIGEST, REPLACED, NodeSpec, part_of

@@ -8,9 +8,9 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from ..base.codec import enum, record
-from ..base.fast_replace import wide
 from ..base.frozen import FrozenDict
 from ..base.safe_text import safe
+from ..base.speedups import wide
 from .files import Files
 from .reuse import UNUSED, Reuse
 from .value import Kept
@@ -237,3 +237,22 @@ class Outcome:
 def backoff(seconds: float, failures: int) -> float:
     """Seconds until the next retry: doubled with each failure, at most an hour."""
     return min(3600.0, seconds * 2.0 ** min(failures - 1, 30))
+
+
+# -- `Claim`: the request of a node for the lease that its option `exclusive` names.
+
+
+class Claim(NamedTuple):
+    """One request of one node. `seq` is that of its event, to recognise a late answer to an earlier request.
+
+    held    the node has the lease and may run;  holder  if not: the current holder, if known
+    """
+
+    name: str
+    seq: int
+    held: bool = False
+    holder: str = ""
+
+    def __str__(self) -> str:
+        """Why the node does not run yet."""
+        return f"waits for the lease {self.name!r}" + (f", which {self.holder} holds" if self.holder else "")

@@ -25,7 +25,7 @@ from ...runtime.journal.journal import Journal
 from ...runtime.leader.leader_lease import led
 from ...runtime.process_ids import owner_id
 from .blob_users import BlobUser, file_id, forget, register, sqlite_path, user_of
-from .gitignore import ignore_keys
+from .paths import ignore_keys
 
 POLL_INTERVAL = 2.0  #: seconds between a follower's checks for a new place
 NAME_IT = "give their location with hx.Lab(blobs=…) or --blobs"

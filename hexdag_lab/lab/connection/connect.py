@@ -35,9 +35,8 @@ from ...runtime.stores import network_disk, owner_id, store_of
 from ...runtime.temporary_folders import remove_abandoned
 from .blob_place import BlobPlace, initial_blobs
 from .blob_users import sqlite_path
-from .gitignore import OWN_FOLDER, ignore_keys
 from .launch import Launch
-from .paths import home_of, key_of
+from .paths import OWN_FOLDER, home_of, ignore_keys, key_of
 from .storage import LabStorage, discard
 
 POLL_INTERVAL = 1.0  #: seconds between looks whether the process that was started still leads

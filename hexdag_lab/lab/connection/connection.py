@@ -8,7 +8,10 @@ Runs, proposals and drafts hold their lab's connection, not the `Lab`.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine, Iterable
+import threading
+from collections.abc import Callable, Container, Coroutine, Iterable, Iterator
+from contextlib import contextmanager
+from itertools import count
 from typing import Any, NamedTuple, TypeVar
 
 from ...agents import Agent
@@ -41,7 +44,6 @@ from .discovery import Announcement
 from .held_runs import HeldRuns
 from .owner_names import OwnerNames
 from .paths import remove
-from .proposal_ids import ProposalIds
 from .shared_surroundings import SharedSurroundings
 from .succession import Succession
 
@@ -383,3 +385,26 @@ class Connection:
 def _in_use(what: str) -> LabInUse:
     text = f"another process leads this lab, so this one cannot {what}; it can watch, propose and vote"
     return LabInUse(f"{text}. In a lab that `hexdag-lab up` leads, this works")
+
+
+# -- The ids of new proposals.
+
+
+class ProposalIds:
+    """Numbers the proposals of each run. Those that this process makes at the same time get different ids."""
+
+    def __init__(self) -> None:
+        self._in_use: set[str] = set()
+        self._lock = threading.Lock()
+
+    @contextmanager
+    def next(self, run: str, known: Container[str], after: int) -> Iterator[str]:
+        """An id that no `known` proposal has, with a number above `after`. It is kept free until the context ends."""
+        with self._lock:
+            ids = (f"{run}/p{number}" for number in count(after + 1))
+            found = next(id_ for id_ in ids if id_ not in known and id_ not in self._in_use)
+            self._in_use.add(found)
+        try:
+            yield found
+        finally:
+            self._in_use.remove(found)

@@ -30,8 +30,8 @@ from ...worker.surroundings.process import here
 from ...worker.surroundings.settings import remember_main_thread
 from ..kernel import current_shell
 from .client import LabClient
-from .disk_notice import DiskNotice
 from .held_runs import HeldRuns
+from .storage import DiskNotice
 
 T = TypeVar("T")
 

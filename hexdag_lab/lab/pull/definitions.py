@@ -20,8 +20,7 @@ from ...core.dag.code.syntax import (
     tree_bytes,
 )
 from .cells import Position, SourceCell
-from .problems import MergeConflict
-from .project import Project
+from .project import MergeConflict, Project
 
 
 def overwritten(project: Project, place: Position, text: str) -> Project:

@@ -12,8 +12,7 @@ from .cells import Position
 from .definitions import check_order, decorated, decorators_of, overwritten, remarks_in, renamed
 from .helpers import Helpers
 from .history import NodeHistory, NodeRevision
-from .problems import MergeConflict, Unwritable
-from .project import only
+from .project import MergeConflict, Unwritable, only
 from .settings import editable, respecify, settings_of
 from .sites import NodeSites
 from .workspace import Workspace, has_change

@@ -17,8 +17,7 @@ from . import membership
 from .functions import FunctionMerge, function_changes, latest_function
 from .helpers import Helpers
 from .history import NodeHistory
-from .problems import MergeConflict, Unwritable
-from .project import Project
+from .project import MergeConflict, Project, Unwritable
 from .readback import differences
 from .settings import NodeSettings, changes_of, merge_edges, merged_settings, settings_of, write_settings
 from .workspace import Workspace

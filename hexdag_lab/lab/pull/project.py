@@ -16,7 +16,6 @@ from ...core.dag.code.source.pieces import Constants, identity_of
 from ...core.dag.code.syntax import Function, assigned, bound_by, first_line, is_local, is_node, last_line, parsed
 from . import syntax
 from .cells import Position, SourceCell
-from .problems import MergeConflict
 
 PACKAGE = "hexdag_lab"
 _OWN_COMMENT = re.compile(r"#(?!!| ?%%|.*coding[:=])")  #: belongs to the statement below it
@@ -271,3 +270,14 @@ def _first_with_comments(cell: SourceCell, statement: ast.stmt) -> int:
 
 def _blank(lines: list[str]) -> int:
     return next((count for count, line in enumerate(lines) if line.strip()), len(lines))
+
+
+# -- Why a change of a node does not reach the file.
+
+
+class MergeConflict(Exception):
+    """The file and the run disagree, and a person has to choose. Nothing is written."""
+
+
+class Unwritable(Exception):
+    """The change has no text, or no place in the file. The node stays as it is, and the others are written."""

@@ -1,4 +1,4 @@
-"""A pull from start to end: read the files, merge, and write."""
+"""A pull from start to end: read the files, merge, write, and word the commit message."""
 
 from __future__ import annotations
 
@@ -9,11 +9,14 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ...core.base.errors import Refused
+from ...core.base.safe_text import safe_line
 from ...core.dag.cells import CELLS, cells_in
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
-from ...core.machine.state import RunState
+from ...core.machine.state import RunState, Version
+from ...core.machine.studies.opening import evidence_now
 from ...core.runs.run import is_set_by_hand
+from ...core.votes.ballot import Choice
 from ..connection.connection import Connection
 from ..notebook.follower import following_notebook
 from ..source_change import stored_functions
@@ -23,7 +26,6 @@ from .changed_cells import is_edited_above, read_document, with_changed_cells
 from .documents import Document
 from .history import NodeHistory, histories
 from .merge import Merged, merge
-from .message import commit_message
 from .pairs import paired_with
 from .project import Project
 
@@ -169,3 +171,47 @@ def _diff(old: Sequence[SourceCell], new: Sequence[SourceCell]) -> Iterator[str]
         if was != now:
             one, two = ([line.rstrip("\r\n") + "\n" for line in lines_of(masked_code(text))] for text in (was, now))
             yield from difflib.unified_diff(one, two, label, label)
+
+
+# -- The commit message for a pull: what was changed and why, who proposed it, and who approved it.
+
+SUBJECT = 72  #: columns of the first line
+
+
+def commit_message(state: RunState, numbers: Sequence[int]) -> str:
+    """Return the message for the changes of some versions; "" for none."""
+    versions = [version for version in state.versions if version.number in numbers]
+    if not versions:
+        return ""
+    subject = safe_line(versions[0].reason) if len(versions) == 1 else ""
+    if not subject or len(subject) > SUBJECT:
+        subject = f"Pull {len(versions)} {'change' if len(versions) == 1 else 'changes'} from run {state.run}"
+    proposers = dict.fromkeys(f"Proposed-by: {safe_line(name)}" for one in versions for name in _authors(state, one))
+    approvers = dict.fromkeys(f"Approved-by: {name}" for version in versions for name in _approvers(state, version))
+    paragraphs = ["\n".join(_paragraph(state, version)) for version in versions]
+    return "\n\n".join([subject, *paragraphs, "\n".join([*proposers, *approvers])]) + "\n"
+
+
+def _paragraph(state: RunState, version: Version) -> list[str]:
+    """Return the lines about one version."""
+    proposal = state.proposals.get(version.proposal or "")
+    what = f"{proposal.action} ({proposal.id})" if proposal else f"the graph of run {state.run}"
+    approvers = ", ".join(_approvers(state, version))
+    lines = [f"v{version.number}: {what}", f"Reason: {version.reason}" if version.reason else ""]
+    lines.append(
+        f"Proposed by {', '.join(_authors(state, version))}" + (f", approved by {approvers}" if approvers else "")
+    )
+    if proposal is not None and (evidence := evidence_now(state, proposal)) is not None:
+        lines += [f"Evidence of study {evidence.study}:", *evidence.lines()]
+    return [safe_line(line) for line in lines if line]
+
+
+def _authors(state: RunState, version: Version) -> tuple[str, ...]:
+    proposal = state.proposals.get(version.proposal or "")
+    return (version.by,) if proposal is None or proposal.evidence is None else proposal.evidence.authors
+
+
+def _approvers(state: RunState, version: Version) -> list[str]:
+    proposal = state.proposals.get(version.proposal or "")
+    latest = {ballot.voter: ballot.choice for ballot in proposal.ballots} if proposal else {}
+    return [safe_line(voter) for voter, choice in latest.items() if choice is Choice.APPROVE]

@@ -8,15 +8,24 @@ from contextlib import suppress
 from typing import Any
 
 from ...core.dag.code.source.literals import literal, quoted
-from ...core.dag.code.source.pieces import is_plain_value, value_identity, value_of
+from ...core.dag.code.source.pieces import Piece, is_plain_value, value_identity, value_of
 from ...core.dag.code.syntax import parsed
 from ...core.machine.history import ABSENT, three_way
 from . import syntax
-from .cells import Position
-from .history import OPTIONS, NodeHistory, NodeRevision, Setting, SettingValue, option_value, param_value
-from .problems import MergeConflict, Unwritable
+from .cells import Position, SourceCell
+from .history import (
+    OPTIONS,
+    NodeHistory,
+    NodeRevision,
+    Setting,
+    SettingValue,
+    expression_value,
+    import_piece,
+    option_value,
+    param_value,
+)
+from .project import MergeConflict, Unwritable
 from .sites import UNWRAPPED, NodeSite, NodeSites, keywords
-from .spelling import respelled
 from .workspace import Workspace
 
 NodeSettings = dict[Setting, SettingValue]
@@ -265,3 +274,42 @@ def _unlink(space: Workspace, name: str, up: str, place: Position) -> None:
     else:
         raise Unwritable(f"its edge from {up} was removed, but others share it in {place.where}; remove it by hand")
     space.project = space.project.replaced(*new)
+
+
+# -- Writes the classes in a parameter's value under names that are free in a file.
+
+
+def respelled(space: Workspace, file: str, value: SettingValue) -> SettingValue:
+    """Return a value as a file can have it: `datetime.date(…)` or `date_(…)`, if `date` means something else there."""
+    if not value.imports:
+        return value
+    spellings = {piece.name: _spelling(space, file, piece) for piece in value.imports}
+    cell, text = SourceCell("", None, value.text), value.text
+    names = [(cell.span(node), node.id) for node in cell.find(ast.Name) if node.id in spellings]
+    for (start, end), name in sorted(names, reverse=True):
+        text = text[:start] + spellings[name][0] + text[end:]
+    imports = tuple(dict.fromkeys(piece for _, piece in spellings.values()))
+    return expression_value(text)._replace(imports=imports, lacks=value.lacks)
+
+
+def _spelling(space: Workspace, file: str, piece: Piece) -> tuple[str, Piece]:
+    """Return an expression for what an import binds, and the import that it needs."""
+    if _is_free(space, file, piece):
+        return piece.name, piece
+    kind, module, *_ = piece.text.split()
+    whole = import_piece(f"import {module}")
+    if _is_free(space, file, whole):
+        return f"{module}.{piece.name}" if kind == "from" else module, whole
+    alias = piece
+    while not _is_free(space, file, alias):
+        alias = import_piece(f"{piece.text.partition(' as ')[0]} as {alias.name}_")
+    return alias.name, alias
+
+
+def _is_free(space: Workspace, file: str, piece: Piece) -> bool:
+    """Return whether neither the file nor the run's code gives the name of an import another meaning."""
+    statements = space.project.statements(file)
+    meanings = {statement.meaning(piece.name) for _, statement in statements if piece.name in statement.binds}
+    pieces = (one for history in space.nodes.values() for one in history.last.code.pieces)
+    meanings |= {one.identity for one in pieces if one.proposed and one.name == piece.name}
+    return meanings <= {piece.identity} and piece.name not in space.nodes

@@ -7,8 +7,7 @@ from collections.abc import Mapping
 from ...core.dag.code.syntax import Function
 from .cells import Position
 from .history import NodeHistory
-from .problems import Unwritable
-from .project import PACKAGE, Project
+from .project import PACKAGE, Project, Unwritable
 from .sites import NodeSites
 
 

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import threading
 from collections import OrderedDict
-from collections.abc import AsyncGenerator, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import aclosing
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, overload
 
 from ...core.base.errors import SchemaError, StoreUnavailable
 from ...core.base.serial import loads
@@ -22,7 +23,6 @@ from ...ports import BatchStore, Blobs, Row, Store, Value
 from ..thread import submitted
 from . import snapshots, store_schema
 from .archive import Archive, Saved, Segment, unpacked_segment
-from .event_list import Past
 from .hmac_key import HmacKey
 
 TRIES = 50  #: attempts to read a consistent copy of an active run
@@ -248,3 +248,55 @@ def summary(state: RunState) -> dict[str, Any]:
         "open": len(state.open) + asked, "seq": state.seq, "at": state.at, "by": state.versions[0].by,
         "started": state.versions[0].at,
     }  # fmt: skip
+
+
+# -- `Past` is the list of a run's events. Events from before a snapshot are read from the journal only when they are
+# needed.
+
+ReadEvents = Callable[[], Sequence[AnyEvent]]
+
+
+class Past(Sequence[AnyEvent]):
+    """Events in order, starting with seq 1. `read` returns the first `unread` ones. It is called once, on the thread
+    that needs them, and does not block threads that add events."""
+
+    def __init__(self, events: Iterable[AnyEvent] = (), unread: int = 0, read: ReadEvents | None = None) -> None:
+        self._events, self.unread, self._read = list(events), unread, read
+        self._reading, self._swapping = threading.Lock(), threading.Lock()
+
+    def extend(self, events: Iterable[AnyEvent]) -> None:
+        """Add new events."""
+        with self._swapping:
+            self._events.extend(events)
+
+    def __len__(self) -> int:
+        with self._swapping:
+            return self.unread + len(self._events)
+
+    @overload
+    def __getitem__(self, index: int) -> AnyEvent: ...
+
+    @overload
+    def __getitem__(self, index: slice) -> list[AnyEvent]: ...
+
+    def __getitem__(self, index: int | slice) -> AnyEvent | list[AnyEvent]:
+        with self._swapping:
+            unread, count = self.unread, self.unread + len(self._events)
+            if isinstance(index, slice):
+                start, stop, step = index.indices(count)
+                if step > 0 and start >= unread:
+                    return self._events[start - unread : max(stop - unread, 0) : step]
+            elif unread <= (place := index + count if index < 0 else index) < count:
+                return self._events[place - unread]
+        return self._all()[index]
+
+    def __iter__(self) -> Iterator[AnyEvent]:
+        return iter(self._all())
+
+    def _all(self) -> list[AnyEvent]:
+        with self._reading:
+            if self.unread and self._read is not None:
+                older = self._read()
+                with self._swapping:
+                    self._events[:0], self.unread = older, 0
+        return self._events

@@ -16,7 +16,7 @@ from ...core.machine import events as ev
 from ...core.machine.decide import apply
 from ...core.machine.events import AnyEvent
 from ...core.machine.messages import Message
-from ...core.machine.proposals.voter_outcomes import lessons
+from ...core.machine.proposals.outcomes import lessons
 from ...core.machine.state import RunState
 from ...core.machine.step import Sign, unsigned
 from ...worker.failures import message_of

@@ -41,7 +41,7 @@ from ..publish.run_view import RunView
 from ..thread import cancelled, submitted
 from .admission import ProposedCode, admit
 from .batch import Batch
-from .commands import Consumer
+from .commands import Consumer, drained, serve
 from .effect_handlers import DiscardBlobs, EffectHandlers
 from .health import keep_health, tell_health
 from .housekeeping import Housekeeping
@@ -49,7 +49,6 @@ from .inbox import Inbox, Item, settle
 from .leader_lease import GuardFailed, Lead
 from .led_runs import LedRuns, RunLoader
 from .locks import Locks, claims_of, results_of
-from .pool_commands import drained, serve
 from .regions import RegionReporter
 from .run_surroundings import RunSurroundings
 from .timers import Timers

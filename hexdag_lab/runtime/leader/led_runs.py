@@ -23,9 +23,8 @@ from ...ports import Store, StoreAway
 from ..agents.agent_runner import AgentRunner
 from ..artifacts.shipping import Shipping
 from ..journal import store_schema
-from ..journal.event_list import Past
 from ..journal.hash_chain import Link, continued, last_link
-from ..journal.journal import Damaged, Journal
+from ..journal.journal import Damaged, Journal, Past
 from ..journal.run_list import check_not_being_deleted
 from ..publish.feed import Feed
 from ..publish.node_output import Log, kept_log

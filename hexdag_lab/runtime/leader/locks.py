@@ -18,7 +18,7 @@ from ...core.base.errors import StoreUnavailable
 from ...core.machine import messages as ms
 from ...core.machine.events import AnyEvent, NodeSucceeded
 from ...core.machine.state import RunState
-from ...core.runs.claim import Claim
+from ...core.runs.run import Claim
 from ...ports import CommitRefused, Lease, Store
 from ..journal import store_schema
 from ..thread import cancelled

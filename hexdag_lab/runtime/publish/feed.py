@@ -21,7 +21,7 @@ from ...core.machine.studies.state import StudyState
 from ...core.runs.run import NodeState
 from ...worker.context import Note, Notes
 from ...worker.metrics import Metrics
-from ..journal.event_list import Past
+from ..journal.journal import Past
 from .node_output import Line, Log
 from .observers import Observe, Observer
 

@@ -23,8 +23,7 @@ from ...ports import Store
 from ..artifacts.shipping import Shipping
 from ..interpreter_tuning import return_free_memory
 from ..journal import store_schema
-from ..journal.event_list import Past
-from ..journal.journal import Damaged, Journal, folded
+from ..journal.journal import Damaged, Journal, Past, folded
 from ..journal.run_list import Deletion
 from ..thread import submitted
 from .feed import Feed

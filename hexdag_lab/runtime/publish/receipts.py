@@ -5,8 +5,15 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ...core.machine.explain.objective import objective_in, scored_in
-from ...core.machine.explain.work import affected_in, current_results, ended_in, records_in, started_in
+from ...core.machine.explain.work import (
+    affected_in,
+    current_results,
+    ended_in,
+    objective_in,
+    records_in,
+    scored_in,
+    started_in,
+)
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import terms_of
 from ...core.runs.metrics import Ranking, function_of, rankings

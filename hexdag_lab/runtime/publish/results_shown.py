@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import SchemaError
 from ...core.base.field_types import full_repr
-from ...core.base.natural_order import natural
 from ...core.base.safe_text import safe
+from ...core.base.wording import natural
 from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.diff import Diff, diff
 from ...core.dag.node import TEXT_PARAMS

@@ -13,8 +13,8 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError, NotFinished, UnknownNode
 from ...core.base.field_types import brief
-from ...core.base.natural_order import natural
 from ...core.base.safe_text import safe_line
+from ...core.base.wording import natural
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.display.text_diff import FunctionText
 from ...core.dag.code.source.text_nodes import own_params

@@ -8,7 +8,7 @@ from textwrap import dedent
 from typing import Any
 
 from ...core.base.field_types import full_repr
-from ...core.base.natural_order import natural
+from ...core.base.wording import natural
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.why import why

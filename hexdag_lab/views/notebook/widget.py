@@ -1,4 +1,4 @@
-"""The workbench in a notebook cell: that of one run, or of the whole lab.
+"""The workbench in a notebook cell: that of one run or of the whole lab, or a draft.
 
 A thread of its own sends the updates, so the view stays live while other cells run.
 """
@@ -12,12 +12,14 @@ from typing import Any
 import anywidget
 import traitlets
 
-from ...lab import Lab, Run
+from ...core.base.errors import HexdagError
+from ...lab import Lab, Run, SharedDraft
 from ...lab.kernel import deaf_in_cells
-from ..model.messages import ToPage, ToServer
-from ..render.module import workbench_module
-from ..session.bench import Bench
-from ..session.updates import Gone
+from ..model.drafts import SETTLED, offered
+from ..model.messages import DoChoose, HelloMessage, ToPage, ToServer
+from ..render.module import draft_module, workbench_module
+from ..session.lab_pages import draft_data
+from ..session.updates import Bench, Gone
 from ..session.user_session import Identity, UserSession
 from ..session.workbench import SendToPage, Workbench
 from .kernel import NEEDS_IPYKERNEL_7, heard_beside_cells
@@ -68,3 +70,33 @@ class RunWidget(WorkbenchWidget):
 
     def __init__(self, run: Run, user: UserSession) -> None:
         super().__init__(user.lab, user.identity, only=run)
+
+
+# -- A draft in a notebook cell, as on the page Drafts. It is refreshed when a button is pressed or the cell runs again,
+# not in the background.
+
+
+class DraftWidget(anywidget.AnyWidget):
+    """A draft, edited by the notebook's owner. `problem` says why the last choice was refused."""
+
+    _esm = draft_module()
+    shown = traitlets.Dict().tag(sync=True)
+    problem = traitlets.Unicode().tag(sync=True)
+
+    def __init__(self, draft: SharedDraft) -> None:
+        super().__init__(shown=draft_data(draft))
+        self._draft = draft
+        self.on_msg(self._heard)
+
+    def _heard(self, _: Any, message: DoChoose | HelloMessage, __: Any) -> None:
+        self.problem = self._choose(message) if message["t"] == "do" else ""
+        self.shown = dict(draft_data(self._draft))
+
+    def _choose(self, message: DoChoose) -> str:
+        try:
+            if (choice := offered(self._draft, message["conflict"], message["choice"])) is None:
+                return SETTLED
+            self._draft.choose(choice)
+        except HexdagError as error:
+            return str(error)
+        return ""

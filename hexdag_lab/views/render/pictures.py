@@ -18,8 +18,7 @@ from ...core.dag.diff import Diff
 from ...core.dag.keys import outdated
 from ...core.dag.node import SOURCE, NodeSpec
 from ..model import wording
-from ..model.graph import ADDED, CHANGED, REMOVED
-from ..model.layout import Places, layout
+from ..model.graph import ADDED, CHANGED, REMOVED, Places, layout
 from .svg import FRAMES, PLAIN, SIGNS, box, curve, dag_svg, sheet
 
 HTML, SVG = "text/html", "image/svg+xml"

@@ -7,8 +7,7 @@ from html import escape
 from ...core.dag.dag import Dag
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
-from ..model.graph import ADDED, CHANGED, PROPOSED, REMOVED, STATES, Drawn
-from ..model.layout import Places, layout
+from ..model.graph import ADDED, CHANGED, PROPOSED, REMOVED, STATES, Drawn, Places, layout
 from ..model.models import MARKS
 
 #: Okabe-Ito, safe for colour-blind eyes; the same in static/graph/theme.js

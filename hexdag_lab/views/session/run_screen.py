@@ -25,9 +25,9 @@ from ..model.messages import LabelsMessage, ShownParts
 from ..model.node_panel import group_panel, node_panel
 from ..model.questions import asked
 from ..model.replay import Moment, Replay
+from ..model.run_panel import wave_progress
 from ..model.shown_diff import between
 from ..model.spans import Span, Spans
-from ..model.waves import wave_progress
 from ..render import versions
 from .expired import Renewals
 

@@ -7,9 +7,11 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
+from typing import Protocol
 
 from ...core.machine.state import RunState
 from ...runtime.publish.feed import Feed
+from ..model.messages import ToServer
 
 DRAW_INTERVAL = 1 / 60  #: seconds between two updates of the graph
 SHORTEST_PAUSE = 0.002  #: seconds between two updates, so that other threads can run
@@ -162,3 +164,16 @@ class Updates:
         self._tell(state)
         took = time.monotonic() - began
         self._told = began + took + max(TEXT_INTERVAL, took * (1 / TEXT_SHARE - 1))  # the earliest next time
+
+
+# -- The interface through which a notebook widget or Panel component talks to a screen's session.
+
+
+class Bench(Protocol):
+    """The server's side of one open screen. It sends its messages through a function that its host gave it."""
+
+    def receive(self, message: ToServer) -> None:
+        """Handle a message of the page, on any thread."""
+
+    def stop(self) -> None:
+        """End the updates, because the page is closed."""

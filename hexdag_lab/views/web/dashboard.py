@@ -11,20 +11,22 @@ from functools import cache, partial
 from typing import Any, ClassVar
 
 import panel as pn
+import param
 from bokeh.document import Document
+from panel.custom import AnyWidgetComponent
 from panel.io.resources import BASE_TEMPLATE, get_dist_path
 from tornado.ioloop import IOLoop
 
 from ...lab import Lab
-from ..component import Component, on_loop
+from ..component import Component, on_loop, packed
+from ..model.messages import ToPage
 from ..render.module import first_script
-from ..session.bench import Bench
+from ..session.updates import Bench
 from ..session.user_session import Identity
 from ..session.workbench import START, PageAddress, SendToPage, Workbench
 from . import api
 from .access import GUEST, Access, checked_options, is_local, tokens_for
 from .logins import passwords
-from .pane import WorkbenchPane
 from .sign_in import FORGET_TOKEN, cookies_of, exchange_token, request_of
 
 __all__ = ["TITLE", "in_cell", "run", "serve", "session", "tokens_for"]
@@ -236,3 +238,38 @@ def _tidy() -> None:
     schedule = getattr(pn.state, "_schedule_busy_cleanup", None)  # private; versions without it have no such task
     if schedule is not None:
         schedule()
+
+
+# -- The connection of a served page that is all workbench, and has drawn it before Panel has loaded.
+
+
+class WorkbenchPane(AnyWidgetComponent):
+    """The browser's side of a `Workbench`, whose messages `receive` gets."""
+
+    #: the page has drawn the workbench already, see static/workbench/first.js
+    _esm = "export default { render({ model }) { connectWorkbench(model); } };"
+
+    cell = param.Boolean(default=False)
+    said = param.Dict(default={}, doc="the latest messages from the browser")
+
+    def __init__(self, **params: Any) -> None:
+        super().__init__(**params)
+        self.receive: Any = None
+        self._received = 0  # the number of the last message
+        self.param.watch(self._heard, "said")
+
+    def _heard(self, event: Any) -> None:
+        for message in event.new["latest"]:
+            if message["number"] > self._received:
+                self._received = message["number"]
+                self.receive({key: value for key, value in message.items() if key != "number"})
+
+    def put(self, document: Document, message: ToPage) -> None:
+        """Send a message from another thread, and return when it is on its way. Raises `Gone` if the page is closed."""
+        data = packed(message)
+
+        def work() -> None:
+            with pn.io.unlocked():
+                self.send(data)
+
+        on_loop(document, work)

@@ -41,7 +41,7 @@ from ..scores.fingerprint import fingerprint_of
 from ..scores.measure import numbers_of
 from ..surroundings.settings import WorkerSettings
 from ..unnamed_code import compile_without_files
-from . import landlock, libraries, private_folders, seccomp, shared_memory
+from . import landlock, libraries, private_folders, seccomp
 from .access import EditableFinder, path_rules
 from .confine import PACKAGE, confine_files
 from .job import CRASH, REQUESTS, SIZES, SMALL, Job
@@ -139,7 +139,9 @@ def _enter_sandbox(
     readable, abi, temporary = job.readable, landlock.version(), str(folder / "tmp")
     assert readable is not None
     log_missing_variables(log := RequestLog(str(folder / REQUESTS)))
-    shared = shared_memory.provide(sandbox, [str(folder), *readable.allowed, *readable.installed, *readable.hidden])
+    shared = private_folders.provide_shared_memory(
+        sandbox, [str(folder), *readable.allowed, *readable.installed, *readable.hidden]
+    )
     if not shared:
         log.add("shared_memory", "", routine=True)
     stand_in = StandInFolder(str(folder / "root"), readable)

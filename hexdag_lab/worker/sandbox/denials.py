@@ -21,7 +21,7 @@ from ..files.ignored import is_ignored
 from ..files.stamps import is_below
 from .access import Readable, lineage
 from .observer import MOST_REQUESTS, RequestKind
-from .shared_memory import FOLDER as SHARED_FOLDER
+from .private_folders import SHARED_FOLDER
 
 MOST_DENIALS, MOST_WRITTEN = 20, 50  #: that are recorded of one attempt
 MOST_NAME = 500  #: characters

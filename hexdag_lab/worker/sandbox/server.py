@@ -21,7 +21,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from . import child, libraries, private_folders, shared_memory, signals
+from . import child, libraries, private_folders, seccomp
 from .confine import command
 from .job import REQUESTS
 from .libc import PR_SET_CHILD_SUBREAPER, prctl
@@ -52,7 +52,7 @@ def main() -> None:
         if setup.confines:
             private_folders.prepare_for_imports(folder, setup.home, setup.in_home)
             log_missing_variables(RequestLog(str(folder / REQUESTS)))
-            shared_memory.can_be_private()  # while a fork is still cheap
+            private_folders.shared_memory_can_be_private()  # while a fork is still cheap
         if setup.forks:
             libraries.warm_up(setup.preload)
         gc.freeze()  # otherwise a garbage collection in a child would copy all memory
@@ -106,7 +106,7 @@ class _ForkServer:
                 forked.listener = listeners[0]
                 self._selector.register(forked.listener, selectors.EVENT_READ, pid)
         elif forked.listener is not None and source == forked.listener:
-            signals.decide(forked.listener, pid)
+            seccomp.decide_signal(forked.listener, pid)
 
     def _stop_listening(self, forked: _Forked) -> None:
         if forked.asks is not None:

@@ -7,7 +7,7 @@ import gc
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.core.base.gc_pause import in_bulk
+from hexdag_lab.core.base.speedups import in_bulk
 
 
 @pytest.fixture(autouse=True)

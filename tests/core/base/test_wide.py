@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from hexdag_lab.core.base.fast_replace import wide
+from hexdag_lab.core.base.speedups import wide
 
 
 class Plain(NamedTuple):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.machine.explain.causal_order import CONTROLLER, OrderedEvent, chronicle
+from hexdag_lab.core.machine.explain.story import CONTROLLER, OrderedEvent, chronicle
 from hexdag_lab.core.runs.region import Reach
 from tests.core.machine.diary import Diary, result
 

@@ -6,7 +6,7 @@ from fractions import Fraction
 
 from hexdag_lab.core.base.errors import NotAllowed, Refused
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.machine.proposals.voter_outcomes import WATCHED, lessons, trust_now
+from hexdag_lab.core.machine.proposals.outcomes import WATCHED, lessons, trust_now
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.policies.log_odds import LogOdds
 from hexdag_lab.core.votes.policies.people import HumanApproval

@@ -12,7 +12,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from hexdag_lab.core.base.rng import WIDTH, chance
 from hexdag_lab.core.dag.code.identity.function_code import Code, Param
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
@@ -20,9 +19,11 @@ from hexdag_lab.core.runs.estimate import (
     DRAWS,
     FEWEST,
     KNOWN,
+    WIDTH,
     Draws,
     Pace,
     Usual,
+    chance,
     draws_for,
     load,
     makespans,

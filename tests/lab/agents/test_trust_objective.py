@@ -13,7 +13,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.codec import encode
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.evolve import replayed
-from hexdag_lab.core.machine.proposals.voter_outcomes import lessons
+from hexdag_lab.core.machine.proposals.outcomes import lessons
 from hexdag_lab.core.runs.value import Kept
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from hexdag_lab.runtime.journal import store_schema
-from hexdag_lab.runtime.leader import pool_commands
+from hexdag_lab.runtime.leader import commands
 from hexdag_lab.runtime.leader.inbox import Item
 from hexdag_lab.runtime.pools.dask.pool import DaskPool
 from tests.runtime.pools.test_roster import row
@@ -59,5 +59,5 @@ def test_another_process_sees_the_workers_as_they_are_before_it_is_answered():
         did.append("workers told")
 
     item = Item("", store_schema.Drain("w0"))
-    asyncio.run(pool_commands.serve(item, Pool(), None, lambda answer: did.append(answer.message), tell))
+    asyncio.run(commands.serve(item, Pool(), None, lambda answer: did.append(answer.message), tell))
     assert did == ["w0 leaves", "workers told", True]

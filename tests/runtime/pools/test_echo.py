@@ -8,7 +8,7 @@ import sys
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.runtime.pools.local.printed_output import Echo
+from hexdag_lab.runtime.pools.local.cluster import Echo
 from tests.runtime.kit import until
 
 

@@ -10,7 +10,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.runs.attempt import Input, Task
 from hexdag_lab.core.runs.bundle import FIRST
 from hexdag_lab.core.runs.value import Kept
-from hexdag_lab.runtime.pools.dask.bundler import SMALL_INPUT, Bundler
+from hexdag_lab.runtime.pools.dask.tasks import SMALL_INPUT, Bundler
 
 
 def task(node: str, shares: bool = True, inputs: tuple[Input, ...] = (), code: str = "code") -> Task:

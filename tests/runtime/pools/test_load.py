@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from hexdag_lab.runtime.pools.regions.load import Load
+from hexdag_lab.runtime.pools.regions.federation import Load
 
 A, B = ("r", "a", 1), ("r", "b", 1)
 

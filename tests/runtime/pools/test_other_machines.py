@@ -18,7 +18,7 @@ from distributed import Client, LocalCluster
 import hexdag_lab as hx
 from hexdag_lab.cli.commands import doctor
 from hexdag_lab.runtime.pools.dask import connection
-from hexdag_lab.runtime.pools.dask.bundler import Bundler
+from hexdag_lab.runtime.pools.dask.tasks import Bundler
 from hexdag_lab.runtime.pools.dask.worker_table import WorkerTable
 from hexdag_lab.worker.dask import connect
 from tests.runtime.kit import until

@@ -20,7 +20,7 @@ KERNELS = [
         for abi in (1, 4)
     ),
 ]
-NO_MOUNTS = "shared_memory.can_be_private = lambda: False"
+NO_MOUNTS = "private_folders.shared_memory_can_be_private = lambda: False"
 
 
 def simulated(change: str, folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[str, ...]:
@@ -28,7 +28,7 @@ def simulated(change: str, folder: Path, monkeypatch: pytest.MonkeyPatch) -> tup
     if not change:
         return ()
     name = f"kernel_{sha256(change.encode()).hexdigest()[:8]}"
-    text = f"from hexdag_lab.worker.sandbox import landlock, limits, shared_memory\n{change}\n"
+    text = f"from hexdag_lab.worker.sandbox import landlock, limits, private_folders\n{change}\n"
     write(folder / "site-packages", {f"{name}.py": text})
     monkeypatch.setattr(sys, "path", [*sys.path, str(folder / "site-packages")])
     return (name,)

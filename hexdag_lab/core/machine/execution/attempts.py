@@ -12,7 +12,7 @@ from hashlib import sha256
 from typing import Any, NamedTuple
 
 from ...base.frozen import FrozenDict
-from ...base.last_answer import last_answer
+from ...base.speedups import last_answer
 from ...dag.dag import Entry
 from ...dag.keys import reusable
 from ...dag.node import NodeSpec

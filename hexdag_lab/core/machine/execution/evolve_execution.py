@@ -10,8 +10,7 @@ from dataclasses import replace
 
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
-from ...runs.claim import Claim
-from ...runs.run import SETTLED, Bookmark, NodeRecord, NodeState, RunStatus
+from ...runs.run import SETTLED, Bookmark, Claim, NodeRecord, NodeState, RunStatus
 from ...runs.value import Kept
 from .. import events as ev
 from .. import messages as ms

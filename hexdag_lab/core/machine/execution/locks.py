@@ -6,7 +6,7 @@ for the claim that it is about.
 
 from __future__ import annotations
 
-from ...runs.claim import Claim
+from ...runs.run import Claim
 from .. import events as ev
 from .. import messages as ms
 from ..state import RunState

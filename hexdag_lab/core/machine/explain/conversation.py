@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Mapping
 from typing import Literal, NamedTuple
 
-from ...base.last_answer import last_answer
+from ...base.speedups import last_answer
 from ...votes.ballot import Choice
 from ...votes.proposal import Proposal
 from ..state import RunState

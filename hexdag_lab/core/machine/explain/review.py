@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import NamedTuple
 
-from ...base.last_answer import last_answer
+from ...base.speedups import last_answer
 from ...base.wording import first_few
 from ...dag.catalog import LOW, operation_of
 from ...dag.cells import CELLS, cells_in
@@ -19,7 +19,7 @@ from ...runs.metrics import Ranking, directed_objective, objective_of
 from ...votes.proposal import Proposal
 from ..state import RunState
 from ..studies.opening import terms_of
-from .objective import objective_in, studies_before
+from .work import objective_in, studies_before
 
 MOST_NAMES = 4
 

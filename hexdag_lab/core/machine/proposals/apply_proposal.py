@@ -29,7 +29,7 @@ from ..studies.opening import extension_checks, open_study, opening_checks, take
 from ..trials.trials import use_results
 from .checks import CHECKS, examine
 from .impact import busy
-from .objective_outcome import reaches_objective
+from .outcomes import reaches_objective
 
 MOVED = "hexdag_lab"  #: who decided, if no person had to: the graph had changed, or a budget was raised
 

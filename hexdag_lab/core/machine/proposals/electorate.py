@@ -14,7 +14,7 @@ from ...votes.steer import Move
 from ...votes.trust import Earned
 from ..state import RunState
 from ..studies.opening import study_terms_in, terms_of
-from .voter_outcomes import trust_now
+from .outcomes import trust_now
 
 
 def electorate_of(state: RunState, proposal: Proposal) -> Electorate:

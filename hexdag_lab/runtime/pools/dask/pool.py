@@ -48,14 +48,12 @@ from ...thread import cancelled
 from ..local.libraries import FIRST_WORKER
 from ..priority import Priorities
 from .attempts import AttemptRecord, Attempts
-from .bundler import Bundler
 from .connection import DaskConnection
 from .graph_versions import GraphVersions
-from .holders import Holders
 from .pool_surroundings import PoolSurroundings
-from .tasks import TaskBuilder, with_blobs
+from .tasks import Bundler, TaskBuilder, with_blobs
 from .worker_commands import WorkerCommands
-from .worker_table import WorkerTable
+from .worker_table import Holders, WorkerTable
 
 #: attempts per slot that are submitted before they can start. With fewer, short nodes take longer; with more, a change
 #: of the graph has more to take back

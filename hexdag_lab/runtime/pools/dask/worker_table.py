@@ -1,4 +1,4 @@
-"""The workers of a Dask pool, from the scheduler's data.
+"""The workers of a Dask pool, from the scheduler's data, and the results that they hold.
 
 It does no I/O: `look` takes the scheduler's rows, and returns what has changed. It also counts failed workers, so that
 standbys can replace them.
@@ -12,8 +12,10 @@ from typing import Any, NamedTuple
 
 from ....core.base.wording import first_few
 from ....core.runs.attempt import Task
+from ....core.runs.value import Kept
 from ....core.runs.worker import Worker, WorkerState
 from ....worker.dask.lab_worker import ABOUT
+from ....worker.results.recent import SMALLEST
 
 MOST_SILENCE = 1.0  #: seconds of silence that one check can add; a scheduler that was blocked has heard nobody
 MOST_NAMES = 20  #: node names in one message
@@ -197,3 +199,38 @@ def _interval(workers: int) -> float:
         if workers < most:
             return seconds
     return workers / 200 + 1
+
+
+# -- `Holders`: which worker probably has a stored result in its memory. Dask does not know of these copies.
+
+MOST_HELD = 1000  #: results that are remembered
+
+
+class Holders:
+    """A wrong guess only costs the time to read the result."""
+
+    def __init__(self) -> None:
+        self._workers: dict[str, str] = {}  # by the hash of the result, the latest last
+
+    def note(self, kept: Kept, worker: str) -> None:
+        """Remember that a worker has made or read a result."""
+        if worker and kept.blobs and kept.size >= SMALLEST:
+            self._workers.pop(kept.sha256, None)
+            self._workers[kept.sha256] = worker
+            if len(self._workers) > MOST_HELD:
+                del self._workers[next(iter(self._workers))]
+
+    @staticmethod
+    def largest_input(task: Task) -> Kept | None:
+        """Return the input that decides where a task should run; None if it can be left to Dask."""
+        if task.confined is not None or any(wanted.from_pool for wanted in task.inputs):
+            return None
+        stored = [wanted.kept for wanted in task.inputs if wanted.param and wanted.kept and wanted.kept.blobs]
+        return max((kept for kept in stored if kept.size >= SMALLEST), key=lambda kept: kept.size, default=None)
+
+    def choose(self, kept: Kept, idle: Sequence[str]) -> str:
+        """Return the idle worker that has a result, or else the one that is to read it; empty if none is idle."""
+        known = self._workers.get(kept.sha256, "")
+        worker = known if known in idle else next(iter(idle), "")
+        self.note(kept, worker)
+        return worker

@@ -107,7 +107,7 @@ def _appended(path: str) -> int:
 
 
 def _print_into(directory: str) -> None:
-    """Redirect output of nodes to files, from which `printed_output` copies it. Dask's messages stay in the log."""
+    """Redirect output of nodes to files, from which `cluster.Echo` copies it. Dask's messages stay in the log."""
     os.dup2(_appended(f"{directory}/stdout"), 1)  # includes the output of subprocesses
     for name, handle in (("stdout", 1), ("stderr", _appended(f"{directory}/stderr"))):
         stream = os.fdopen(handle, "w", buffering=1, encoding="utf-8", errors="backslashreplace", closefd=False)

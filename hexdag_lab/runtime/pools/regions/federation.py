@@ -57,7 +57,6 @@ from ....ports import (
 )
 from ....worker.results import stored, values
 from ...thread import cancelled
-from .load import Load
 from .region_pool import RegionPool, opened
 
 DETOUR = 2.0  #: an attempt leaves the region of its inputs if it would wait there this many times longer
@@ -428,3 +427,55 @@ def _within(worker: str, region: str) -> str:
     """The name of a worker within its region; empty if it is in another region."""
     there, _, name = worker.partition("/")
     return name if there == region else ""
+
+
+# -- Counts the attempts that keep each region busy. A withdrawn attempt counts until it ends, because no pool can stop
+# a running thread.
+
+
+class Load:
+    """The number of attempts by region, from their submission until their end."""
+
+    def __init__(self) -> None:
+        self.of = Counter[str]()  #: region -> number of attempts
+        self._sent: dict[AttemptId, str] = {}  # needed attempt -> region
+        self._runs: dict[AttemptId, str] = {}  # running attempt -> worker
+        self._strays: dict[AttemptId, str] = {}  # withdrawn attempt that still runs -> region
+
+    def has(self, attempt: AttemptId) -> bool:
+        """Whether an attempt is needed and has not ended."""
+        return attempt in self._sent
+
+    def sent(self, attempt: AttemptId, region: str) -> None:
+        self._sent[attempt] = region
+        self.of[region] += 1
+
+    def began(self, attempt: AttemptId, region: str, worker: str) -> None:
+        self._runs[attempt] = worker
+        if attempt not in self._sent and attempt not in self._strays:  # it was withdrawn before its start was reported
+            self._strays[attempt] = region
+            self.of[region] += 1
+
+    def ended(self, attempt: AttemptId) -> None:
+        """An attempt has ended, or will send no more reports."""
+        region = self._sent.pop(attempt, None) or self._strays.pop(attempt, None)
+        self._runs.pop(attempt, None)
+        if region is not None:
+            self.of[region] -= 1
+
+    def dropped(self, attempt: AttemptId) -> None:
+        """An attempt is no longer needed; if it runs, it continues."""
+        if attempt in self._runs and attempt in self._sent:
+            self._strays[attempt] = self._sent.pop(attempt)
+        elif attempt not in self._strays:
+            self.ended(attempt)
+
+    def gone(self, worker: str) -> None:
+        """A worker has stopped or failed, and its withdrawn attempts with it."""
+        for attempt in [a for a in self._strays if self._runs.get(a) == worker]:
+            self.ended(attempt)
+
+    def fell(self, region: str) -> None:
+        """All workers of a region are gone."""
+        for attempt in [a for a, where in self._strays.items() if where == region]:
+            self.ended(attempt)

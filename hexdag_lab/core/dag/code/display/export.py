@@ -17,10 +17,9 @@ from itertools import count
 from types import ModuleType
 from typing import Any
 
-from ....base.natural_order import natural
 from ....base.safe_text import safe_line
 from ....base.typed import Typed
-from ....base.wording import first_few
+from ....base.wording import first_few, natural
 from ...dag import Dag
 from ...structure.entry import Entry
 from ...wiring import wire

@@ -13,8 +13,8 @@ from functools import cache, lru_cache, partial
 from itertools import chain
 from typing import Any, NamedTuple
 
-from ....base.natural_order import natural
 from ....base.safe_text import python_lines, visible
+from ....base.wording import natural
 from ...cells import cells_in
 from ...cells import place as cell_place
 from ...changeset import Changeset
