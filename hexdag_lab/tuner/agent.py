@@ -89,7 +89,9 @@ class Tuning:
             return None
 
         def gain(experiment: Experiment) -> float | None:
-            return None if experiment.score is None else terms.gain(terms.baseline.mean, experiment.score)
+            if experiment.score is None or experiment.discarded:
+                return None
+            return terms.gain(terms.baseline.mean, experiment.score)
 
         unchanged = space.unchanged()
         history = [] if unchanged is None else [Attempted(unchanged, gain(base))]
@@ -97,7 +99,8 @@ class Tuning:
             if experiment.record.parent != base.id:
                 continue
             if candidate := space.candidate_in(*_changeable(experiment.dag, terms, shipping)):
-                error, has_failed = experiment.error or "", experiment.state is NodeState.FAILED
+                error = experiment.error or ""
+                has_failed = experiment.state is NodeState.FAILED or bool(experiment.discarded)
                 is_about_data = bool(_MISSING.search(error) or _SPARSE.search(error))
                 history.append(Attempted(candidate, gain(experiment), has_failed, is_about_data))
         chosen = next_candidate(space, history, self.seed)
@@ -128,14 +131,14 @@ def _last_of_others(study: Study) -> Experiment:
 
 
 def _traits(plan: FilePlan | None, code: TunedCode, errors: list[str]) -> DataTraits:
-    """What the plan says of the inputs, and what failed experiments have shown."""
+    """What the plan and the code say of the model's input, and what failed experiments have shown."""
     inputs = [] if plan is None else [description for _, description in plan.gets]
-    is_filled = any(re.search("Imputer|fillna|dropna", text) for text in code.texts.values())
-    has_gaps = not is_filled and any(text.endswith("has missing values") for text in inputs)
-    return DataTraits(
-        has_missing=has_gaps or any(map(_MISSING.search, errors)),
-        is_sparse=any(text.startswith(("csr_", "csc_", "coo_")) for text in inputs) or any(map(_SPARSE.search, errors)),
-    )
+    text = "\n".join(code.texts.values())
+    has_gaps = any(description.endswith("has missing values") for description in inputs)
+    is_sparse = "Vectorizer(" in text or any(description.startswith(("csr_", "csc_")) for description in inputs)
+    has_gaps &= not re.search("Imputer|fillna|dropna", text)
+    is_sparse &= not re.search("toarray|todense|TruncatedSVD", text)
+    return DataTraits(has_gaps or any(map(_MISSING.search, errors)), is_sparse or any(map(_SPARSE.search, errors)))
 
 
 def _code_of(dag: Dag, terms: StudyTerms, shipping: Shipping) -> TunedCode:

@@ -76,23 +76,34 @@ def with_class(text: str, call: EstimatorCall, name: str, arguments: Mapping[str
 
 
 def wrapped(text: str, call: EstimatorCall) -> str:
-    """Return a text in which the outermost call on an estimator's line is broken up, if that line is too long."""
+    """Return a text in which a long line with an estimator is broken up, at its outermost call or list."""
     number, line = call.node.lineno, lines_of(text)[call.node.lineno - 1]
     if len(line.rstrip()) <= WIDTH or _TIMED.match(line):
         return text
     for outer in nodes_in(text):
-        if not isinstance(outer, ast.Call) or not outer.lineno == outer.end_lineno == number:
+        if not isinstance(outer, ast.Call | ast.List) or not outer.lineno == outer.end_lineno == number:
             continue
-        arguments: list[ast.expr | ast.keyword] = [*outer.args, *outer.keywords]
-        if arguments and (outer is call.node or any(call.node in ast.walk(argument) for argument in arguments)):
-            start, end = text.index("(", span(text, outer.func)[1]) + 1, span(text, outer)[1] - 1
+        items = _items(outer)
+        if items and (outer is call.node or any(call.node in ast.walk(item) for item in items)):
+            start, end = span(text, outer)
+            if isinstance(outer, ast.Call):
+                start = text.index("(", span(text, outer.func)[1])
             margin = _margin(text, start)
-            rows = [text[start:end].strip()]
+            rows = [text[start + 1 : end - 1].strip()]
             if len(margin) + 4 + len(rows[0]) > WIDTH:
-                rows = [text[slice(*span(text, argument))] + "," for argument in arguments]
+                rows = [text[slice(*span(text, item))] + "," for item in items]
             broken = "".join(f"\n{margin}    {row}" for row in rows) + f"\n{margin}"
-            return edited(text, [TextEdit(start, end, broken)])
+            return edited(text, [TextEdit(start + 1, end - 1, broken)])
     return text
+
+
+def _items(outer: ast.Call | ast.List) -> list[ast.expr | ast.keyword]:
+    """What may get a line each. In `Pipeline([…])`, that is what the list has."""
+    if isinstance(outer, ast.List):
+        return [*outer.elts]
+    if len(outer.args) == 1 and isinstance(outer.args[0], ast.List) and not outer.keywords:
+        return []
+    return [*outer.args, *outer.keywords]
 
 
 def after_steps(text: str, call: EstimatorCall, steps: Sequence[str]) -> tuple[TextEdit, TextEdit]:

@@ -75,6 +75,16 @@ def test_her_pipeline_and_her_weights_stay_and_a_parameter_without_a_use_goes():
     assert "SVC" not in space.models()  # it has no probabilities
 
 
+def test_a_long_pipeline_gets_a_line_for_each_step():
+    space = space_of('model = Pipeline([("numbers_and_categories", columns), ("classifier", GaussianNB())])')
+    assert started(space, FOREST).endswith(
+        "model = Pipeline([\n"
+        '    ("numbers_and_categories", columns),\n'
+        '    ("classifier", RandomForestClassifier(n_estimators=200, random_state=0)),\n'
+        "])"
+    )
+
+
 def test_an_argument_that_is_a_parameter_is_tuned_as_a_parameter_and_a_seed_is_not():
     space = SearchSpace(TunedCode({"predict": NODE}, NODE_PARAMS), DataTraits())
     assert set(space.knobs("LogisticRegression")) == {("predict", "C"), ("predict", "clip")}

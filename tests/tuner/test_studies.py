@@ -104,6 +104,29 @@ def test_it_says_at_once_that_there_is_nothing_to_tune(run, capsys):
     assert "nothing to tune" in study.errors["tuner"]
 
 
+@hx.node
+def fit(rate: float = 0.2, depth: int = 9):
+    return abs(rate - 0.2) + abs(depth - 9) / 20
+
+
+@hx.node
+def error(fit):
+    return fit
+
+
+def test_with_a_seed_it_repeats_itself_on_one_worker():
+    with hx.Lab(workers=1, store="memory://") as lab:
+        run = lab.start(hx.Dag.of(fit, error))
+        run.wait()
+        tried = []
+        for _ in range(2):
+            study = run.improve("error", may_change=["fit"], agents=[hx.Tuner(seed=3)], experiments=8, sandbox=False)
+            study.wait(100)
+            tried.append([experiment.params for experiment in study.experiments])
+    assert tried[0] == tried[1]
+    assert len(tried[0]) == 8
+
+
 class TestConfined:
     pytestmark = MARKS
 
