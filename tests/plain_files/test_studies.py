@@ -181,7 +181,7 @@ def test_in_a_notebook_the_saved_cells_above_are_studied(tmp_path, monkeypatch):
     import nbformat
 
     lab = 'import hexdag_lab as hx\nlab = hx.Lab(pool="inline", store="memory://")'
-    own = "study = hx.improve(lab=lab)\nprint(study.cells.keys(), study.plan.notes)\nstudy"
+    own = "study = hx.improve(lab=lab, agents=[])\nprint(study.cells.keys(), study.plan.notes)\nstudy"
     path = write_notebook(tmp_path, [*CELLS[:6], lab, own, "model.score(X_test, y_test)"])
     path.write_text(path.read_text().replace('df.plot(kind=\\"no such kind\\")', "").replace("!pip", "# !pip"))
     monkeypatch.setenv("JPY_SESSION_NAME", str(path))
