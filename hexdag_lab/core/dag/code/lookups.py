@@ -1,6 +1,8 @@
 """What code looks up beyond the names that it loads: imports, `getattr`, `globals()[…]`, names in strings.
 
 `nodes` is always a flat list of all nodes of a syntax tree, with parents before their children, as from `ast.walk`.
+A "chain" is a name with the attributes that are read from it: ("a", "b", "c") for `a.b.c`. `string_of` gives the value
+of a string literal, and None for an expression that is computed.
 """
 
 from __future__ import annotations
@@ -8,7 +10,7 @@ from __future__ import annotations
 import ast
 import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from importlib.util import resolve_name
 from typing import NamedTuple
 
@@ -65,36 +67,60 @@ class Lookups(NamedTuple):
 
 
 def lookups_in(tree: ast.AST) -> Lookups:
-    """Return the lookups of a tree. The decorators of an outermost function do not run with it, and are left out."""
+    """Return what some code uses of other modules, and which globals it names in strings, for certain or possibly.
+
+    `globals()["a"]` and `eval("a + 1")` name `a` for certain. `globals()[f"clean_{x}"]` gives the pattern "clean_.*".
+    The decorators of an outermost function do not run with it, and are left out."""
     decorators = tree.decorator_list if isinstance(tree, Function) else []
     nodes = [node for child in ast.iter_child_nodes(tree) if child not in decorators for node in ast.walk(child)]
     chains = sorted(set(_chains(nodes)))
-    imports = {*modules_imported(nodes), *_imported_by_call(nodes)}
-    for alias, target in aliases_in(nodes):  # add what is used of each imported name
-        imports |= {target.then(chain[1:]) for chain in chains if chain[0] == alias}
-    outside_stdlib = [use for use in imports if use.level or package_of(use.module) not in sys.stdlib_module_names]
 
-    # A literal string in `globals()[…]` or `eval(…)` names globals for certain. For others, `string_of` gives None.
-    keys = list(_keys_of_globals(nodes))
-    evaluated = [string_of(node) for node in _evaluated(nodes)]
-    names = {name for name in map(string_of, keys) if name is not None}
-    names |= {word for text in evaluated for word in WORD.findall(text or "")}
-    patterns = sorted({_pattern(key) for key in keys if string_of(key) is None})
-    evaluates = bool(patterns) or None in evaluated
-
-    # Any other string may name globals: by any word if the code evaluates computed strings, else by "@word".
-    docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
-    strings = [text for node in nodes if node not in docstrings and (text := string_of(node))]
-    guesses = {word for text in strings for word in (WORD if evaluates else QUERIED).findall(text)}
+    literal_keys, computed_keys = _literal_and_computed(_keys_of_globals(nodes))
+    literal_code, computed_code = _literal_and_computed(_evaluated(nodes))
+    _, computed_queries = _literal_and_computed(_queried(nodes))
+    words_in_code = [word for code in literal_code for word in WORD.findall(code)]
+    computes_names = bool(computed_keys or computed_code)
     return Lookups(
         chains=tuple(chains),
-        imports=tuple(sorted(outside_stdlib)),
-        names=frozenset(names),
-        guesses=frozenset({*guesses, *_in_other_languages(nodes, strings)}),
-        patterns=tuple(patterns),
-        evaluates=evaluates,
-        queries=any(string_of(query) is None for query in _queried(nodes)),
+        imports=_uses_of_imports(nodes, chains),
+        names=frozenset(literal_keys + words_in_code),
+        guesses=_possible_globals(nodes, any_word=computes_names),
+        patterns=tuple(sorted({_pattern(key) for key in computed_keys})),
+        evaluates=computes_names,
+        queries=bool(computed_queries),
     )
+
+
+def _literal_and_computed(expressions: Iterable[ast.AST]) -> tuple[list[str], list[ast.AST]]:
+    """Return the values of those expressions that are string literals, and all other expressions."""
+    literals, computed = [], []
+    for expression in expressions:
+        text = string_of(expression)
+        if text is None:
+            computed.append(expression)
+        else:
+            literals.append(text)
+    return literals, computed
+
+
+def _uses_of_imports(nodes: list[ast.AST], chains: list[tuple[str, ...]]) -> tuple[Import, ...]:
+    """Return the modules that code imports and the attributes that it uses of them, without the standard library."""
+    uses = {*modules_imported(nodes), *_imported_by_call(nodes)}
+    for alias, target in aliases_in(nodes):
+        uses |= {target.then(chain[1:]) for chain in chains if chain[0] == alias}
+    # A relative import, which has a `level`, is never one of the standard library.
+    return tuple(sorted(use for use in uses if use.level or package_of(use.module) not in sys.stdlib_module_names))
+
+
+def _possible_globals(nodes: list[ast.AST], *, any_word: bool) -> frozenset[str]:
+    """Return the words in the code's strings that may name globals: "@word" in queries, and names in SQL and formulas.
+
+    With `any_word`, every word counts. That is for code which computes names or code, perhaps from these strings."""
+    docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+    strings = [text for node in nodes if node not in docstrings and (text := string_of(node))]
+    word_pattern = WORD if any_word else QUERIED
+    words = {word for text in strings for word in word_pattern.findall(text)}
+    return frozenset({*words, *_in_other_languages(nodes, strings)})
 
 
 def absolute(target: Import, package: str) -> str:
@@ -143,12 +169,19 @@ def _calls_with_arguments(nodes: list[ast.AST]) -> Iterator[ast.Call]:
 
 def _chains(nodes: list[ast.AST]) -> Iterator[tuple[str, ...]]:
     """Yield each use of a name with all its attributes: ("a", "b", "c") for `a.b.c`, but not also ("a", "b")."""
-    accesses = filter(None, (attribute_access(node, by_getattr=True) for node in nodes))
-    inside_longer_chain = {owner for owner, _ in accesses}
+    inside_longer_chain = set()
     for node in nodes:
-        if node not in inside_longer_chain and (chain := attribute_chain(node, by_getattr=True)):
-            # `a.__dict__` may reach any attribute, so the chain is cut there, and counts as a use of `a` itself.
-            yield chain[: chain.index("__dict__", 1)] if "__dict__" in chain[1:] else chain
+        if access := attribute_access(node, by_getattr=True):
+            left_of_dot, _ = access
+            inside_longer_chain.add(left_of_dot)
+    for node in nodes:
+        if node in inside_longer_chain:
+            continue
+        chain = attribute_chain(node, by_getattr=True)
+        if "__dict__" in chain[1:]:  # `a.__dict__` may reach any attribute, so it counts as a use of `a` itself
+            yield chain[: chain.index("__dict__", 1)]
+        elif chain:
+            yield chain
 
 
 def _is_globals(node: ast.AST) -> bool:
@@ -163,26 +196,26 @@ def _is_globals(node: ast.AST) -> bool:
 
 
 def _keys_of_globals(nodes: list[ast.AST]) -> Iterator[ast.AST]:
-    """Yield the expression of each key that is looked up in `globals()`.
+    """Yield the expression of each key that code looks up in `globals()`, such as `name` in `globals()[name]`.
 
-    Where `globals()` is used in any other way, yield that call itself: it stands for a key that may be anything."""
-    explained = set()  # the `globals()` whose use is understood
+    Any other use, such as `f(globals())`, may look up any key. It yields the call `globals()`, as a computed key."""
+    handled = set()  # each `globals()` whose parent, which comes earlier in `nodes`, has matched a case below
     for node in nodes:
         match node:
-            case ast.Subscript(value=owner, slice=key) if _is_globals(owner):
-                explained.add(owner)
-                if isinstance(node.ctx, ast.Load):  # globals()[key], but no assignment to it
+            case ast.Subscript(value=namespace, slice=key) if _is_globals(namespace):
+                handled.add(namespace)
+                if isinstance(node.ctx, ast.Load):  # `globals()[key] = …` looks nothing up
                     yield key
             case (
-                ast.Call(func=ast.Attribute(value=owner, attr="get"), args=[key, *_])  # globals().get(key)
-                | ast.Call(func=ast.Name(id="getattr"), args=[owner, key, *_])  # getattr(sys.modules[__name__], key)
-                | ast.Compare(left=key, comparators=[owner])  # key in globals()
-            ) if _is_globals(owner):
-                explained.add(owner)
+                ast.Call(func=ast.Attribute(value=namespace, attr="get"), args=[key, *_])  # globals().get(key)
+                | ast.Call(func=ast.Name(id="getattr"), args=[namespace, key, *_])  # getattr(this_module, key)
+                | ast.Compare(left=key, comparators=[namespace])  # key in globals()
+            ) if _is_globals(namespace):
+                handled.add(namespace)
                 yield key
-            case ast.Call(func=ast.Name(id="eval" | "exec"), args=[_, owner, *_]):  # left to `_evaluated`
-                explained.add(owner)
-            case _ if _is_globals(node) and node not in explained:
+            case ast.Call(func=ast.Name(id="eval" | "exec"), args=[_, namespace, *_]):
+                handled.add(namespace)  # `eval(code, globals())` has no key; its names are found in the code
+            case _ if _is_globals(node) and node not in handled:
                 yield node
 
 

@@ -4,29 +4,43 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable
+from contextlib import suppress
 from functools import lru_cache
 from importlib import invalidate_caches
 from importlib.machinery import ModuleSpec
 from importlib.util import find_spec
 from pkgutil import get_importer
+from typing import TYPE_CHECKING
 
 from ...base.canon import digest
+
+if TYPE_CHECKING:
+    from importlib.metadata import Distribution
 
 
 def spec_of_module(name: str) -> ModuleSpec | None:
     """Return where an import would find a module; None if there is none, or if it was made without an import."""
     if name in sys.modules:
-        loaded = getattr(sys.modules[name], "__spec__", None)
-        return loaded if isinstance(loaded, ModuleSpec) else None
-    if not (parent := name.rpartition(".")[0]):  # a top-level module
-        try:
-            return find_spec(name)
-        except (ImportError, ValueError):
-            return None
-    parent_spec = spec_of_module(parent)  # `find_spec(name)` would import the parent, so search its folders instead
-    folders = parent_spec.submodule_search_locations if parent_spec else None
-    specs = (finder.find_spec(name) for finder in map(get_importer, folders or ()) if finder)
-    return next(filter(None, specs), None)  # the first that is found
+        loaded_spec = getattr(sys.modules[name], "__spec__", None)
+        return loaded_spec if isinstance(loaded_spec, ModuleSpec) else None
+    if package := name.rpartition(".")[0]:
+        return _spec_of_submodule(name, package)
+    try:
+        return find_spec(name)
+    except (ImportError, ValueError):
+        return None
+
+
+def _spec_of_submodule(name: str, package: str) -> ModuleSpec | None:
+    """Search the folders of a package for the module with a full `name`. `find_spec` would import the package."""
+    package_spec = spec_of_module(package)
+    if package_spec is None:
+        return None
+    for folder in package_spec.submodule_search_locations or ():
+        finder = get_importer(folder)
+        if finder is not None and (spec := finder.find_spec(name)):
+            return spec
+    return None
 
 
 def not_installed(packages: Iterable[str]) -> list[str]:
@@ -51,22 +65,24 @@ def file_of(spec: ModuleSpec) -> bytes | None:
 
 @lru_cache(maxsize=1000)  # a process keeps running the release that it has loaded
 def installed_release(package: str) -> str:
-    """Return the release of an installed package without loading it; the hash of its file if it has no metadata."""
+    """Return the version of an installed package without loading it; the hash of its file if it has no metadata."""
     from importlib import metadata  # slow to load
 
-    try:
+    with suppress(metadata.PackageNotFoundError, ValueError):
         return metadata.version(package) or ""
-    except (metadata.PackageNotFoundError, ValueError):  # it is distributed under another name, as sklearn is
-        pass
-    # Find the distributions whose list of packages or files has a line that begins with this package.
-    line_starts = (f"\n{package}/", f"\n{package}.", f"\n{package}\n")
-    releases = set()
-    for distribution in metadata.distributions():
-        listing = f"\n{distribution.read_text('top_level.txt') or distribution.read_text('RECORD') or ''}\n"
-        if any(start in listing for start in line_starts):
-            releases.add(distribution.version or "")
-    if releases:
-        return " ".join(sorted(releases))
+    # It may be distributed under another name, as sklearn is, or by several distributions.
+    versions = {
+        distribution.version or "" for distribution in metadata.distributions() if _provides(distribution, package)
+    }
+    if versions:
+        return " ".join(sorted(versions))
     spec = spec_of_module(package)
     content = file_of(spec) if spec else None
     return digest(content).hex() if content else ""
+
+
+def _provides(distribution: Distribution, package: str) -> bool:
+    """Return whether a distribution lists a package: as a line "pkg", or by a file such as "pkg/a.py" or "pkg.py"."""
+    listing = distribution.read_text("top_level.txt") or distribution.read_text("RECORD") or ""
+    lines = f"\n{listing}\n"  # so that the first and the last line have a line end on both sides, too
+    return any(f"\n{package}{next_character}" in lines for next_character in ("\n", "/", "."))

@@ -2,6 +2,9 @@
 
 `reachable` reads only bytecode, so it works on a worker, which has no source. It may find more than the code uses.
 Digests need the exact names, and have their own walk in `identity`.
+
+"Own" code is the user's, as opposed to that of libraries. A `ReachedValue` is a value with the expression by which code
+gets to it, such as `CONFIG['rng']`, or with "" if there is none. It is `nested` if it lies in a container or an object.
 """
 
 from __future__ import annotations
@@ -108,66 +111,89 @@ def reachable(roots: Iterable[Any], *, opens: Callable[[Any], bool], most: int) 
         opens: Returns whether to look into a container, or into the attributes of an object.
         most: The limit on values. No single container gets more than half of what is left of it.
     """
-    todo = [ReachedValue("", value) for value in roots]
-    entered: set[int] = set()
-    for reached in todo:  # grows during the loop, and keeps the values alive, so that no id is used twice
+    queue = [ReachedValue("", value) for value in roots]  # keeps all values alive, so that no id is used twice
+    entered_ids: set[int] = set()
+    for reached in queue:  # grows during the loop
         yield reached
-        if type(reached.value) not in (str, int, float, bool) and id(reached.value) not in entered:
-            entered.add(id(reached.value))
-            todo += islice(_referred_to_by(reached, opens), max(0, most - len(todo)) // 2)  # half of the room left
+        is_scalar = type(reached.value) in (str, int, float, bool)
+        if is_scalar or id(reached.value) in entered_ids:
+            continue
+        entered_ids.add(id(reached.value))
+        room_left = max(0, most - len(queue))
+        queue += islice(_references_from(reached, opens), room_left // 2)
 
 
-def _referred_to_by(owner: ReachedValue, opens: Callable[[Any], bool]) -> Iterable[ReachedValue]:
-    """Return the values that a value refers to directly. `opens` says whether to look into a container or object."""
-    name, value, nested = owner
+def _references_from(reached: ReachedValue, opens: Callable[[Any], bool]) -> Iterable[ReachedValue]:
+    """Return the values that a value refers to directly, such as a function's variables or a list's items.
+
+    `opens` says whether to look into a container or an object."""
+    name, value, nested = reached
     kind = type(value)  # not `isinstance`, which can run the code of a proxy
     if kind is FunctionType:
         return _used_by(value)
     if kind in (MethodType, BuiltinMethodType, staticmethod, classmethod):  # its object and its function
         return [ReachedValue(name, getattr(value, key, None), nested) for key in ("__self__", "__func__")]
     if kind is partial:
-        return [
-            ReachedValue(name, value.func, nested),
-            *(ReachedValue(f"{name}[{index}]", argument, nested) for index, argument in enumerate(value.args)),
-            *(ReachedValue(keyword, argument, nested) for keyword, argument in value.keywords.items()),
-        ]
-    if package_of(str(kind.__module__)) == THIS and plain_function(value) is not value:  # a `@node`
+        return _function_and_arguments(reached)
+    is_node = package_of(str(kind.__module__)) == THIS and plain_function(value) is not value
+    if is_node:  # our `@node`, which wraps the user's function
         return [ReachedValue(name, plain_function(value), nested)]
-    if issubclass(kind, ModuleType):  # `_used_by` yields the members that a function names
+    if issubclass(kind, ModuleType):  # only the members that a function names count, and `_used_by` yields those
         return ()
-    may_look_inside = is_own_code(value) if issubclass(kind, type) else opens(value)
-    contents = _contents(name, value) if may_look_inside else ()
-    # The expression begins with a dot if the owner has no name.
-    return (ReachedValue(expression.lstrip("."), part, nested=True) for expression, part in contents)
+    is_class = issubclass(kind, type)
+    may_look_inside = is_own_code(value) if is_class else opens(value)
+    if not may_look_inside:
+        return ()
+    # If the object has no name, the expression for its attribute is "seed", not ".seed".
+    return (ReachedValue(expression.lstrip("."), part, nested=True) for expression, part in _contents(name, value))
+
+
+def _function_and_arguments(reached: ReachedValue) -> list[ReachedValue]:
+    """Return the function of a `functools.partial`, and the arguments that it has bound."""
+    name, value, nested = reached
+    positional = [ReachedValue(f"{name}[{index}]", argument, nested) for index, argument in enumerate(value.args)]
+    by_keyword = [ReachedValue(keyword, argument, nested) for keyword, argument in value.keywords.items()]
+    return [ReachedValue(name, value.func, nested), *positional, *by_keyword]
 
 
 def _used_by(fn: FunctionType) -> Iterator[ReachedValue]:
-    """Yield the function that a wrapper wraps; for own code also its literals, variables and members of modules.
+    """Yield the values that a function uses: its literals, its variables, and what it names in the user's modules.
 
-    The wrapped function and the literals have no name, so theirs is ""."""
+    A library's function only gives the function that it wraps as a decorator, or None."""
     yield ReachedValue("", vars(fn).get("__wrapped__"))
     if not is_own_code(fn):
         return
-    constants = (constant for code in codes_in(fn.__code__) for constant in code.co_consts)
-    literals = (value for value in constants if value is not fn.__doc__ and type(value) is not CodeType)
-    yield from (ReachedValue("", value) for value in literals)
-    used_globals = [(name, value) for name, value in globals_of(fn).items() if not name.startswith("__")]
-    yield from (ReachedValue(name, value) for name, value in (*used_globals, *own_variables(fn).items()))
-    for name, value in used_globals:
+    for literal in _literals_in(fn):
+        yield ReachedValue("", literal)
+    used_globals = {name: value for name, value in globals_of(fn).items() if not name.startswith("__")}
+    for name, value in (*used_globals.items(), *own_variables(fn).items()):
+        yield ReachedValue(name, value)
+    for name, value in used_globals.items():
         if type(value) is ModuleType and is_own(value.__name__):
-            used_members = sorted(names_in_code(fn) & vars(value).keys())
-            yield from (ReachedValue(f"{name}.{member}", vars(value)[member]) for member in used_members)
+            members = vars(value)
+            for member in sorted(names_in_code(fn) & members.keys()):
+                yield ReachedValue(f"{name}.{member}", members[member])
+
+
+def _literals_in(fn: FunctionType) -> Iterator[Any]:
+    """Yield the constants in the bytecode of a function and of its inner functions, without its docstring."""
+    for code in codes_in(fn.__code__):
+        yield from (value for value in code.co_consts if value is not fn.__doc__ and type(value) is not CodeType)
 
 
 def _contents(name: str, value: Any) -> Iterable[tuple[str, Any]]:
     """Return (expression, value) for the items of a container, or for the class and the attributes of an object.
 
-    The expressions begin with `name`, as in `CONFIG['rng']`, `models[0]` or `model.seed`."""
+    The expressions begin with `name`, as in `CONFIG['rng']`, `models[0]` or `model.seed`. The class, and an item
+    whose key is no string or integer, get just `name`."""
     kind = type(value)
     if issubclass(kind, dict):
         return ((f"{name}[{key!r}]" if type(key) in (str, int) else name, item) for key, item in dict.items(value))
     if issubclass(kind, list | tuple | set | frozenset):
         return ((f"{name}[{index}]", item) for index, item in enumerate(value))
-    attributes = list(getattr(value, "__dict__", {}).items())
-    shown = ((f"{name}.{key}", item) for key, item in attributes if callable(item) or not str(key).startswith("__"))
-    return [(name, kind), *shown]
+    contents = [(name, kind)]
+    for key, item in list(getattr(value, "__dict__", {}).items()):
+        is_python_metadata = str(key).startswith("__") and not callable(item)  # `__doc__`, but not `__init__`
+        if not is_python_metadata:
+            contents.append((f"{name}.{key}", item))
+    return contents

@@ -32,37 +32,65 @@ def is_secret(name: str, value: Any) -> bool:
 
 
 def masked(name: str, value: Any, depth: int = 0) -> Any:
-    """Return the value called `name` with "<hidden>" for each secret in it; the same object if it has none."""
-    if depth < _MAX_DEPTH and isinstance(value, dict):
-        # An item goes by its key, unless the whole dict has a secret's name, such as "credentials".
-        is_all_secret = _SECRET_NAME.search(name)
-        safe_dict = {key: masked(name if is_all_secret else str(key), item, depth + 1) for key, item in value.items()}
-        return safe_dict if any(item is not value[key] for key, item in safe_dict.items()) else value
-    if depth < _MAX_DEPTH and type(value) in (list, tuple, set, frozenset):
-        safe_items = [masked(name, item, depth + 1) for item in value]
-        is_unchanged = all(new is old for new, old in zip(safe_items, value, strict=True))
-        return value if is_unchanged else type(value)(safe_items)
+    """Return the value called `name` with "<hidden>" for each secret in it; the same object if it has none.
+
+    {"user": "ada", "token": "x"} gives {"user": "ada", "token": "<hidden>"}. `depth` counts the containers around."""
+    if depth < _MAX_DEPTH:
+        if isinstance(value, dict):
+            return _masked_dict(name, value, depth)
+        if type(value) in (list, tuple, set, frozenset):
+            return _masked_collection(name, value, depth)
     return HIDDEN if is_secret(name, value) else value
 
 
+def _masked_dict(name: str, original: dict[Any, Any], depth: int) -> dict[Any, Any]:
+    """Mask each item under the name of its key, or under the dict's `name` if that is a secret's, as "credentials"."""
+    is_all_secret = _SECRET_NAME.search(name)
+    safe = {key: masked(name if is_all_secret else str(key), item, depth + 1) for key, item in original.items()}
+    is_unchanged = all(item is original[key] for key, item in safe.items())
+    return original if is_unchanged else safe
+
+
+def _masked_collection(name: str, original: Any, depth: int) -> Any:
+    """Mask each item of a list, tuple or set under the `name` of the whole."""
+    safe_items = [masked(name, item, depth + 1) for item in original]
+    is_unchanged = all(new is old for new, old in zip(safe_items, original, strict=True))
+    return original if is_unchanged else type(original)(safe_items)
+
+
 def masked_code(text: str) -> str:
-    """Return Python source with "<hidden>" for each string literal that is a secret."""
-    if not (_SECRET_WORD.search(text) or _SECRET_VALUE.search(text)):  # saves parsing most texts
+    """Return Python source with "<hidden>" for each secret: `token = "x"` gives `token = "<hidden>"`."""
+    may_have_secret = _SECRET_WORD.search(text) or _SECRET_VALUE.search(text)
+    if not may_have_secret:  # saves parsing most texts
         return text
-    if (tree := tree_or_none(text)) is None:
-        return _SECRET_VALUE.sub(HIDDEN, text)
+    tree = tree_or_none(text)
+    if tree is not None:
+        text = _with_literals_hidden(text, _secret_literals(tree))
+    # In comments, f-strings and invalid code, a secret can only be found by its look.
+    return _SECRET_VALUE.sub(HIDDEN, text)
+
+
+def _secret_literals(tree: ast.AST) -> set[ast.Constant]:
+    """Return the string literals that are secrets by their name or their look, except for those in f-strings."""
     in_f_strings = {part for node in ast.walk(tree) if isinstance(node, ast.JoinedStr) for part in ast.walk(node)}
-    spans = {
-        (node.lineno - 1, node.col_offset, (node.end_lineno or 1) - 1, node.end_col_offset)
+    return {
+        node
         for name, node in _named_values(tree)
         if isinstance(node, ast.Constant) and node not in in_f_strings and is_secret(name, node.value)
     }
-    lines = [line.encode("utf-8", "surrogatepass") for line in python_lines(text)]  # columns count bytes
-    for first_line, start_column, last_line, end_column in sorted(spans, reverse=True):  # keeps earlier spans valid
-        before, after = lines[first_line][:start_column], lines[last_line][end_column:]
-        lines[first_line : last_line + 1] = [before + f'"{HIDDEN}"'.encode() + after]
-    # Keys in comments and f-strings are only found by their look.
-    return _SECRET_VALUE.sub(HIDDEN, b"\n".join(lines).decode("utf-8", "surrogatepass"))
+
+
+def _with_literals_hidden(text: str, literals: set[ast.Constant]) -> str:
+    """Return source in which some literals of its syntax tree, which may span lines, are replaced by "<hidden>"."""
+    lines = [line.encode("utf-8", "surrogatepass") for line in python_lines(text)]  # the tree's columns count bytes
+    # The last literal comes first, so that the positions of the others stay valid.
+    for literal in sorted(literals, key=lambda node: (node.lineno, node.col_offset), reverse=True):
+        first = literal.lineno - 1
+        last = (literal.end_lineno or 1) - 1
+        before = lines[first][: literal.col_offset]
+        after = lines[last][literal.end_col_offset :]
+        lines[first : last + 1] = [before + f'"{HIDDEN}"'.encode() + after]
+    return b"\n".join(lines).decode("utf-8", "surrogatepass")
 
 
 def _named_values(tree: ast.AST) -> Iterator[tuple[str, ast.AST | None]]:
@@ -74,13 +102,14 @@ def _named_values(tree: ast.AST) -> Iterator[tuple[str, ast.AST | None]]:
             case ast.Assign(targets=[target, *_], value=value) | ast.AnnAssign(target=target, value=value):
                 key = target.slice if isinstance(target, ast.Subscript) else target  # "token" in `env["token"] = …`
                 yield ast.unparse(key).strip("'"), value
-            case ast.keyword(arg=str(name), value=value):
+            case ast.keyword(arg=str(name), value=value):  # `connect(token=…)`
                 yield name, value
             case ast.Dict(keys=keys, values=values):
-                yield from ((str(getattr(key, "value", "")), item) for key, item in zip(keys, values, strict=True))
-            case ast.arguments():
+                for dict_key, item in zip(keys, values, strict=True):
+                    yield str(getattr(dict_key, "value", "")), item  # "token" in `{"token": …}`
+            case ast.arguments():  # `def connect(token=…)`
                 yield from written_defaults(node).items()
             case ast.Call(func=ast.Attribute(attr="get" | "getenv"), args=[ast.Constant(value=str(name)), value]):
-                yield name, value  # the fallback for an environment variable
+                yield name, value  # the fallback in `os.getenv("TOKEN", …)`
             case ast.Constant():
                 yield "", node

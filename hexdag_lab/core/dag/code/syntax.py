@@ -262,28 +262,37 @@ def root_of(expression: ast.expr, *, through_calls: bool = False) -> str:
 
 @lru_cache(maxsize=4096)
 def names_in(text: str) -> TextNames:
-    """Return the global names of a text. Raises `SyntaxError`."""
+    """Return the global names that a text reads and binds, and those that it needs from outside. Raises `SyntaxError`.
+
+    `y = len(x)` binds y. It uses len and x, and of these it requires x, since Python defines len."""
+    top_level, globals_in_functions = _global_symbols(text)
+    bound = _assigned_names(top_level)
+    assigned_with_global = _assigned_names(globals_in_functions)
+    read = frozenset(symbol.get_name() for symbol in (*top_level, *globals_in_functions) if symbol.is_referenced())
+    from_outside = read - bound
+
+    parts = list(ast.walk(parsed(text)))
+    has_star_import = any(isinstance(part, ast.alias) and part.name == "*" for part in parts)  # may define any name
+    in_query_strings = frozenset(word for part in parts for word in QUERIED.findall(string_of(part) or ""))
+    return TextNames(
+        used=from_outside,
+        required=frozenset() if has_star_import else from_outside - _PREDEFINED - assigned_with_global,
+        mentioned=in_query_strings - bound,  # LIMIT in `frame.query("age > @LIMIT")`
+        assigned=assigned_with_global,
+        bound=bound,
+        loaded=read,
+    )
+
+
+def _global_symbols(text: str) -> tuple[list[symtable.Symbol], list[symtable.Symbol]]:
+    """Return the symbols at the top level of a text, and the global symbols in all of its functions and classes."""
     with warnings.catch_warnings(action="ignore"):
         module_table = symtable.symtable(text, "<text>", "exec")
     inner_tables = list(module_table.get_children())
     for table in inner_tables:  # grows during the loop
         inner_tables += table.get_children()
-    at_top = module_table.get_symbols()
-    in_functions = [symbol for table in inner_tables for symbol in table.get_symbols() if _is_global(symbol)]
-    bound, assigned_by_functions = _assigned_names(at_top), _assigned_names(in_functions)
-    loaded = frozenset(symbol.get_name() for symbol in (*at_top, *in_functions) if symbol.is_referenced())
-
-    parts = list(ast.walk(parsed(text)))
-    imports_all = any(isinstance(part, ast.alias) and part.name == "*" for part in parts)
-    in_queries = frozenset(word for part in parts for word in QUERIED.findall(string_of(part) or ""))
-    return TextNames(
-        used=loaded - bound,
-        required=frozenset() if imports_all else loaded - bound - _PREDEFINED - assigned_by_functions,
-        mentioned=in_queries - bound,
-        assigned=assigned_by_functions,
-        bound=bound,
-        loaded=loaded,
-    )
+    inner_globals = [symbol for table in inner_tables for symbol in table.get_symbols() if _is_global(symbol)]
+    return module_table.get_symbols(), inner_globals
 
 
 def _assigned_names(symbols: Iterable[symtable.Symbol]) -> frozenset[str]:
@@ -305,12 +314,17 @@ def global_names(text: str) -> frozenset[str]:
 
 
 def is_local(node: ast.AST, around: Iterable[ast.AST]) -> bool:
-    """Return whether a node is a name that is local to one of the functions that enclose it, which are in `around`."""
-    for function in (tree for tree in around if isinstance(tree, Function | ast.Lambda)):
-        # A function with `nonlocal` is no valid text by itself. The function around it is, and gives the answer.
-        with suppress(SyntaxError, RecursionError):
-            if isinstance(node, ast.Name) and node.id not in names_in(ast.unparse(function)).loaded:
-                return True  # the function does not read it as a global
+    """Return whether a node is a name that refers to a local variable. `around` are the nodes that enclose it."""
+    if not isinstance(node, ast.Name):
+        return False
+    functions = [tree for tree in around if isinstance(tree, Function | ast.Lambda)]
+    for function in functions:
+        try:
+            globals_read = names_in(ast.unparse(function)).loaded
+        except (SyntaxError, RecursionError):  # one with `nonlocal` is not valid alone; the function around it decides
+            continue
+        if node.id not in globals_read:
+            return True
     return False
 
 
@@ -349,34 +363,37 @@ class _Punctuation(bytes):
 
 
 def tree_bytes(tree: ast.AST) -> bytes:
-    """Return a syntax tree as bytes, like `Name(id=…)`. If it is a function, its own decorators are left out.
+    """Return a syntax tree as bytes for hashing, like `Name(id=…)`. They are equal on all versions of Python.
 
-    This uses a stack, because a tree can be too deep for recursion. So the pieces are pushed in reverse order."""
+    Layout and docstrings are left out, and so are the decorators of `tree` itself if it is a function."""
     outer_function = None if isinstance(tree, ast.ClassDef) else tree
-    chunks: list[bytes] = []
+    output: list[bytes] = []
+    # What is still to be written, the next item last. A tree can be too deep for recursion.
     stack: list[Any] = [tree]
     while stack:
         item = stack.pop()
-        if type(item) is _Punctuation:
-            chunks.append(item)
-        elif isinstance(item, ast.AST):
+        if type(item) is _Punctuation:  # ready to be written, unlike a bytes literal in the code
+            output.append(item)
+        elif isinstance(item, ast.AST):  # push `Type(field=value…)`, from right to left
             stack.append(_Punctuation(b")"))
             for name in sorted(item._fields, reverse=True):
                 if name in _SKIPPED_FIELDS or (name == "decorator_list" and item is outer_function):
                     continue
-                field = _hashed_field(item, name)
-                if field is not None and field != []:  # newer Pythons add fields, which are empty in older code
-                    stack += [field, _Punctuation(name.encode() + b"=")]
+                value = _hashed_field(item, name)
+                if value is not None and value != []:  # skips the empty fields that newer Pythons add
+                    stack += [value, _Punctuation(name.encode() + b"=")]
             stack.append(_Punctuation(type(item).__name__.encode() + b"("))
-        elif isinstance(item, list):
+        elif isinstance(item, list):  # push `[items…]`, from right to left
             stack += [_Punctuation(b"]"), *reversed(item), _Punctuation(b"[")]
-        else:  # a name or a constant
-            chunks.append(b"..." if item is Ellipsis else canonical(item))
-    return b"".join(chunks)
+        else:  # an identifier or the value of a literal
+            output.append(b"..." if item is Ellipsis else canonical(item))
+    return b"".join(output)
 
 
 def _hashed_field(node: ast.AST, name: str) -> Any:
-    """Return a field of a node as it is hashed: without a docstring, and with f-strings alike on every Python."""
+    """Return the field `name` of a syntax node, without the differences that must not change a hash.
+
+    A body loses its docstring. Python versions parse f-strings differently, so these are brought into one form."""
     value: Any = getattr(node, name, None)
     if name == "body" and isinstance(node, Function | ast.ClassDef):
         if ast.get_docstring(node, clean=False) is None:
@@ -385,7 +402,7 @@ def _hashed_field(node: ast.AST, name: str) -> Any:
     if name == "values" and isinstance(node, ast.JoinedStr):
         return _f_string_parts(value)
     if name == "format_spec" and isinstance(value, ast.JoinedStr) and not _f_string_parts(value.values):
-        return None  # f"{x:}" is f"{x}"
+        return None  # an empty format, as in f"{x:}", counts as none
     return value
 
 

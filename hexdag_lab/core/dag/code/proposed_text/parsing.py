@@ -1,4 +1,7 @@
-"""Parses proposed text, and finds the node's function in it. Refuses text that is invalid or misleading."""
+"""Parses proposed text, and finds the node's function in it. Refuses text that is invalid or misleading.
+
+A "text" is Python source that somebody proposes as the code of a node. Its "entry" is the function that the node calls.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +41,8 @@ def checked_tree(source: str) -> ast.Module:
     if len(source) > MOST_SOURCE:
         raise SchemaError(f"the text has {len(source)} characters; the limit is {MOST_SOURCE}")
     if character := _MISLEADING.search(source):
-        line, code = len(python_lines(source[: character.start()])), ord(character[0])
+        line = len(python_lines(source[: character.start()]))
+        code = ord(character[0])
         raise SchemaError(
             f"line {line} has the invisible character U+{code:04X}, which makes code look different from how it runs; "
             f"remove it, or write \\u{code:04x} inside a string"
@@ -70,20 +74,22 @@ def find_entry(tree: ast.Module, node: str, old: NodeSpec | None) -> Function | 
 
 
 def entry_function(source: str, node: str, old: NodeSpec | None) -> Function:
-    """Return the function that a text defines for a node. Raises `SchemaError` if it is missing or has `@node`."""
+    """Return the function that a text defines for a node. `old` is the node before the change, unless it is new.
+
+    Raises `SchemaError` if the function is missing, or is decorated with `@node`."""
     tree = checked_tree(source)
     function = find_entry(tree, node, old)
     if function is None:
-        names = ", ".join(dict.fromkeys(part.name for part in tree.body if isinstance(part, Function)))
-        defined = f"only {names}" if names else "no function"
-        raise SchemaError(
-            f"the text must define the function {_entry_names(node, old)[0]}(…), but it defines {defined}"
-        )
-    for decorator in filter(is_node, function.decorator_list):
-        raise SchemaError(
-            f"leave out the decorator @{ast.unparse(decorator)} of {function.name}; the node keeps the options that it "
-            "has"
-        )
+        expected = _entry_names(node, old)[0]
+        unique_names = dict.fromkeys(part.name for part in tree.body if isinstance(part, Function))
+        defined = f"only {', '.join(unique_names)}" if unique_names else "no function"
+        raise SchemaError(f"the text must define the function {expected}(…), but it defines {defined}")
+    for decorator in function.decorator_list:
+        if is_node(decorator):
+            raise SchemaError(
+                f"leave out the decorator @{ast.unparse(decorator)} of {function.name}; the node keeps the options "
+                "that it has"
+            )
     return function
 
 
@@ -95,7 +101,9 @@ def checked_parameters(node: str, function: Function, values: Iterable[str]) -> 
     names = {parameter.name for parameter in parameters}
     if reserved := TEXT_PARAMS & names:
         raise SchemaError(f"{function.name}: a parameter cannot be called {min(reserved)} here; give it another name")
-    if function.args.kwarg is None and (missing := set(values) - names):
+    takes_any_keyword = function.args.kwarg is not None
+    missing = set(values) - names
+    if missing and not takes_any_keyword:
         raise UnboundParameter(
             f"{node}: the text defines {function.name}() without the parameter {min(missing)!r}, for which the node "
             "has a value; add the parameter"
@@ -104,6 +112,7 @@ def checked_parameters(node: str, function: Function, values: Iterable[str]) -> 
 
 
 def _parameters(args: ast.arguments) -> list[TextParam]:
+    """Return the parameters in the signature of a `def`, in order. `**kwargs` is included, and `*args` is not."""
     kinds = [
         *(Parameter.POSITIONAL_ONLY for _ in args.posonlyargs),
         *(Parameter.POSITIONAL_OR_KEYWORD for _ in args.args),

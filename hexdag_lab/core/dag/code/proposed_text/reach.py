@@ -1,6 +1,8 @@
 """Follows code to the owner's definitions that it reaches: by name, through her modules, and by imports.
 
-A "place" is a module and a name in it. A "file" is a definition with the whole text of a module.
+The "owner" is the user whose code a graph runs. Each of her functions, classes, constants and imports is a
+`Definition`, whose "place" is the pair (module, name). The `origin` of an import from her own modules is the place that
+it imports, with the name "" for a whole module. A "file" is a definition with the whole text of a module.
 """
 
 from __future__ import annotations
@@ -13,7 +15,7 @@ from typing import NamedTuple
 
 from ....base.safe_text import python_lines
 from ...node import NodeSpec
-from ..lookups import IMPORTED, Import, absolute, aliases_in, lookups_in
+from ..lookups import IMPORTED, Import, Lookups, absolute, aliases_in, lookups_in
 from ..source.definitions import Definition, GlobalName, import_of
 from ..source.text_nodes import distinct_sources
 from ..syntax import Function, assigned, body_of, bound_by, first_line, has_no_effect, names_in
@@ -39,11 +41,13 @@ class NameGraph:
     """
 
     def __init__(self, known: Mapping[GlobalName, Definition]) -> None:
-        files = (part for part in known.values() if part.kind == "module")
         self.known = dict(known)
-        for part in (part for file in files for part in _statements(file)):
-            if part.place not in known or known[part.place].kind == "withheld":
-                self.known[part.place] = part
+        files = [definition for definition in known.values() if definition.kind == "module"]
+        for file in files:
+            for definition in _definitions_in(file):
+                # A withheld definition is only a stand-in, so the file's version says more about what it uses.
+                if definition.place not in known or known[definition.place].kind == "withheld":
+                    self.known[definition.place] = definition
         self._modules = {module for module, _ in self.known}
 
     def of_nodes(self, specs: Iterable[NodeSpec]) -> set[GlobalName]:
@@ -56,21 +60,29 @@ class NameGraph:
         return reached
 
     def with_users(self, reasons: Mapping[GlobalName, str], exempt: Container[GlobalName]) -> dict[GlobalName, str]:
-        """Return `reasons`, extended by each place that uses one of its places, directly or not.
+        """Spread marks from some places to all code that uses them, directly or not, and return all marked places.
 
-        Such a user gets the reason of what it uses. Places in `exempt` are left out, and pass nothing on."""
-        users: dict[GlobalName, list[GlobalName]] = {}
-        for user in self.known if reasons else ():  # this is slow, and needless without reasons
-            for place in self._uses(user):
-                users.setdefault(place, []).append(user)
-        spread = {place: reason for place, reason in reasons.items() if place not in exempt}
-        todo = list(spread)
+        `reasons` says why each place is marked. If `report` calls `load`, {load: "test data"} gives
+        {load: "test data", report: "test data"}. Places in `exempt` are never marked, and pass nothing on."""
+        if not reasons:  # saves finding all users, which is slow
+            return {}
+        users = self._users_by_place()
+        marked = {place: reason for place, reason in reasons.items() if place not in exempt}
+        todo = list(marked)
         for place in todo:  # grows during the loop
             for user in users.get(place, ()):
-                if user not in spread and user not in exempt:
-                    spread[user] = spread[place]
+                if user not in marked and user not in exempt:
+                    marked[user] = marked[place]
                     todo.append(user)
-        return spread
+        return marked
+
+    def _users_by_place(self) -> dict[GlobalName, list[GlobalName]]:
+        """Return for each place the definitions that use it directly."""
+        users: dict[GlobalName, list[GlobalName]] = {}
+        for user in self.known:
+            for place in self._uses(user):
+                users.setdefault(place, []).append(user)
+        return users
 
     def of_text(self, text: str, module: str) -> list[GlobalName]:
         """Return the places that a text in a module uses directly, without what these use in turn."""
@@ -89,61 +101,86 @@ class NameGraph:
         """Return the place of the helper that a node merely calls with literals, as in `return read("test")`.
 
         Calling that helper gives the node's result without its inputs. The set is empty for any other node."""
-        if (source := spec.source) is None:
+        source = spec.source
+        if source is None:
             return set()
-        function = self.known.get((source.module, source.call))
-        callee = _only_call(source.call if function is None else function.text)
-        places = [] if callee is None else self.of_text(callee, source.module)
-        homes = (self.known[place].origin or place for place in places if place in self.known)  # follows an import
-        return {place for place in homes if place in self.known and self.known[place].kind == "function"}
+        function = self.known.get((source.module, source.call))  # `call` is the function's name, or else a lambda
+        helper_name = _only_call(source.call if function is None else function.text)
+        if helper_name is None:
+            return set()
+        definitions = [self.known[place] for place in self.of_text(helper_name, source.module) if place in self.known]
+        defined_at = [definition.origin or definition.place for definition in definitions]  # follows an import
+        return {place for place in defined_at if place in self.known and self.known[place].kind == "function"}
 
     def _uses(self, place: GlobalName) -> list[GlobalName]:
         """Return the places that the definition at a place uses directly."""
-        if (part := self.known.get(place)) is None:
+        definition = self.known.get(place)
+        if definition is None:
             return []
-        if part.kind == "module":
-            return [used for text in _effects(part) for used in self.of_text(text, part.module)]
-        # `uses` lacks what the statements of a file use, and the members that a function imports in its body.
-        is_from_file = (part.module, _WHOLE_FILE) in self.known
-        if part.kind != "import" and (is_from_file or "import" in part.text):
-            return [*part.uses, *self.of_text(part.text, part.module)]
-        return list(part.uses)
+        if definition.kind == "module":  # its functions and constants have places of their own
+            return [used for text in _other_statements(definition) for used in self.of_text(text, definition.module)]
+        if definition.kind == "import":
+            return list(definition.uses)
+        # The recorded `uses` are incomplete in two cases, in which the text has to be searched as well.
+        is_cut_from_file = (definition.module, _WHOLE_FILE) in self.known
+        may_import_in_body = "import" in definition.text
+        if is_cut_from_file or may_import_in_body:
+            return [*definition.uses, *self.of_text(definition.text, definition.module)]
+        return list(definition.uses)
 
     def _follow(self, module: str, path: tuple[str, ...]) -> Iterator[GlobalName]:
-        """Yield the places on a path of attributes from a module, and go on into each module that it leads to."""
-        if not path or path[0] == "*" or path[0].startswith("__"):  # any name may be used, as through `__dict__`
+        """Yield the places that are passed when the attributes in `path` are read from a module, one after another.
+
+        If main imports helpers, ("helpers", "clean") from "main" yields ("main", "helpers") and ("helpers", "clean").
+        """
+        may_use_any_name = not path or path[0] == "*" or path[0].startswith("__")  # as through `__dict__`
+        if may_use_any_name:
             yield from ((home, name) for home, name in self.known if home == module)
             return
         name, rest = path[0], path[1:]
         yield module, name
+        inner_module = self._module_named(module, name)
+        if inner_module is not None:
+            yield from self._follow(inner_module, rest)
+
+    def _module_named(self, module: str, name: str) -> str | None:
+        """Return the owner's module that `module.name` is, as an import or a submodule; None if it is no module."""
         definition = self.known.get((module, name))
         if definition is not None and definition.origin is not None:
             origin, member = definition.origin
-            imported = f"{origin}.{member}" if member else origin
-            if not member or imported in self._modules:  # it imports a module
-                yield from self._follow(imported, rest)
-                return
-        if f"{module}.{name}" in self._modules:
-            yield from self._follow(f"{module}.{name}", rest)
+            if not member:  # `import origin`
+                return origin
+            if f"{origin}.{member}" in self._modules:  # `from origin import member`
+                return f"{origin}.{member}"
+        submodule = f"{module}.{name}"
+        return submodule if submodule in self._modules else None
 
 
 @lru_cache(maxsize=1000)
 def _paths(text: str, module: str) -> tuple[_Path, ...]:
-    """Return the paths of attributes that a text reads from its own module, and from those that it imports."""
+    """Return what a text in `module` reads, each as a module and the attributes that are read from it in a row.
+
+    In "main", `cfg.seed` gives ("main", ("cfg", "seed")), and `import io2; io2.read()` gives ("io2", ("read",))."""
     try:
         tree, names = ast.parse(text), names_in(text)
     except (SyntaxError, ValueError, RecursionError):
         return ()
     lookups = lookups_in(tree)
     global_chains = [chain for chain in lookups.chains if chain[0] in names.used and not chain[0].startswith("__")]
-    imports = [target for target in lookups.imports if target.path != IMPORTED]
-    # `from package import module` runs the module's file, even if the text uses none of its names.
-    imports += [target.then((_WHOLE_FILE,)) for _, target in aliases_in(list(ast.walk(tree))) if target.path]
-    return (
-        *((module, chain) for chain in global_chains),
-        *((module, (name,)) for name in sorted(names.mentioned | lookups.names)),  # named in strings
-        *((imported, target.path) for target in imports for imported in _modules_meant(target, module)),
-    )
+    named_in_strings = sorted(names.mentioned | lookups.names)
+    paths: list[_Path] = [(module, chain) for chain in global_chains]
+    paths += [(module, (name,)) for name in named_in_strings]
+    for use in _uses_of_imports(tree, lookups):
+        paths += [(imported, use.path) for imported in _modules_meant(use, module)]
+    return tuple(paths)
+
+
+def _uses_of_imports(tree: ast.AST, lookups: Lookups) -> list[Import]:
+    """Return what a text uses of the modules that it imports. A mere `import module` uses nothing."""
+    member_uses = [use for use in lookups.imports if use.path != IMPORTED]
+    # In `from package import name`, the name may be a module, whose file then runs even if nothing of it is used.
+    from_imports = [target for _, target in aliases_in(list(ast.walk(tree))) if target.path]
+    return member_uses + [target.then((_WHOLE_FILE,)) for target in from_imports]
 
 
 def _only_call(function: str) -> str | None:
@@ -161,6 +198,7 @@ def _only_call(function: str) -> str | None:
 
 
 def _called_with_literals(expression: ast.expr) -> str | None:
+    """Return "read" for `read("test")`; None if the expression is no call, or has an argument that is no literal."""
     while isinstance(expression, ast.Subscript | ast.Attribute):  # `read("test").x[0]` is a part of the call's result
         expression = expression.value
     if not isinstance(expression, ast.Call):
@@ -179,39 +217,53 @@ def _modules_meant(target: Import, module: str) -> list[str]:
 
 @lru_cache(maxsize=100)
 def _split(file: Definition) -> tuple[_FileStatement, ...]:
-    """Return the top-level statements of a file, without those that have no effect."""
+    """Return the top-level statements of a file, without docstrings and `if __name__ == "__main__":`.
+
+    A definition gets its name only if it has its lines to itself, so that it can be cut out of the file."""
     body = body_of(file.text)
-    spans = [range(first_line(node) - 1, node.end_lineno or node.lineno) for node in body]
-    statements_on = Counter(line for span in spans for line in span)
-
-    def name_defined(node: ast.stmt, span: range) -> str | None:
+    statements_on_line = Counter(line for node in body for line in _line_indexes(node))
+    statements = []
+    for node in body:
+        if has_no_effect(node):
+            continue
+        lines = _line_indexes(node)
         is_definition = isinstance(node, Function | ast.ClassDef) or assigned(node) is not None
-        has_own_lines = all(statements_on[line] == 1 for line in span)
-        return bound_by(node)[0] if is_definition and has_own_lines else None
-
-    return tuple(
-        _FileStatement(name_defined(node, span), span, ast.unparse(node))
-        for node, span in zip(body, spans, strict=True)
-        if not has_no_effect(node)
-    )
+        has_own_lines = all(statements_on_line[line] == 1 for line in lines)
+        name = bound_by(node)[0] if is_definition and has_own_lines else None
+        statements.append(_FileStatement(name=name, lines=lines, text=ast.unparse(node)))
+    return tuple(statements)
 
 
-def _statements(file: Definition) -> Iterator[Definition]:
-    """Yield a definition for each name that a module's file imports or defines."""
-    for text in _effects(file):
-        for name, target in aliases_in(list(ast.parse(text).body)):
-            if modules := _modules_meant(target, file.module):
-                yield import_of(file.module, name, origin=(modules[0], target.path[0] if target.path else ""))
+def _line_indexes(statement: ast.stmt) -> range:
+    """Return the lines of a statement with its decorators, counted from 0."""
+    return range(first_line(statement) - 1, statement.end_lineno or statement.lineno)
+
+
+def _definitions_in(file: Definition) -> Iterator[Definition]:
+    """Yield a definition for each name that a module's file imports or defines.
+
+    If several statements define one name, its definition has all of them. A class counts as a "function"."""
+    yield from _imports_in(file)
     texts_by_name: dict[str, list[str]] = {}
     for statement in _split(file):
         if statement.name is not None:
             texts_by_name.setdefault(statement.name, []).append(statement.text)
     for name, texts in texts_by_name.items():
-        is_code = isinstance(ast.parse(texts[-1]).body[0], Function | ast.ClassDef)
-        yield Definition(file.module, name, "function" if is_code else "constant", "\n".join(texts))
+        last_statement = ast.parse(texts[-1]).body[0]
+        is_code = isinstance(last_statement, Function | ast.ClassDef)
+        yield Definition(file.module, name, kind="function" if is_code else "constant", text="\n".join(texts))
 
 
-def _effects(file: Definition) -> list[str]:
+def _imports_in(file: Definition) -> Iterator[Definition]:
+    """Yield a definition for each name that a module's file imports at its top level."""
+    for text in _other_statements(file):
+        for name, target in aliases_in(list(ast.parse(text).body)):
+            member = target.path[0] if target.path else ""  # "" for a whole module
+            if modules := _modules_meant(target, file.module):
+                yield import_of(file.module, name, origin=(modules[0], member))
+
+
+def _other_statements(file: Definition) -> list[str]:
     """Return the text of each statement in a file that is no plain definition, such as an import or a call."""
     return [statement.text for statement in _split(file) if statement.name is None]
 

@@ -2,6 +2,7 @@
 
 A "text" is code that somebody proposes for a node, and its `entry` is the name of the node's function in it. A "part"
 is a node of a syntax tree. What runs "at once" runs with the statement, and not when a function is called later.
+The "root" of the expression `a.b[0]` is the name "a".
 """
 
 from __future__ import annotations
@@ -10,7 +11,6 @@ import ast
 import builtins
 import re
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -128,27 +128,40 @@ def statement_at(node: ast.stmt, source: str) -> Statement:
 
 @lru_cache(maxsize=4096)
 def statement_of(text: str) -> Statement:
-    """Return what one valid statement binds, changes, reads and calls."""
+    """Return which global names one valid statement binds, changes, reads and calls."""
     [node] = parsed(text).body
-    parts = list(run_at_once(node))
-    augmented = {root_of(part.target) for part in parts if isinstance(part, ast.AugAssign)}  # `a += 1` reads a
-    reads = global_names(text) | augmented
-    called = [
-        *(part.func for part in parts if isinstance(part, ast.Call)),
-        *(decorator for part in parts for decorator in getattr(part, "decorator_list", ()) if not is_node(decorator)),
-        *(base for part in parts if isinstance(part, ast.ClassDef) for base in part.bases),
-    ]
-    stars = (part for part in parts if isinstance(part, ast.ImportFrom) and part.names[0].name == "*")
+    parts_run_at_once = list(run_at_once(node))
+    augmented = {root_of(part.target) for part in parts_run_at_once if isinstance(part, ast.AugAssign)}
+    globals_read = global_names(text) | augmented  # `a += 1` reads a, which Python's symbol table does not say
+    names_at_once = {part.id for part in parts_run_at_once if isinstance(part, ast.Name)}
+    names_changed = {_name_changed_by(part) for part in parts_run_at_once}
+    names_called = {root_of(callee) for part in parts_run_at_once for callee in _called_by(part)}
     return Statement(
         text,
         node,
         binds=_bound(text, node),
-        changes=reads.intersection(map(_changed, parts)),
-        reads=reads,
-        needs=reads.intersection(part.id for part in parts if isinstance(part, ast.Name)),
-        calls=reads.intersection(map(root_of, called)),
-        stars=frozenset("." * part.level + (part.module or "") for part in stars),
+        changes=globals_read & names_changed,
+        reads=globals_read,
+        needs=globals_read & names_at_once,
+        calls=globals_read & names_called,
+        stars=_star_imported_modules(parts_run_at_once),
     )
+
+
+def _called_by(part: ast.AST) -> list[ast.expr]:
+    """Return the expressions whose code a part runs: a call's function, decorators other than `@node`, base classes."""
+    if isinstance(part, ast.Call):
+        return [part.func]
+    if not isinstance(part, Function | ast.ClassDef):
+        return []
+    decorators = [decorator for decorator in part.decorator_list if not is_node(decorator)]
+    return decorators + part.bases if isinstance(part, ast.ClassDef) else decorators
+
+
+def _star_imported_modules(parts: Iterable[ast.AST]) -> frozenset[str]:
+    """Return the module of each `from module import *`, with the leading dots of a relative import."""
+    imports = [part for part in parts if isinstance(part, ast.ImportFrom) and part.names[0].name == "*"]
+    return frozenset("." * part.level + (part.module or "") for part in imports)
 
 
 def reached(names: Iterable[str], writers: Callable[[str], Iterable[Statement]]) -> list[str]:
@@ -172,18 +185,21 @@ def names_pulled(statements: Sequence[Statement], entry: str) -> list[str]:
 
 
 def _bound(text: str, node: ast.stmt) -> frozenset[str]:
-    """Return all global names that a statement binds, also in a loop or a branch."""
-    if isinstance(node, ast.AnnAssign) and node.value is None:
+    """Return all global names that a statement binds, also in a loop or a branch. `node` is the tree of `text`."""
+    if isinstance(node, ast.AnnAssign) and node.value is None:  # `x: int` gives x no value
         return frozenset()
-    # From Python 3.12 on, the symbol table also has the variables of comprehensions.
-    targets = (part.target for part in run_at_once(node) if isinstance(part, ast.comprehension))
-    in_comprehensions = {name.id for name in name_nodes(*targets)}.difference(bound_by(node))
-    with suppress(SyntaxError):
-        return names_in(text).bound - in_comprehensions
-    return frozenset(bound_by(node))  # it parses, but does not compile
+    plainly_bound = frozenset(bound_by(node))
+    try:
+        in_symbol_table = names_in(text).bound
+    except SyntaxError:  # it parses, but does not compile
+        return plainly_bound
+    # From Python 3.12 on, the symbol table also has the x of `[… for x in …]`, which is not global.
+    targets = [part.target for part in run_at_once(node) if isinstance(part, ast.comprehension)]
+    comprehension_variables = {name.id for name in name_nodes(*targets)} - plainly_bound
+    return in_symbol_table - comprehension_variables
 
 
-def _changed(part: ast.AST) -> str:
+def _name_changed_by(part: ast.AST) -> str:
     """Return "a" for `a.b = …`, `del a[0]` and `a.append(…)`; "" if a part changes no object."""
     match part:
         case ast.Attribute(ctx=ast.Store() | ast.Del()) | ast.Subscript(ctx=ast.Store() | ast.Del()):
@@ -201,6 +217,15 @@ class _Share(NamedTuple):
 
     name: str
     depth: int
+
+    def in_new_container(self) -> _Share:
+        return _Share(self.name, self.depth + 1)
+
+    def in_item(self) -> _Share:
+        return _Share(self.name, max(self.depth - 1, 0))
+
+    def in_shallow_copy(self) -> _Share:
+        return _Share(self.name, max(self.depth, 1))
 
 
 class Effects:
@@ -221,64 +246,88 @@ class Effects:
         """Return the global names whose objects a statement changes in place."""
         targets = [
             target
-            for part, globals_there in self._parts(statement)
-            if (target := _target(part)) is not None and root_of(target) in globals_there
+            for part, globals_there in self._parts_run_by(statement)
+            if (target := _object_changed_by(part)) is not None and root_of(target) in globals_there
         ]
         return sorted({name for target in targets for name in self._names_changed_with(target)})
 
     def touched(self, statement: Statement) -> set[str]:
         """Return the `changed` names, and the objects of the text that it may advance, as `rng.random()` does."""
         objects = {name for other in self._text if isinstance(assigned(other.node), ast.Call) for name in other.binds}
-        called = (part.func for part, _ in self._parts(statement) if isinstance(part, ast.Call))
+        called = (part.func for part, _ in self._parts_run_by(statement) if isinstance(part, ast.Call))
         receivers = {root_of(function) for function in called if isinstance(function, ast.Attribute)}
         return {*self.changed(statement), *(objects & receivers)}
 
     def setting(self, statement: Statement, imported: Container[str]) -> str:
-        """Return how a statement configures or changes an `imported` package, such as "np.random.seed(…)"; else ""."""
-        for part, globals_there in self._parts(statement):
-            call = part.value if isinstance(part, ast.Expr) else part
-            if (
-                isinstance(call, ast.Call)
-                and root_of(call.func) in globals_there
-                and root_of(call.func) in imported
-                and _configures(call, is_bare=isinstance(part, ast.Expr))
-            ):
-                return f"{ast.unparse(call.func)}(…)"
-            if (target := _target(part)) is None or _is_function_of_package(part, imported):
-                continue
-            changed = target.func if isinstance(target, ast.Call) else target  # as in `getcontext().prec = 5`
-            changes_package = any(name in imported for name in self._names_changed_with(changed))
-            if root_of(changed) in globals_there and changes_package:
-                return f"{ast.unparse(call.func)}(…)" if isinstance(call, ast.Call) else f"setting {ast.unparse(part)}"
+        """Return the first code by which a statement configures or changes a package, for a message; else "".
+
+        Examples are "np.random.seed(…)" and "setting os.environ['TZ']". `imported` are the names of the packages."""
+        for part, globals_there in self._parts_run_by(statement):
+            expression = part.value if isinstance(part, ast.Expr) else part
+            if isinstance(expression, ast.Call):
+                root = root_of(expression.func)
+                calls_package = root in globals_there and root in imported
+                configures = calls_package and _configures(expression, result_is_unused=isinstance(part, ast.Expr))
+                if configures or self._changes_package(part, globals_there, imported):
+                    return f"{ast.unparse(expression.func)}(…)"
+            elif self._changes_package(part, globals_there, imported):
+                return f"setting {ast.unparse(part)}"
         return ""
 
+    def _changes_package(self, part: ast.AST, globals_there: Container[str], imported: Container[str]) -> bool:
+        """Return whether a part changes an object of an `imported` package, as `sys.path.append(…)` does."""
+        changed = _object_changed_by(part)
+        if changed is None or _is_function_of_package(part, imported):
+            return False
+        if isinstance(changed, ast.Call):  # `getcontext().prec = 5` changes the package of `getcontext`
+            changed = changed.func
+        is_global = root_of(changed) in globals_there
+        return is_global and any(name in imported for name in self._names_changed_with(changed))
+
     def _names_changed_with(self, target: ast.expr) -> set[str]:
+        """Return the names whose objects change if that of `target` does: its root, and what that is an alias of."""
         return {share.name for share in _shares(target, self._aliases) if share.depth == 0}
 
-    def _parts(self, statement: Statement) -> Iterator[tuple[ast.AST, frozenset[str]]]:
-        """Yield the parts of a statement and of the functions that it calls, each with the names global there."""
-        yield from ((part, statement.reads | statement.binds) for part in run_at_once(statement.node))
+    def _parts_run_by(self, statement: Statement) -> Iterator[tuple[ast.AST, frozenset[str]]]:
+        """Yield each part that runs with a statement, also in the functions that it calls, directly or not.
+
+        Each part comes with the names that are global where it stands, to tell them from local variables."""
+        globals_of_statement = statement.reads | statement.binds
+        for part in run_at_once(statement.node):
+            yield part, globals_of_statement
+        for function in self._functions_called_by(statement):
+            for part in ast.walk(function.node):
+                yield part, function.reads
+
+    def _functions_called_by(self, statement: Statement) -> list[Statement]:
+        """Return the `def` of each function that a statement calls, and of those that these use in turn.
+
+        The functions of the text count, and those of the owner that decorate the statement."""
         decorators = getattr(statement.node, "decorator_list", ())
-        decorator_names = {root_of(getattr(decorator, "func", decorator)) for decorator in decorators}
-        known = [*self._text, *(function for function in self._owner_functions if function.binds & decorator_names)]
+        decorator_names = {root_of(part.func if isinstance(part, ast.Call) else part) for part in decorators}
+        owner_decorators = [function for function in self._owner_functions if function.binds & decorator_names]
+        functions = [other for other in (*self._text, *owner_decorators) if isinstance(other.node, Function)]
 
         def first_def(name: str) -> list[Statement]:
-            return [other for other in known if name in other.binds and isinstance(other.node, Function)][:1]
+            return [function for function in functions if name in function.binds][:1]
 
-        called = [function for name in reached(statement.calls, first_def) for function in first_def(name)]
-        yield from ((part, function.reads) for function in called for part in ast.walk(function.node))
+        return [function for name in reached(statement.calls, first_def) for function in first_def(name)]
 
 
-def _configures(call: ast.Call, *, is_bare: bool) -> bool:
-    """Return whether a call's name says that it configures its package. `is_bare`: its result is not used."""
+def _configures(call: ast.Call, *, result_is_unused: bool) -> bool:
+    """Return whether the name of a called function says that it configures its package, as `np.random.seed` does."""
     name = ast.unparse(call.func).rpartition(".")[2]
-    if name in (
-        "filterwarnings",
-        "simplefilter",
-    ):  # only the action "error" changes results, and a variable may hold it
-        actions = [*call.args[:1], *(keyword.value for keyword in call.keywords if keyword.arg == "action")]
-        return not all(isinstance(action, ast.Constant) and action.value != "error" for action in actions)
-    return bool(_SETTING.fullmatch(name) or (is_bare and _SETTING_IF_BARE.search(name)))
+    if name in ("filterwarnings", "simplefilter"):
+        return _may_turn_warnings_into_errors(call)  # other filters do not change results
+    if _SETTING.fullmatch(name):
+        return True
+    return result_is_unused and bool(_SETTING_IF_BARE.search(name))
+
+
+def _may_turn_warnings_into_errors(call: ast.Call) -> bool:
+    """Return whether the action in a call of `warnings.filterwarnings` is "error", or is computed and so may be."""
+    actions = [*call.args[:1], *(keyword.value for keyword in call.keywords if keyword.arg == "action")]
+    return any(not isinstance(action, ast.Constant) or action.value == "error" for action in actions)
 
 
 def _is_function_of_package(part: ast.AST, imported: Container[str]) -> bool:
@@ -290,20 +339,21 @@ def _is_function_of_package(part: ast.AST, imported: Container[str]) -> bool:
     return path[0] in imported and containers.isdisjoint(path)
 
 
-def _target(part: ast.AST) -> ast.expr | None:
+def _object_changed_by(part: ast.AST) -> ast.expr | None:
     """Return the expression whose object a part changes, such as `a.b` for `a.b[0] = 1`; None if it changes none."""
     match part:
-        case (
-            ast.Attribute(value=target, ctx=ast.Store() | ast.Del())
-            | ast.Subscript(value=target, ctx=ast.Store() | ast.Del())
-            | ast.AugAssign(target=ast.Name() as target)
-            | ast.Call(ast.Name("setattr" | "delattr" | "shuffle") | ast.Attribute(attr="shuffle"), [target, *_])
-        ):
+        case ast.Attribute(value=target) | ast.Subscript(value=target) if not isinstance(part.ctx, ast.Load):
+            return target  # `target.x = …`, `del target[0]`
+        case ast.AugAssign(target=ast.Name() as target):
+            return target  # `target += …`
+        case ast.Call(func=ast.Name(id="setattr" | "delattr" | "shuffle"), args=[target, *_]):
             return target
-        case ast.Call(ast.Attribute(value=target, attr=method)) | ast.Expr(
-            ast.Call(ast.Attribute(value=target, attr=method))
-        ) if method in CHANGING_METHODS:
-            return target
+        case ast.Call(func=ast.Attribute(attr="shuffle"), args=[target, *_]):
+            return target  # `rng.shuffle(target)`
+        case ast.Call(func=ast.Attribute(value=target, attr=method)) if method in CHANGING_METHODS:
+            return target  # `target.append(…)`
+        case ast.Expr(ast.Call(func=ast.Attribute(value=target, attr=method))) if method in CHANGING_METHODS:
+            return target  # the same call as a statement of its own
     return None
 
 
@@ -332,27 +382,29 @@ def _unpacked(target: ast.expr, value: ast.expr) -> Iterator[tuple[str, ast.expr
 
 
 def _shares(value: ast.expr, aliases: Mapping[str, list[_Share]]) -> set[_Share]:
-    """Return the names whose objects a value shares memory with. `aliases` has this answer for earlier variables."""
+    """Return the variables whose objects a value shares memory with, and how many containers deep the sharing begins.
 
-    def shared_by(parts: Sequence[ast.expr], deeper: int = 0) -> set[_Share]:
-        return {_Share(name, max(depth + deeper, 0)) for part in parts for name, depth in _shares(part, aliases)}
+    `a` and `a.b` give ("a", depth 0): changing the value changes `a`. `[a]` and `list(a)` give ("a", depth 1): only
+    changing one of its items does. `aliases` has this answer for the variables that were assigned earlier."""
 
-    def shallow_copy_of(parts: Sequence[ast.expr]) -> set[_Share]:
-        return {_Share(name, max(depth, 1)) for name, depth in shared_by(parts)}
+    def shares_of(*parts: ast.expr) -> set[_Share]:
+        return {share for part in parts for share in _shares(part, aliases)}
 
     match value:
         case ast.Name(id=name):
-            return {_Share(name, 0), *aliases.get(name, ())}
-        case ast.Subscript(value=whole, slice=ast.Slice()) | ast.Call(ast.Attribute(whole, "copy"), []):
-            return shallow_copy_of([whole])
-        case ast.Subscript(value=whole) | ast.Call(ast.Attribute(whole, "get")):
-            return shared_by([whole], deeper=-1)  # an item is one level closer to what is shared
+            return {_Share(name, depth=0), *aliases.get(name, ())}
         case ast.Attribute(value=whole):
-            return shared_by([whole])
-        case ast.IfExp() | ast.BoolOp():
-            return shared_by([value.body, value.orelse] if isinstance(value, ast.IfExp) else value.values)
+            return shares_of(whole)
+        case ast.IfExp(body=first, orelse=second):
+            return shares_of(first, second)
+        case ast.BoolOp(values=alternatives):
+            return shares_of(*alternatives)
         case ast.List(elts=items) | ast.Tuple(elts=items) | ast.Dict(values=items):
-            return shared_by(items, deeper=1)  # a new container is one level further from it
+            return {share.in_new_container() for share in shares_of(*items)}
+        case ast.Subscript(value=whole, slice=ast.Slice()) | ast.Call(ast.Attribute(whole, "copy"), args=[]):
+            return {share.in_shallow_copy() for share in shares_of(whole)}  # `whole[1:]`, `whole.copy()`
+        case ast.Subscript(value=whole) | ast.Call(ast.Attribute(whole, "get")):
+            return {share.in_item() for share in shares_of(whole)}  # `whole[key]`, `whole.get(key)`
         case ast.Call(ast.Name(id=function) | ast.Attribute(attr=function), arguments) if function in _COPIERS:
-            return shallow_copy_of(arguments)
+            return {share.in_shallow_copy() for share in shares_of(*arguments)}  # `list(a)`, `copy.copy(a)`
     return set()
