@@ -62,27 +62,32 @@ def written_in(body: list[ast.stmt], class_name: str = "") -> dict[str, WrittenA
 
 
 def _defined_by(statement: ast.stmt) -> Iterator[tuple[str, WrittenAttribute]]:
-    """Yield each name that a statement defines, with how it does so."""
+    """Yield each name that a statement defines, with a record of how it does so."""
     match statement:
-        case ast.FunctionDef() | ast.AsyncFunctionDef() | ast.ClassDef():
-            inner = written_in(statement.body, statement.name) if isinstance(statement, ast.ClassDef) else {}
-            yield (
-                statement.name,
-                WrittenAttribute(is_definition=True, decorated=bool(statement.decorator_list), inner=inner),
-            )
+        case ast.FunctionDef(name=name) | ast.AsyncFunctionDef(name=name):
+            yield name, WrittenAttribute(is_definition=True, decorated=bool(statement.decorator_list))
+        case ast.ClassDef(name=name):
+            inner = written_in(statement.body, class_name=name)
+            yield name, WrittenAttribute(is_definition=True, decorated=bool(statement.decorator_list), inner=inner)
         case ast.Assign(targets=targets, value=value) if all(isinstance(target, ast.Name) for target in targets):
-            yield from ((target.id, attribute_from(value)) for target in name_nodes(*targets))  # a = b = 1
+            for variable in name_nodes(*targets):  # a = 1, or a = b = 1
+                yield variable.id, attribute_from(value)
         case ast.Assign(targets=[ast.Tuple(elts=targets)], value=ast.Tuple(elts=values)) if len(targets) == len(values):
-            for target, value in zip(targets, values, strict=True):  # a, b = 1, 2
+            for target, value in zip(targets, values, strict=True):  # `a, b = 1, 2` counts as `a = 1; b = 2`
                 yield from _defined_by(ast.Assign([target], value))
         case ast.AnnAssign(target=ast.Name(id=name), value=ast.expr() as value):  # a: int = 1
             yield name, attribute_from(value)
-        case _:  # a loop, a condition or an unpacking, where the source does not tell what a name ends up as
-            for node in ast.walk(statement):
-                if isinstance(node, Function | ast.ClassDef):
-                    yield node.name, WrittenAttribute(is_definition=True, decorated=True)
-                elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
-                    yield node.id, _NOT_COMPUTABLE
+        case _:
+            yield from _defined_somewhere_in(statement)
+
+
+def _defined_somewhere_in(statement: ast.stmt) -> Iterator[tuple[str, WrittenAttribute]]:
+    """Yield the names that a loop, a condition or an unpacking may set. The source does not tell their final values."""
+    for node in ast.walk(statement):
+        if isinstance(node, Function | ast.ClassDef):  # as with a decorator, the name may end up as something else
+            yield node.name, WrittenAttribute(is_definition=True, decorated=True)
+        elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
+            yield node.id, _NOT_COMPUTABLE
 
 
 def attribute_from(expression: ast.expr) -> WrittenAttribute:
@@ -96,7 +101,7 @@ def attribute_from(expression: ast.expr) -> WrittenAttribute:
         return _NOT_COMPUTABLE
     calls = tuple(_path_of_called(node.func) for node in nodes if isinstance(node, ast.Call))
     code = compile(ast.Expression(expression), "<class>", "eval", dont_inherit=True)
-    return WrittenAttribute(code, calls)
+    return WrittenAttribute(code=code, calls=calls)
 
 
 def _path_of_called(function: ast.expr) -> tuple[str, ...]:
@@ -109,27 +114,38 @@ def _path_of_called(function: ast.expr) -> tuple[str, ...]:
 def beyond(cls: type, written: Mapping[str, WrittenAttribute], scope: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
     """Yield (name, value) for the attributes of a class whose values do not follow from its source.
 
+    After `class A: x = 1; y = 2` and then `A.x = 5; A.z = 6`, these are ("x", 5) and ("z", 6).
     `written` says how the body of the class defines each attribute. `scope` has the globals that the body can use."""
-    members = {name: member for name, member in vars(cls).items() if name != "model_config"}  # pydantic adds to it
+    members = dict(vars(cls))
+    members.pop("model_config", None)  # pydantic adds to it, so it would always differ from the source
     namespace = {**vars(builtins), **scope}
     for name, attribute in written.items():
         if name not in members:
             continue
         member = members[name]
-        if attribute.is_definition:
-            is_as_written = attribute.decorated or _is_original_definition(cls, name, member)
-        else:
-            is_as_written = (
-                _is_descriptor(member) or is_inside(cls, member) or has_written_value(attribute, member, namespace)
-            )
-        if not is_as_written:
-            yield name, member._value_ if isinstance(member, Enum) else member
-        elif isinstance(member, type) and attribute.inner:  # a nested class
-            yield from ((f"{name}.{key}", value) for key, value in beyond(member, attribute.inner, scope))
+        if not _follows_from_source(cls, name, member, attribute, namespace):
+            yield name, (member._value_ if isinstance(member, Enum) else member)
+        elif isinstance(member, type) and attribute.inner:  # a nested class is checked in the same way
+            for inner_name, value in beyond(member, attribute.inner, scope):
+                yield f"{name}.{inner_name}", value
         namespace[name] = member  # later expressions in the body can use it
-    for name in members.keys() - written.keys():  # set from outside
-        if not name.startswith("_") and not _is_descriptor(members[name]):
+    added_from_outside = members.keys() - written.keys()
+    for name in added_from_outside:
+        if not name.startswith("_") and not _is_descriptor(members[name]):  # Python and frameworks add those
             yield name, members[name]
+
+
+def _follows_from_source(
+    cls: type, name: str, member: Any, attribute: WrittenAttribute, namespace: Mapping[str, Any]
+) -> bool:
+    """Return whether `member`, the present value of `cls.name`, is what the class's body defines as `attribute`."""
+    if attribute.is_definition:  # a decorator may return anything, so its result cannot be checked
+        return attribute.decorated or _is_original_definition(cls, name, member)
+    if _is_descriptor(member):  # a framework has replaced the written value
+        return True
+    if is_inside(cls, member):  # a second name for a method, as in `__radd__ = __add__`
+        return True
+    return has_written_value(attribute, member, namespace)
 
 
 def _is_descriptor(member: Any) -> bool:
@@ -147,7 +163,7 @@ def _is_original_definition(cls: type, name: str, member: Any) -> bool:
     if isinstance(member, FunctionType):
         if name == "__new__" and issubclass(cls, Enum):  # `Enum` always replaces it
             return True
-        defined_in, _, defined_as = member.__code__.co_qualname.rpartition(".")
+        defined_in, _, defined_as = member.__code__.co_qualname.rpartition(".")  # "Model" and "fit" for "Model.fit"
         has_same_name = defined_as in (name, "<lambda>") or mangled(cls.__name__, defined_as) == name
         return defined_in == cls.__qualname__ and has_same_name
     if isinstance(member, type):

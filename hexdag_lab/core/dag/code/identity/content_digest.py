@@ -10,6 +10,7 @@ not do as an identity, because they change between releases of Python.
 To "describe" an object is to list its content as bytes, beginning with a tag such as b"class". To "refer" to one of its
 parts is to write plain data out, and to queue anything else and write its index in the queue. Each object is described
 once, in the order of discovery, so recursion needs no special case. "Own" code is the user's, and not a library's.
+A "definition" is a function or class. Its "source" is its parsed text, with the outer names and the imports it uses.
 """
 
 from __future__ import annotations
@@ -45,8 +46,8 @@ class ContentDigest:
         self.root, self.reading = root, reading
         self.home = _home(root)
         self.known = True
-        self.index_by_id: dict[int, int] = {}  # where each object is in `met`
-        self.met: list[Any] = []  # the queue of objects to describe; keeps them alive, so that no id is used twice
+        self.index_by_id: dict[int, int] = {}  # where each object is in `queue`
+        self.queue: list[Any] = []  # the objects to describe; keeps them alive, so that no id is used twice
 
     def digest(self) -> bytes:
         """Return the digest of the root and of everything that it refers to."""
@@ -55,7 +56,7 @@ class ContentDigest:
 
     def described(self) -> Iterator[bytes]:
         """Yield the digests of the objects that were referred to, and of those that these refer to."""
-        for index, value in enumerate(self.met):  # grows during the loop
+        for index, value in enumerate(self.queue):  # grows during the loop
             if index >= LIMIT:
                 self.known = False
                 break
@@ -68,12 +69,12 @@ class ContentDigest:
         """Return the bytes of plain data. Queue any other object to be described, and return its index, as b"#3"."""
         if value is None:  # a shortcut for the defaults of most functions
             return _NONE
-        value = plain_function(value)
-        if plain := self.reading.plain(value):
+        value = plain_function(value)  # a `@node` counts as the function under it
+        if plain := self.reading.plain(value):  # numbers, strings, and builtin containers of these
             return self.by_value(plain)
-        index = self.index_by_id.setdefault(id(value), len(self.met))
-        if index == len(self.met):  # met for the first time
-            self.met.append(value)
+        index = self.index_by_id.setdefault(id(value), len(self.queue))
+        if index == len(self.queue):  # met for the first time
+            self.queue.append(value)
         return b"#%d" % index
 
     def by_value(self, plain: Plain) -> bytes:
@@ -92,17 +93,17 @@ class ContentDigest:
         """Return the name of a module with the release of its package."""
         return _release(module)
 
-    def named(self, name: str, module: str) -> bytes:
+    def name_with_release(self, name: str, module: str) -> bytes:
         """Return how a library's object counts in a digest, as in b"DataFrame@pandas==2.2.0"."""
         return name.encode() + b"@" + self.release(released_name(module))
 
     def describe(self, value: Any) -> list[bytes]:
-        """Return the content of an object, with references to its parts."""
+        """Return the content of an object: a tag for its kind, followed by references to its parts."""
         match value:
             case FunctionType():
-                return self.function(value)
+                return self.describe_function(value)
             case type():
-                return self.class_(value)
+                return self.describe_class(value)
             case ModuleType():
                 return [b"module", self.release(value.__name__)]
             case MethodType():
@@ -112,45 +113,59 @@ class ContentDigest:
             case property() | staticmethod() | classmethod():
                 return [type(value).__name__.encode(), *map(self.refer, parts_of(value))]
             case CodeType():
-                return self.bytecode(value)
+                return self.describe_bytecode(value)
         if type(value) in (list, tuple):
             return [type(value).__name__.encode(), *map(self.refer, value)]
         if type(value) is dict:
-            items = list(value.items())  # at once, because other threads may change it
-            if all(type(key) is str for key, _ in items):  # other keys may not be comparable
-                items.sort()
-            return [b"dict", *(self.refer(part) for pair in items for part in pair)]
+            return self.describe_dict(value)
         if type(value) in (set, frozenset):
             return [b"set", *map(self.refer, sorted(value, key=_sort_key))]
-        return self.instance(value)
+        return self.describe_instance(value)
 
-    def function(self, fn: FunctionType) -> list[bytes]:
-        """Describe an own function by its tree, defaults and names, and a library's by its name and release."""
-        name, cells = fn.__code__.co_qualname, cells_of(fn)
-        if not self.is_own(fn) and "<" not in name:  # "<lambda>" and "f.<locals>.g" are no unique names
-            return [b"named", self.named(name, module_of(fn)), *self.refer_all(cells)]
-        keyword_defaults = fn.__kwdefaults__ and dict(sorted(fn.__kwdefaults__.items()))  # None if it has none
+    def describe_dict(self, value: dict[Any, Any]) -> list[bytes]:
+        """Describe a dict by its keys and values, sorted if all keys are strings."""
+        items = list(value.items())  # at once, because other threads may change it
+        if all(type(key) is str for key, _ in items):  # other keys may not be comparable
+            items.sort()
+        return [b"dict", *(self.refer(part) for pair in items for part in pair)]
+
+    def describe_function(self, fn: FunctionType) -> list[bytes]:
+        """Describe an own function by its syntax tree, its defaults and the outer values that it uses.
+
+        A library's function is described by its name, its release and its closure variables."""
+        name, closure = fn.__code__.co_qualname, cells_of(fn)
+        has_unique_name = "<" not in name  # unlike "<lambda>" and "f.<locals>.g"
+        if not self.is_own(fn) and has_unique_name:
+            return [b"named", self.name_with_release(name, module_of(fn)), *self.refer_all(closure)]
+        keyword_defaults = dict(sorted(fn.__kwdefaults__.items())) if fn.__kwdefaults__ else fn.__kwdefaults__
         defaults = (fn.__defaults__, keyword_defaults)
         default_references = list(map(self.refer, defaults))
-        if (source := source_of(fn)) is not None:
-            reached = self.reached(source, ChainMap(cells, fn.__globals__) if cells else fn.__globals__, defaults)
-            return [b"function", source.tree, *default_references, *self.refer_reached(reached, module_of(fn))]
-        self.known = False  # without source, only the bytecode is left, which may miss a change
-        reached = globals_of(fn) | cells
-        return [b"bytecode", self.refer(fn.__code__), *default_references, *self.refer_reached(reached, module_of(fn))]
+        source = source_of(fn)
+        if source is None:
+            self.known = False  # only the bytecode is left to hash, which may miss a change
+            used = globals_of(fn) | closure
+            return [b"bytecode", self.refer(fn.__code__), *default_references, *self.refer_reached(used, module_of(fn))]
+        scope = ChainMap(closure, fn.__globals__) if closure else fn.__globals__
+        used = self.reached(source, scope, defaults)
+        return [b"function", source.tree, *default_references, *self.refer_reached(used, module_of(fn))]
 
-    def class_(self, cls: type) -> list[bytes]:
-        """Describe an own class by its tree, the names it uses and what was set on it later; a library's by name."""
+    def describe_class(self, cls: type) -> list[bytes]:
+        """Describe an own class by its syntax tree, the outer values that it uses, and attributes that were set later.
+
+        A library's class is described by its name and release."""
         if not self.is_own(cls):
-            return [b"named", self.named(cls.__qualname__, cls.__module__)]
-        if (source := source_of(cls)) is None:
-            return self.members(cls)
-        set_later = dict(self.beyond(cls, source))
-        reached = self.reached(source, scope_of_class(cls))
-        parts = [b"class", source.tree, *self.refer_reached(reached, cls.__module__)]
-        return [*parts, b"beyond", *self.refer_all(set_later)] if set_later else parts
+            return [b"named", self.name_with_release(cls.__qualname__, cls.__module__)]
+        source = source_of(cls)
+        if source is None:
+            return self.describe_class_without_source(cls)
+        set_later = dict(self.attributes_set_later(cls, source))
+        used = self.reached(source, scope_of_class(cls))
+        parts = [b"class", source.tree, *self.refer_reached(used, cls.__module__)]
+        if set_later:
+            parts += [b"beyond", *self.refer_all(set_later)]
+        return parts
 
-    def beyond(self, cls: type, source: DefinitionSource) -> Iterator[tuple[str, Any]]:
+    def attributes_set_later(self, cls: type, source: DefinitionSource) -> Iterator[tuple[str, Any]]:
         """Yield (name, value) of the attributes of a class that do not follow from its source, and can be hashed.
 
         Those are own code, plain data, and objects that can be pickled if the class's body has their name."""
@@ -160,59 +175,70 @@ class ContentDigest:
             if is_own_code or is_plain(member) or (is_in_body and self.reading.reduced(member) is not None):
                 yield name, member
 
-    def members(self, cls: type) -> list[bytes]:
+    def describe_class_without_source(self, cls: type) -> list[bytes]:
         """Describe a class without source, such as one in a notebook without methods, by bases and attributes."""
         types = {f"type of {name}": kind for name, kind in annotations_of(cls).items()}
         bases = [self.refer(base) for base in (type(cls), *cls.__bases__)]
-        return [b"members", cls.__qualname__.encode(), *bases, *self.refer_all(types | self.held_by(cls))]
+        return [b"members", cls.__qualname__.encode(), *bases, *self.refer_all(types | self.class_attributes(cls))]
 
-    def held_by(self, cls: type) -> dict[str, Any]:
-        """Return the attributes of a class and the defaults of its fields, without what Python and libraries add."""
-        attributes = {
-            name: member
-            for name, member in vars(cls).items()
-            if name not in _NO_CONTENT
-            if name in _PYDANTIC_CONTENT or not name.startswith("__pydantic_")
-            if not _is_generated(cls, name, member)
-        }
+    def class_attributes(self, cls: type) -> dict[str, Any]:
+        """Return the attributes of a class by name, without what Python and libraries add.
+
+        The default of a dataclass field `x` is included under the key "field x"."""
+        attributes = {name: member for name, member in vars(cls).items() if not _is_bookkeeping(cls, name, member)}
         for field in vars(cls).get("__dataclass_fields__", {}).values():
             attributes[f"field {field.name}"] = (field.default, field.default_factory)
         return attributes
 
-    def instance(self, value: Any) -> list[bytes]:
+    def describe_instance(self, value: Any) -> list[bytes]:
         """Describe any other object by its `__reduce_ex__`, or by its name if it pickles as a global."""
         kind, reduced = type(value), self.reading.reduced(value)
         if reduced is None:  # it cannot be pickled, so its content is not visible
             self.known = False
-            return [b"opaque", self.named(kind.__qualname__, kind.__module__)]
+            return [b"opaque", self.name_with_release(kind.__qualname__, kind.__module__)]
         if isinstance(reduced, str):  # a name, as for a function under `lru_cache`
-            return [b"global", self.named(reduced, module_of(value)), self.refer(getattr(value, "__wrapped__", None))]
+            return [
+                b"global",
+                self.name_with_release(reduced, module_of(value)),
+                self.refer(getattr(value, "__wrapped__", None)),
+            ]
         return [b"instance", *map(self.refer, reduced)]
 
-    def bytecode(self, code: CodeType) -> list[bytes]:
+    def describe_bytecode(self, code: CodeType) -> list[bytes]:
         """Describe a code object by its instructions, names and constants, and the version of Python."""
         head = (sys.version_info[:2], code.co_code, code.co_names, code.co_varnames, code.co_flags)
         return [b"code", canonical(head), *map(self.refer, code.co_consts)]
 
     def reached(self, source: DefinitionSource, scope: Mapping[str, Any], defaults: Any = None) -> dict[str, Any]:
-        """Return the values that a definition uses, by name: "LIMIT" from `scope`, "helpers.clean", and its imports.
+        """Return the values that count for a definition, by name. `FullDigest` adds more, and needs `defaults`."""
+        return self.used_directly(source, scope)
 
-        Only the subclass `FullDigest` needs `defaults`."""
-        values = {name: scope[name] for name in source.names if name in scope}
+    def used_directly(self, source: DefinitionSource, scope: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the outer values that a definition uses, by name: {"LIMIT": 3, "helpers.clean": <function>}.
+
+        `scope` has its globals and closure variables. What it imports in its body from own modules is included."""
+        used = {name: scope[name] for name in source.names if name in scope}
         imported = dict(self.imported(source, package=str(scope.get("__package__") or "")))
-        values |= {name: value for name, value in imported.items() if not isinstance(value, ModuleType)}
-        roots = values | imported
-        for name, *attributes in source.paths:
-            # Follow `name.a.b` through own modules, and then to at most one attribute that was set on a function.
-            value = roots.get(name)
-            while attributes and self.is_own_module(value) and hasattr(value, attributes[0]):
-                attribute = attributes.pop(0)
-                value, name = getattr(value, attribute), f"{name}.{attribute}"
-            if attributes and isinstance(value, FunctionType) and attributes[0] in vars(value):
-                value, name = vars(value)[attributes[0]], f"{name}.{attributes[0]}"
-            if "." in name:  # at least one attribute was followed
-                values[name] = value
-        return values
+        # An imported module does not count itself. Only its members that are used do, below.
+        used |= {name: value for name, value in imported.items() if not isinstance(value, ModuleType)}
+        variables = used | imported
+        for variable, *attributes in source.paths:  # ("helpers", "clean") for `helpers.clean`
+            dotted_name, value = self.follow_attributes(variable, variables.get(variable), attributes)
+            if dotted_name != variable:
+                used[dotted_name] = value
+        return used
+
+    def follow_attributes(self, name: str, value: Any, attributes: list[str]) -> tuple[str, Any]:
+        """Follow `name.a.b` from the value of `name`. Return the dotted name and the value at which that stops.
+
+        It goes through own modules, and then to at most one attribute that was set on a function."""
+        for attribute in attributes:
+            if isinstance(value, FunctionType) and attribute in vars(value):
+                return f"{name}.{attribute}", vars(value)[attribute]
+            if not self.is_own_module(value) or not hasattr(value, attribute):
+                break
+            name, value = f"{name}.{attribute}", getattr(value, attribute)
+        return name, value
 
     def imported(self, source: DefinitionSource, package: str) -> Iterator[tuple[str, Any]]:
         """Yield (name, value) for what a definition imports in its body from own modules that are loaded already."""
@@ -250,7 +276,7 @@ def _uses_hexdag_lab(module_globals: dict[str, Any]) -> bool:
     """Return whether a module's globals hold a module, function or class of hexdag_lab. The answer is cached."""
     if entry := _SEARCHED.get(id(module_globals)):
         _, size_when_searched, is_used = entry
-        if size_when_searched == len(module_globals):
+        if size_when_searched == len(module_globals):  # a module that was still loading has more names by now
             return is_used
     code = (value for value in list(module_globals.values()) if isinstance(value, ModuleType | FunctionType | type))
     is_used = any(package_of(module_of(value)) == THIS for value in code)
@@ -299,10 +325,15 @@ def scope_of(value: FunctionType | type) -> Mapping[str, Any]:
     return ChainMap(cells_of(value), value.__globals__) if isinstance(value, FunctionType) else scope_of_class(value)
 
 
-def _is_generated(cls: type, name: str, member: Any) -> bool:
-    """Return whether a member is a method that `dataclass` generated, such as `__init__`."""
+def _is_bookkeeping(cls: type, name: str, member: Any) -> bool:
+    """Return whether Python, pydantic or `dataclass` added a class attribute that says nothing about its behaviour."""
+    if name in _NO_CONTENT:
+        return True
+    if name.startswith("__pydantic_") and name not in _PYDANTIC_CONTENT:
+        return True
     is_dataclass = "__dataclass_params__" in vars(cls)
-    return is_dataclass and name.startswith("__") and isinstance(member, FunctionType) and not is_inside(cls, member)
+    is_special_method = name.startswith("__") and isinstance(member, FunctionType)
+    return is_dataclass and is_special_method and not is_inside(cls, member)  # generated, as `__init__` is
 
 
 _NO_CONTENT = frozenset({

@@ -5,6 +5,9 @@ decorators of a function are left out. The whole file is parsed and the definiti
 nested definitions keep their text, and notebook cells work like files.
 
 If the source is not certain, there is none: `exec`, deleted files, two lambdas that look alike.
+
+A "definition" is a function or class, and its "source" is a `DefinitionSource`. A `_File` is a parsed file or notebook
+cell, with an index of the definitions in it. `code` is always a code object, such as `fn.__code__`.
 """
 
 from __future__ import annotations
@@ -131,13 +134,19 @@ def _function_source(fn: FunctionType) -> DefinitionSource | None:
 def function_in(text: str, code: CodeType) -> DefinitionSource | None:
     """Return the source of a function, read from `text` instead of a file; None if the text does not define it."""
     module = tree_or_none(text)
-    module_code = compiled(module) if module else None
-    if module is None or module_code is None:
+    if module is None or not _compiles_to(module, code):
         return None
+    file = _indexed(text.splitlines(keepends=True), module)
+    return _read_function(file, code)
+
+
+def _compiles_to(module: ast.Module, code: CodeType) -> bool:
+    """Return whether compiling a module gives a function that starts on the line of `code` and has its bytecode."""
+    module_code = compiled(module)
+    if module_code is None:
+        return False
     on_same_line = [inner for inner in codes_in(module_code) if inner.co_firstlineno == code.co_firstlineno]
-    if shape_of(code) not in map(shape_of, on_same_line):
-        return None
-    return _read_function(_indexed(text.splitlines(keepends=True), module), code)
+    return shape_of(code) in map(shape_of, on_same_line)
 
 
 def _read_function(file: _File, code: CodeType) -> DefinitionSource | None:
@@ -148,6 +157,7 @@ def _read_function(file: _File, code: CodeType) -> DefinitionSource | None:
         tree = file.functions.get((code.co_name, code.co_firstlineno))
     if tree is None or not _has_same_parameters(tree, code):
         return None
+    # `@node` is left out, because it does not change what the function does. A lambda has no decorators.
     decorators = [tree_bytes(part) for part in getattr(tree, "decorator_list", ()) if not is_node(part)]
     source = _read_definition(tree, _loaded_names(code))
     return source._replace(decorators=b"".join(decorators), node=tree, lines=file.python_lines)
@@ -155,22 +165,28 @@ def _read_function(file: _File, code: CodeType) -> DefinitionSource | None:
 
 def _class_source(cls: type, methods: tuple[FunctionType, ...]) -> DefinitionSource | None:
     """Return the source of a class; None unless exactly one class of its name in its file contains all its methods."""
-    if methods:  # only methods know the cell of a notebook
-        filename, scope = methods[0].__code__.co_filename, methods[0].__globals__
-    else:
-        module = sys.modules.get(cls.__module__)
-        filename, scope = getattr(module, "__file__", ""), getattr(module, "__dict__", {})
-    file = _parsed_file(filename, scope) if filename else None
+    file = _file_of_class(cls, methods)
     if file is None:
         return None
+    same_name = file.classes.get(cls.__qualname__, [])
     method_lines = [method.__code__.co_firstlineno for method in methods]
-    class_line = vars(cls).get("__firstlineno__")  # None before Python 3.13
-    candidates = [
-        tree
-        for tree in file.classes.get(cls.__qualname__, [])
-        if class_line in (None, first_line(tree)) and all(_spans(tree, line) for line in method_lines)
-    ]
-    return _read_class(candidates[0], file.python_lines) if len(candidates) == 1 else None
+    candidates = [tree for tree in same_name if all(_spans(tree, line) for line in method_lines)]
+    class_line = vars(cls).get("__firstlineno__")  # only known since Python 3.13
+    if class_line is not None:
+        candidates = [tree for tree in candidates if first_line(tree) == class_line]
+    if len(candidates) != 1:
+        return None
+    return _read_class(candidates[0], file.python_lines)
+
+
+def _file_of_class(cls: type, methods: tuple[FunctionType, ...]) -> _File | None:
+    """Return the parsed file or notebook cell that defines a class; None if it is not known."""
+    if methods:  # a method knows its file even in a notebook, whose module has no `__file__`
+        filename, module_globals = methods[0].__code__.co_filename, methods[0].__globals__
+    else:
+        module = sys.modules.get(cls.__module__)
+        filename, module_globals = getattr(module, "__file__", ""), getattr(module, "__dict__", {})
+    return _parsed_file(filename, module_globals) if filename else None
 
 
 def _spans(statement: ast.stmt, line: int) -> bool:
@@ -210,7 +226,8 @@ def _indexed(lines: list[str], module: ast.Module) -> _File:
     file = _File(
         lines, module, functions={}, lambdas={}, classes={}, lambda_codes={}, python_lines=python_lines("".join(lines))
     )
-    stack: list[tuple[ast.AST, str]] = [(module, "")]  # each node with the prefix of the `__qualname__`s in it
+    # A class is indexed by its `__qualname__`, so each node comes with the start of that name, such as "f.<locals>.".
+    stack: list[tuple[ast.AST, str]] = [(module, "")]
     while stack:
         node, prefix = stack.pop()
         if isinstance(node, Function):
@@ -236,33 +253,36 @@ def _has_same_parameters(tree: Any, code: CodeType) -> bool:
 
 def _find_lambda(file: _File, code: CodeType) -> ast.AST | None:
     """Return the lambda that a code object was compiled from; None if there is none, or several different ones fit."""
-    line = code.co_firstlineno
-    candidates = file.lambdas.get(line, [])
-    if len(candidates) > 1:  # keep those that compile to the same code
-        if line not in file.lambda_codes:
-            file.lambda_codes[line] = list(_compiled_lambdas(file, line))
-        candidates = [
-            tree
-            for tree, its_code in zip(candidates, file.lambda_codes[line], strict=True)
-            if its_code and shape_of(its_code) == shape_of(code)
-        ]
+    candidates = file.lambdas.get(code.co_firstlineno, [])
+    if len(candidates) > 1:
+        candidates = _lambdas_with_same_bytecode(file, code)
     distinct_trees = {tree_bytes(tree) for tree in candidates}
-    return candidates[-1] if len(distinct_trees) == 1 else None
+    return candidates[-1] if len(distinct_trees) == 1 else None  # if all are written alike, any of them will do
+
+
+def _lambdas_with_same_bytecode(file: _File, code: CodeType) -> list[ast.Lambda]:
+    """Return the lambdas that start on the same line of a file as `code`, and compile to the same bytecode."""
+    line = code.co_firstlineno
+    if line not in file.lambda_codes:  # a cache, because compiling is slow
+        file.lambda_codes[line] = list(_compiled_lambdas(file, line))
+    trees_and_codes = zip(file.lambdas[line], file.lambda_codes[line], strict=True)
+    return [tree for tree, its_code in trees_and_codes if its_code is not None and shape_of(its_code) == shape_of(code)]
 
 
 def _compiled_lambdas(file: _File, line: int) -> Iterator[CodeType | None]:
-    """Yield the code of each lambda that starts on a line; None for one that cannot be compiled.
+    """Yield the code object of each lambda that starts on a line; None for one that cannot be compiled.
 
-    To tell them apart, each one in turn is given a line number beyond the end of the file before compiling."""
+    A lambda's bytecode depends on what encloses it, so the whole statement is compiled. To recognize one lambda in
+    the result, it is first moved to a line number beyond the end of the file, where no other code starts."""
     copy = _indexed(file.lines, ast.parse("".join(file.lines)))  # a copy, because the cached trees are shared
-    enclosing = [statement for statement in copy.module.body if _spans(statement, line)]
+    enclosing_statements = [statement for statement in copy.module.body if _spans(statement, line)]
     shift = len(file.lines) + 1
     for tree in copy.lambdas[line]:
         ast.increment_lineno(tree, shift)
-        module_code = compiled(ast.Module(enclosing, []))
-        codes = codes_in(module_code) if module_code else ()
-        yield next((code for code in codes if code.co_firstlineno == line + shift), None)
-        ast.increment_lineno(tree, -shift)
+        module_code = compiled(ast.Module(enclosing_statements, type_ignores=[]))
+        ast.increment_lineno(tree, -shift)  # move it back, for the next lambda's turn
+        all_codes = codes_in(module_code) if module_code else ()
+        yield next((code for code in all_codes if code.co_firstlineno == line + shift), None)
 
 
 def shape_of(code: CodeType) -> list[Any]:
@@ -286,15 +306,22 @@ def shape_of(code: CodeType) -> list[Any]:
 
 
 def _read_definition(tree: ast.AST, loaded: set[str]) -> DefinitionSource:
-    """Return the source of a function or class. `loaded` are the outer names that its compiled code loads."""
+    """Return the syntax tree of a function or class as bytes, with the outer names, attributes and imports it uses.
+
+    `loaded` are the globals and closure variables that its bytecode loads."""
     nodes = list(ast.walk(tree))
-    names = loaded & {node.id for node in nodes if isinstance(node, ast.Name)}  # without those the compiler adds
-    imports = sorted(set(aliases_in(nodes)))
+    names_in_text = {node.id for node in nodes if isinstance(node, ast.Name)}
+    names = loaded & names_in_text  # the compiler adds some names of its own, such as `__class__`
+    imports = sorted(set(aliases_in(nodes)))  # pairs of a local name and what is imported under it
     outer_names = names | {alias for alias, _ in imports}
     chains = {attribute_chain(node) for node in nodes if isinstance(node, ast.Attribute)}  # ("a", "b") for `a.b`
-    paths = sorted(chain for chain in chains if chain and chain[0] in outer_names)
+    chains_on_outer_names = sorted(chain for chain in chains if chain and chain[0] in outer_names)
     return DefinitionSource(
-        tree_bytes(tree), tuple(sorted(names)), tuple(paths), tuple(imports), lookups=lookups_in(tree)
+        tree=tree_bytes(tree),
+        names=tuple(sorted(names)),
+        paths=tuple(chains_on_outer_names),
+        imports=tuple(imports),
+        lookups=lookups_in(tree),
     )
 
 

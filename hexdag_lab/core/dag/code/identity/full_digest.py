@@ -3,10 +3,13 @@
 It adds the order in dicts, imports inside functions (see `imported_modules`), own modules that are used as a whole,
 globals that are named in strings (see `lookups`), views of dicts, docstrings that are read, and the releases of
 packages that have no `__version__`. It leaves out Python's caches, and the release of IPython behind a notebook's
-`open`. Where there is none of this, both schemes give the same digest. A method that finds any of it sets `extended`.
+`open`. Where there is none of this, both schemes give the same digest. A method that finds any of it sets
+`exceeds_first_scheme`, which tells the caller that the digest under the first scheme has to be computed separately.
 
 To "describe" an object is to list its content as bytes. To "refer" to one of its parts is to write plain data out, and
 to queue anything else and write its index in the queue. "Own" code is the user's, and not a library's.
+A "definition" is a function or class, and `scope` has its globals and closure variables. Its `source` is its parsed
+text, and `source.lookups` lists the imports, the attribute chains and the names in strings that are in that text.
 """
 
 from __future__ import annotations
@@ -43,29 +46,29 @@ class FullDigest(ContentDigest):
     Args:
         root: The function.
         reading: Shares work with other walks.
-        given: The values of the node's parameters. Their strings may name globals.
+        param_values: The values of the node's parameters. Their strings may name globals.
 
     Attributes:
-        extended: Whether anything was found that the first scheme misses.
-        looks_up: Whether the digest can depend on `given`.
+        exceeds_first_scheme: Whether anything was found that the first scheme misses.
+        looks_up: Whether the digest can depend on `param_values`.
         last_reached: What the definition that was described last uses by name.
     """
 
-    def __init__(self, root: Any, reading: Reading, given: Any = None) -> None:
+    def __init__(self, root: Any, reading: Reading, param_values: Any = None) -> None:
         super().__init__(root, reading)
-        self.given = given
-        self.extended = self.looks_up = False
+        self.param_values = param_values
+        self.exceeds_first_scheme = self.looks_up = False
         self.last_reached: Mapping[str, Any] = {}
         self._members: dict[str, dict[str, Any]] = {}
 
     def refer(self, value: Any) -> bytes:
         """Return a reference to a value. An own module is replaced by the dict of all its members."""
         if isinstance(value, ModuleType) and self.is_own_module(value):  # held as a value, so any member may be used
-            self.extended = True
+            self.exceeds_first_scheme = True
             value = self.members_of(value)
-        return self.refer_named(value)
+        return self.refer_without_members(value)
 
-    def refer_named(self, value: Any) -> bytes:
+    def refer_without_members(self, value: Any) -> bytes:
         """Return a reference as the first scheme does, so that an own module counts by its name only.
 
         This is for the values of names: the members that code uses of such a module have names of their own."""
@@ -74,50 +77,61 @@ class FullDigest(ContentDigest):
     def refer_reached(self, reached: Mapping[str, Any], module: str) -> Iterable[bytes]:
         """Return each name that a definition uses, followed by the reference to its value, sorted by name."""
         self.last_reached = reached
-        return [part for name in sorted(reached) for part in (name.encode(), self.refer_named(reached[name]))]
+        return [part for name in sorted(reached) for part in (name.encode(), self.refer_without_members(reached[name]))]
 
     def by_value(self, plain: Plain) -> bytes:
         """Return the bytes that stand for plain data, with the order of its dicts."""
-        self.extended |= plain.ordered is not plain.unordered  # they are one object if all dicts are sorted
+        self.exceeds_first_scheme |= plain.ordered is not plain.unordered  # they are one object if all dicts are sorted
         return plain.ordered
 
     def describe(self, value: Any) -> list[bytes]:
         """Return the content of an object. This adds `singledispatch` functions, views of dicts and the key order."""
-        if is_dispatcher(value):  # leave out its cache, which changes with each call
-            self.extended = True
-            implementations = dict(value.registry) if self.is_own(value.__wrapped__) else value.__wrapped__
-            return [b"dispatcher", self.refer(implementations)]
-        if copy_as := _VIEWS.get(type(value)):  # a view cannot be pickled, so it counts as a dict or list
-            self.extended = True
-            return [type(value).__name__.encode(), self.refer(copy_as(value))]
+        if is_dispatcher(value):
+            self.exceeds_first_scheme = True
+            return self.describe_dispatcher(value)
+        if copy_type := _VIEWS.get(type(value)):  # a view such as `d.keys()` cannot be pickled, so a copy is hashed
+            self.exceeds_first_scheme = True
+            return [type(value).__name__.encode(), self.refer(copy_type(value))]
         parts = super().describe(value)
-        keys = list(value) if type(value) is dict else []
-        if keys and all(type(key) is str for key in keys) and keys != sorted(keys):  # the first scheme sorted them
-            self.extended = True
-            parts.append(canonical(keys))
+        if type(value) is dict:
+            keys = list(value)
+            if all(type(key) is str for key in keys) and keys != sorted(keys):  # `parts` has them sorted
+                self.exceeds_first_scheme = True
+                parts.append(canonical(keys))
         return parts
 
-    def function(self, fn: FunctionType) -> list[bytes]:
+    def describe_dispatcher(self, dispatcher: Any) -> list[bytes]:
+        """Describe a `singledispatch` function without its cache, which changes with each call.
+
+        The user's own counts by all registered implementations, and a library's by the function that it decorates."""
+        if self.is_own(dispatcher.__wrapped__):
+            return [b"dispatcher", self.refer(dict(dispatcher.registry))]
+        return [b"dispatcher", self.refer(dispatcher.__wrapped__)]
+
+    def describe_function(self, fn: FunctionType) -> list[bytes]:
         """Describe a function as the first scheme does, but a notebook's `open` without IPython's real release."""
         if (module_of(fn), fn.__code__.co_qualname) != (SHELL, _SHELL_OPEN):
-            return super().function(fn)
+            return super().describe_function(fn)
         return [b"named", _SHELL_OPEN.encode() + b"@" + self.shell_release()]
 
     def shell_release(self) -> bytes:
         """Return IPython's module with a fixed release, so that upgrading IPython changes no digest."""
         pinned = f"{SHELL}=={_SHELL_RELEASE}".encode()
-        self.extended |= super().release(SHELL) != pinned
+        self.exceeds_first_scheme |= super().release(SHELL) != pinned
         return pinned
 
-    def held_by(self, cls: type) -> dict[str, Any]:
+    def class_attributes(self, cls: type) -> dict[str, Any]:
         """Return the attributes of a class, with the metadata of its dataclass fields, and without Python's caches."""
-        attributes = super().held_by(cls)
-        # Pickling fills `__slotnames__`, and combining flags fills `_value2member_map_`.
-        caches = {"__slotnames__", "_value2member_map_"} if issubclass(cls, Flag) else {"__slotnames__"}
+        attributes = super().class_attributes(cls)
+        caches = {"__slotnames__"}  # filled when an instance is pickled
+        if issubclass(cls, Flag):
+            caches.add("_value2member_map_")  # filled when flags are combined
+        without_caches = {name: member for name, member in attributes.items() if name not in caches}
         fields = vars(cls).get("__dataclass_fields__", {})
         metadata = {f"metadata of {name}": field.metadata for name, field in fields.items() if field.metadata}
-        self.extended |= bool(metadata or caches & attributes.keys())
-        return {name: member for name, member in attributes.items() if name not in caches} | metadata
+        if metadata or len(without_caches) < len(attributes):
+            self.exceeds_first_scheme = True
+        return without_caches | metadata
 
     def release(self, module: str) -> bytes:
         """Return b"module==release". If the first scheme finds no release of an installed package, search further."""
@@ -125,7 +139,7 @@ class FullDigest(ContentDigest):
         if not label.endswith(b"==") or package in sys.stdlib_module_names or is_own(module, self.home):
             return label  # it has its release already, or needs none
         release = installed_release(package)
-        self.extended |= bool(release)
+        self.exceeds_first_scheme |= bool(release)
         return label + release.encode()
 
     def is_users(self, module: str) -> bool:
@@ -137,60 +151,87 @@ class FullDigest(ContentDigest):
         return None if package_of(name) == THIS else self.reading.module(name, self.home)
 
     def imported(self, source: DefinitionSource, package: str) -> Iterator[tuple[str, Any]]:
-        """Yield (name, value) for what a definition imports from own modules that have no file.
+        """Yield (name, value) for what a definition imports in its body from own modules that exist only in memory.
 
-        Modules with a file are left to `ImportWalk`, which reads their text."""
+        Modules with a file are left to `reached_by_imports`. Relative imports start from `package`."""
         without_file = [
-            (name, target) for name, target in source.imports if not self.find_module(absolute(target, package))
+            (name, target) for name, target in source.imports if self.find_module(absolute(target, package)) is None
         ]
-        if len(without_file) < len(source.imports):  # the first scheme would hash the others by value, if loaded
-            self.extended |= any(super().imported(source, package))
+        skips_some = len(without_file) < len(source.imports)
+        if skips_some and any(super().imported(source, package)):  # the first scheme hashes all that are loaded
+            self.exceeds_first_scheme = True
         return super().imported(source._replace(imports=tuple(without_file)), package)
 
     def reached(self, source: DefinitionSource, scope: Mapping[str, Any], defaults: Any = None) -> dict[str, Any]:
-        """Return the values that a definition uses, by name: directly, or by strings, `getattr` and imports."""
-        loaded = super().reached(source, scope)
+        """Return the values that a definition uses, by name: directly, or by strings, `getattr` and imports.
+
+        `defaults` are the default values of a function's parameters, in which strings may name globals too."""
+        direct = self.used_directly(source, scope)
         for name, *attributes in source.lookups.chains:
-            if attributes[:1] == ["__doc__"] and name in loaded:  # a docstring only counts if the code reads it
-                loaded[f"{name}.__doc__"] = loaded[name].__doc__
-                self.extended = True
-        may_reach_more = source.lookups.any or any(map(_is_module_or_query, loaded.values()))
-        if not may_reach_more or not self.is_users(scope.get("__name__", "")):
-            return loaded
+            if attributes[:1] == ["__doc__"] and name in direct:  # a docstring only counts if the code reads it
+                direct[f"{name}.__doc__"] = direct[name].__doc__
+                self.exceeds_first_scheme = True
+        may_use_more = source.lookups.any or any(map(_is_module_or_query, direct.values()))
+        is_worth_searching = may_use_more and self.is_users(scope.get("__name__", ""))
+        if not is_worth_searching:
+            return direct
+        indirect = self.used_indirectly(source, scope, defaults, direct)
+        if any(name not in direct for name in indirect):
+            self.exceeds_first_scheme = True
+        return indirect | direct
 
-        # Globals that strings name, and members of own modules.
+    def used_indirectly(
+        self, source: DefinitionSource, scope: Mapping[str, Any], defaults: Any, direct: dict[str, Any]
+    ) -> dict[str, Any]:
+        """Return, by name, the values that a definition uses through strings, members of own modules and imports.
+
+        `direct` has the values of the variables that it uses, and `defaults` those of its parameters."""
         package = str(scope.get("__package__") or "")
-        in_strings = self.named_in_strings(source.lookups, scope, [defaults, *loaded.values()])
-        roots = loaded | dict(self.imported(source, package))
-        looked_up = in_strings | dict(self.used_members(source.lookups.chains, roots))
-        looked_up |= self.used_members([(name,) for name in in_strings], in_strings)
+        in_strings = self.named_in_strings(source.lookups, scope, values=[defaults, *direct.values()])
+        variables = direct | dict(self.imported(source, package))
+        members = dict(self.used_members(source.lookups.chains, variables))
+        # If a string names a module, any member of that module may be used.
+        members.update(self.used_members([(name,) for name in in_strings], in_strings))
+        return in_strings | members | self.reached_by_imports(source.lookups, package)
 
-        # What the imports in its body lead to.
+    def reached_by_imports(self, lookups: Lookups, package: str) -> dict[str, Any]:
+        """Return what the imports in a definition's body lead to. Relative imports start from `package`.
+
+        {"import helpers.clean": the digest of its text,
+         "import helpers.LIMIT as loaded": its live value, if that is not what the file says}"""
         imports = ImportWalk(self.find_module)
-        imports.follow(source.lookups.imports, package)
-        looked_up |= {IMPORT + name: digest for name, digest in imports.digests.items()}
-        looked_up |= {f"{IMPORT}{name} as loaded": value for name, value in imports.objects.items()}
-        self.extended |= any(name not in loaded for name in looked_up)
-        return looked_up | loaded
+        imports.follow(lookups.imports, package)
+        text_digests = {IMPORT + name: digest for name, digest in imports.digests.items()}
+        live_values = {f"{IMPORT}{name} as loaded": value for name, value in imports.objects.items()}
+        return text_digests | live_values
 
-    def used_members(self, chains: Iterable[tuple[str, ...]], roots: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
+    def used_members(
+        self, chains: Iterable[tuple[str, ...]], variables: Mapping[str, Any]
+    ) -> Iterator[tuple[str, Any]]:
         """Yield (dotted name, value) for the members of own modules that some chains use.
 
-        A chain is ("helpers", "clean") for `helpers.clean`. `roots` has the values of the first names."""
-        for root, *attributes in chains:
-            name, value = root, roots.get(root)
-            if not isinstance(value, ModuleType):
-                continue
-            while attributes and self.is_own_module(value) and attributes[0] in vars(value):
-                attribute = attributes.pop(0)
-                name, value = f"{name}.{attribute}", vars(value)[attribute]
-            if not attributes and isinstance(value, ModuleType) and self.is_own_module(value):
-                # The module is passed on as a whole, so any member may be used.
-                yield from ((f"{name}.{key}", member) for key, member in self.members_of(value).items())
-            elif attributes and isinstance(value, FunctionType) and attributes[0] in vars(value):
-                continue  # an attribute that was set on a function, which the first scheme covers
-            elif name != root:
-                yield name, value
+        A chain is ("helpers", "clean") for `helpers.clean`. `variables` has the value of `helpers`."""
+        for variable, *attributes in chains:
+            value = variables.get(variable)
+            if self.is_own_module(value):
+                yield from self.members_along(variable, value, attributes)
+
+    def members_along(self, name: str, value: Any, attributes: list[str]) -> Iterator[tuple[str, Any]]:
+        """Yield (dotted name, value) for what the expression `name.a.b` uses, where `value` is the own module `name`.
+
+        That is the first thing on the way that is no own module. If it ends at a module, that is all its members."""
+        remaining = list(attributes)
+        while remaining and self.is_own_module(value) and remaining[0] in vars(value):
+            attribute = remaining.pop(0)
+            name, value = f"{name}.{attribute}", vars(value)[attribute]
+        if not remaining and self.is_own_module(value):  # passed on as a whole, so any member may be used
+            for member_name, member in self.members_of(value).items():
+                yield f"{name}.{member_name}", member
+            return
+        if remaining and isinstance(value, FunctionType) and remaining[0] in vars(value):
+            return  # an attribute that was set on a function, which `used_directly` has found already
+        if len(remaining) < len(attributes):  # else the module lacks the first attribute
+            yield name, value
 
     def members_of(self, module: ModuleType) -> dict[str, Any]:
         """Return the members of a module that can be hashed whole, without `__names__` and imported modules."""
@@ -212,37 +253,59 @@ class FullDigest(ContentDigest):
         """Return the globals that strings name, as "age > @LIMIT" does, with their values from `scope`.
 
         The strings are in the code (`lookups`), among the `values` that it uses, or in the node's parameters."""
-        if lookups.evaluates or lookups.queries:  # any string that it gets may be run as code
-            self.looks_up = True
-            texts = list(islice(_texts_in([self.given, *values]), _MOST_TEXTS))
-        else:  # it may pass a query on to a helper
-            texts = [value for value in values if type(value) is str and len(value) <= _LONGEST_TEXT]
+        texts = self.strings_to_search(lookups, values)
         if not (texts or lookups.names or lookups.guesses or lookups.patterns):
             return {}
-        name_pattern = WORD if lookups.evaluates else QUERIED  # any word, or only "@word"
-        guesses = set(lookups.guesses) | {word for text in texts for word in name_pattern.findall(text)}
-        for pattern in lookups.patterns:
-            guesses |= {name for name in list(scope) if self.may_be_named(pattern, name, scope[name])}
-        guessed = {name: scope[name] for name in guesses - _OF_THE_SHELL if name in scope and not name.startswith("__")}
-        # A mere guess must not stop the reuse of results, so it only counts if its value can be hashed.
+        guessed = self.guessed_globals(lookups, scope, texts)
+        # A value that cannot be hashed stops the reuse of results. A mere guess must not do that.
         hashable = {name: value for name, value in guessed.items() if self.shows_all_content(value)}
-        return hashable | {name: scope[name] for name in lookups.names if name in scope}
+        certain = {name: scope[name] for name in lookups.names if name in scope}  # as in `globals()["LIMIT"]`
+        return hashable | certain
+
+    def strings_to_search(self, lookups: Lookups, values: list[Any]) -> list[str]:
+        """Return the strings that may name globals, among the `values` that some code uses.
+
+        If the code runs computed strings, as `eval(text)` and `frame.query(text)` do, any string that it gets may be
+        one. Then containers and the node's parameters are searched too."""
+        if lookups.evaluates or lookups.queries:
+            self.looks_up = True  # tells the caller that the digest depends on the node's parameters
+            return list(islice(_texts_in([self.param_values, *values]), _MOST_TEXTS))
+        # The code may still pass a query on to a helper.
+        return [value for value in values if type(value) is str and len(value) <= _LONGEST_TEXT]
+
+    def guessed_globals(self, lookups: Lookups, scope: Mapping[str, Any], texts: list[str]) -> dict[str, Any]:
+        """Return the globals that may be meant by a word in `texts` or in the code's strings, or by a computed name."""
+        names = set(lookups.guesses)  # words in the code's own strings
+        word_pattern = WORD if lookups.evaluates else QUERIED  # any word for `eval`, else only "@word"
+        for text in texts:
+            names.update(word_pattern.findall(text))
+        for pattern in lookups.patterns:  # "model_.*" for `globals()["model_" + kind]`
+            names.update(name for name in list(scope) if self.may_be_named(pattern, name, scope[name]))
+        names -= _IPYTHON_GLOBALS
+        return {name: scope[name] for name in names if name in scope and not name.startswith("__")}
 
     def may_be_named(self, pattern: str, name: str, value: Any) -> bool:
-        """Return whether `globals()[key]` may mean the global `name`, if the computed key matches `pattern`.
-
-        If nothing is known about the key, only plain CONSTANTS and own functions and classes count, but no nodes."""
+        """Return whether `globals()[key]` may mean the global `name`, if the computed key matches `pattern`."""
         if not name.isidentifier() or not re.fullmatch(pattern, name):
             return False
-        if pattern != ANY_NAME or (name.isupper() and is_plain(value)):
+        if pattern != ANY_NAME:  # a part of the key is written out, and the name has it
             return True
-        if not callable(value) or plain_function(value) is not value:  # data, or a `@node`
+        # Nothing is known about the key. To not depend on every global, count only constants and the user's helpers.
+        is_constant = name.isupper() and is_plain(value)
+        return is_constant or self.is_own_helper(value)
+
+    def is_own_helper(self, value: Any) -> bool:
+        """Return whether a value is one of the user's functions or classes, decorated or not, but no `@node`."""
+        if not callable(value):
+            return False
+        is_node = plain_function(value) is not value
+        if is_node:
             return False
         undecorated = getattr(value, "__wrapped__", value)
         return isinstance(undecorated, FunctionType | type) and self.is_own(undecorated)
 
 
-_OF_THE_SHELL = frozenset({"In", "Out", "_", "exit", "quit", "get_ipython"})  #: these change with every cell
+_IPYTHON_GLOBALS = frozenset({"In", "Out", "_", "exit", "quit", "get_ipython"})  #: these change with every cell
 _VIEWS: dict[type, type] = {
     MappingProxyType: dict,
     **dict.fromkeys(map(type, ({}.keys(), {}.values(), {}.items())), list),
@@ -256,17 +319,19 @@ def is_dispatcher(value: Any) -> bool:
 
 
 def hidden_globals(fn: FunctionType, given: Any = None) -> dict[str, Any]:
-    """Return the globals that a function names in strings, by name. A pickle of the function would lack them.
+    """Return the globals that a function names in strings, such as {"LIMIT": 3} for `frame.query("age > @LIMIT")`.
 
-    `given` are the values of the node's parameters, whose strings are searched too."""
-    walk = FullDigest(fn, Reading(), given)
-    source = source_of(fn) if walk.is_users(module_of(fn)) else None
+    A pickle of the function would lack them. `given` are the values of the node's parameters, which are searched too.
+    """
+    walk = FullDigest(fn, Reading(), param_values=given)
+    if not walk.is_users(module_of(fn)):
+        return {}
+    source = source_of(fn)
     if source is None:
         return {}
-    loaded = ContentDigest.reached(walk, source, scope_of(fn))  # what it uses directly
-    return walk.named_in_strings(
-        source.lookups, fn.__globals__, [(fn.__defaults__, fn.__kwdefaults__), *loaded.values()]
-    )
+    defaults = (fn.__defaults__, fn.__kwdefaults__)
+    variables = walk.used_directly(source, scope_of(fn))
+    return walk.named_in_strings(source.lookups, fn.__globals__, values=[defaults, *variables.values()])
 
 
 def _is_module_or_query(value: Any) -> bool:

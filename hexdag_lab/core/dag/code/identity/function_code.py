@@ -2,6 +2,9 @@
 
 `known` is False if the digest may miss a change: there is no source (`exec`, a deleted file), so that the bytecode is
 hashed, or an object does not show its content (a lock). Such a node runs, but its results are never reused.
+
+A "digest" is a hash of a function with all that it uses, and a "walk" is the object that computes one. `FullDigest` is
+today's scheme. `ContentDigest` is the first scheme, under which older results were stored.
 """
 
 from __future__ import annotations
@@ -13,6 +16,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, fields, is_dataclass, replace
 from enum import Enum
 from functools import lru_cache
+from itertools import islice
 from types import FunctionType
 from typing import Any, NamedTuple
 
@@ -38,6 +42,11 @@ class Param:
     required: bool
     kind: str = "plain"
 
+    @property
+    def is_var_keyword(self) -> bool:
+        """Whether this is `**kw`."""
+        return self.kind == "many"
+
 
 class Shape(NamedTuple):
     """The parameters as wiring needs them: all names, the required ones, and the one that takes remaining upstreams."""
@@ -45,6 +54,18 @@ class Shape(NamedTuple):
     names: tuple[str, ...]
     required: tuple[str, ...]
     collector: str | None
+
+
+def _shape_of_params(params: tuple[Param, ...]) -> Shape:
+    """Return the names of all parameters but `**kw`, of the required ones, and of the collector.
+
+    The collector gets the results of all upstream nodes that no other parameter takes. It is `**kw`, or a required
+    parameter that is named `inputs`."""
+    names = tuple(param.name for param in params if not param.is_var_keyword)
+    collectors = (param.name for param in params if param.is_var_keyword or (param.name == "inputs" and param.required))
+    collector = next(collectors, None)
+    required = tuple(param.name for param in params if param.required and param.name != collector)
+    return Shape(names=names, required=required, collector=collector)
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,15 +98,11 @@ class Code:
     @property
     def shape(self) -> Shape:
         """The parameters as wiring needs them. Cached, because many nodes of a graph share one `Code`."""
-        if self._shape is None:
-            names = tuple(p.name for p in self.params if p.kind != "many")  # "many" is `**kw`
-            # All remaining upstreams go to `**kw`, or to a required parameter that is named `inputs`.
-            collectors = (p.name for p in self.params if p.kind == "many" or (p.name == "inputs" and p.required))
-            collector = next(collectors, None)
-            required = tuple(p.name for p in self.params if p.required and p.name != collector)
-            object.__setattr__(self, "_shape", Shape(names, required, collector))  # the dataclass is frozen
-        assert self._shape is not None
-        return self._shape
+        shape = self._shape
+        if shape is None:
+            shape = _shape_of_params(self.params)
+            object.__setattr__(self, "_shape", shape)  # the dataclass is frozen
+        return shape
 
     @property
     def collector(self) -> str | None:
@@ -108,23 +125,24 @@ def code_of(
 
     Args:
         fn: The callable.
-        version: Is hashed instead of the content.
-        reading: Shares the work on constants with other calls.
+        version: A label that the user chose. If there is one, it is hashed instead of the function's content.
+        reading: A cache of hashed values, to share between several calls.
         given: The values of a node's parameters, whose strings may name globals.
 
     Raises:
         SchemaError: If `fn` is not callable.
     """
-    fn = plain_function(fn)
+    fn = plain_function(fn)  # the function under a `@node`
     if not callable(fn):
         raise SchemaError(f"a node needs a function, not {fn!r}")
     name = getattr(fn, "__qualname__", None) or type(fn).__qualname__
     module = getattr(fn, "__module__", None) or ""
     params = _params(fn)
     if version is not None:
-        whole = digest(SCHEME, b"version", name.encode(), version.encode())
-        return Code(name, module, whole, params, own=whole[:OWN_SIZE], defaults=defaults_text(fn))
-    return _code_from_walk(FullDigest(fn, reading or Reading(), given), name, module, params)
+        version_digest = digest(SCHEME, b"version", name.encode(), version.encode())
+        return Code(name, module, version_digest, params, own=version_digest[:OWN_SIZE], defaults=defaults_text(fn))
+    walk = FullDigest(fn, reading or Reading(), param_values=given)
+    return _code_from_walk(walk, name, module, params)
 
 
 def class_digest(cls: type) -> bytes:
@@ -143,39 +161,47 @@ _MAX_CODES = 10_000
 
 
 def _code_from_walk(walk: FullDigest, name: str, module: str, params: tuple[Param, ...]) -> Code:
-    """Hash a walk's function and return its `Code`. An earlier `Code` is reused if the digest is the same."""
-    full_digest = walk.digest()
-    known, looks_up = walk.known, walk.looks_up
-    key = (full_digest, module, decorators_of(as_written(walk.root)))
-    if (code := _CODES.get(key)) is None:
-        # The digest under the first scheme can only differ if the walk found something that this scheme misses.
-        first_digest = ContentDigest(walk.root, walk.reading).digest() if walk.extended else full_digest
+    """Hash the function `walk.root` and return its `Code`. A cached `Code` is reused if the digest is the same."""
+    full_digest = walk.digest()  # this also sets `walk.known` and `walk.looks_up`
+    decorators = decorators_of(as_written(walk.root))  # they are not in the digest, but a `Code` depends on them
+    key = (full_digest, module, decorators)
+    code = _CODES.get(key)
+    if code is None:
         if len(_CODES) >= _MAX_CODES:
             _CODES.clear()
-        code = _CODES[key] = Code(
-            name,
-            module,
-            full_digest,
-            params,
-            known,
-            own=own_digest(walk),
-            reached=reached_digests(walk),
-            first=b"" if first_digest == full_digest else first_digest,
-            looks_up=looks_up,
-            defaults=defaults_text(walk.root),
-        )
-    elif (code.name, code.params, code.known, code.looks_up) != (name, params, known, looks_up):  # not in the key
-        code = _CODES[key] = replace(code, name=name, params=params, known=known, looks_up=looks_up)
+        code = _CODES[key] = _new_code(walk, full_digest, name, module, params)
+    elif (code.name, code.params, code.known, code.looks_up) != (name, params, walk.known, walk.looks_up):
+        # The key does not cover these fields. The slow ones, which are more digests, can be kept.
+        code = _CODES[key] = replace(code, name=name, params=params, known=walk.known, looks_up=walk.looks_up)
     return code
 
 
+def _new_code(walk: FullDigest, full_digest: bytes, name: str, module: str, params: tuple[Param, ...]) -> Code:
+    """Return the `Code` of the function that `walk` has hashed to `full_digest`, and compute its other digests."""
+    first_digest = full_digest
+    if walk.exceeds_first_scheme:  # only then can the two schemes differ
+        first_digest = ContentDigest(walk.root, walk.reading).digest()
+    return Code(
+        name=name,
+        module=module,
+        digest=full_digest,
+        params=params,
+        known=walk.known,
+        looks_up=walk.looks_up,
+        own=own_digest(walk),  # of the function alone, without what it uses
+        reached=reached_digests(walk),  # of each helper and constant that it uses
+        first=b"" if first_digest == full_digest else first_digest,  # only stored if it differs
+        defaults=defaults_text(walk.root),
+    )
+
+
 def _params(fn: Callable[..., Any]) -> tuple[Param, ...]:
-    """Return the parameters of a callable, without `*args`."""
+    """Return the parameters of a callable, without `*args`. The kind of `**kw` is "many"."""
     if type(fn) is FunctionType and not fn.__dict__:  # no decorator has changed its signature
         return _params_of_plain(fn)
     try:
         signature = signature_of(fn)
-    except (ValueError, TypeError):  # some builtins have no signature
+    except (ValueError, TypeError):  # some builtins have no signature; assume that they take one value
         return (Param("value", required=True, kind="positional"),)
     params = []
     for name, parameter in signature.parameters.items():
@@ -189,18 +215,19 @@ def _params(fn: Callable[..., Any]) -> tuple[Param, ...]:
 
 def _params_of_plain(fn: FunctionType) -> tuple[Param, ...]:
     """Return the parameters of an undecorated function, without `*args`. `inspect.signature` would be slower."""
-    code, keyword_defaults = fn.__code__, fn.__kwdefaults__ or {}
-    names = code.co_varnames  # the positional parameters, the keyword-only ones, `*args`, `**kw`, then variables
-    named_count = code.co_argcount + code.co_kwonlyargcount
-    required_count = code.co_argcount - len(fn.__defaults__ or ())
-    params = [
-        Param(name, required=index < required_count, kind="positional" if index < code.co_posonlyargcount else "plain")
-        for index, name in enumerate(names[: code.co_argcount])
-    ]
-    params += [Param(name, required=name not in keyword_defaults) for name in names[code.co_argcount : named_count]]
+    code = fn.__code__
+    names = iter(code.co_varnames)  # in this order: positional parameters, keyword-only ones, `*args`, `**kw`
+    required_count = code.co_argcount - len(fn.__defaults__ or ())  # the defaults belong to the last ones
+    params = []
+    for index in range(code.co_argcount):
+        kind = "positional" if index < code.co_posonlyargcount else "plain"
+        params.append(Param(next(names), required=index < required_count, kind=kind))
+    for name in islice(names, code.co_kwonlyargcount):
+        params.append(Param(name, required=name not in (fn.__kwdefaults__ or {})))
+    if code.co_flags & inspect.CO_VARARGS:
+        next(names)  # skip `*args`
     if code.co_flags & inspect.CO_VARKEYWORDS:
-        kw_index = named_count + 1 if code.co_flags & inspect.CO_VARARGS else named_count
-        params.append(Param(names[kw_index], required=False, kind="many"))
+        params.append(Param(next(names), required=False, kind="many"))  # `**kw`
     return tuple(params)
 
 
@@ -216,13 +243,16 @@ def defaults_text(fn: Callable[..., Any]) -> str:
         return ""
     defaults = {}
     for parameter in parameters:
-        with suppress(Exception):  # a default can be any object
-            large = isinstance(parameter.default, Sized) and len(parameter.default) > LONGEST_DEFAULT
-            if parameter.default is parameter.empty or large:
+        default = parameter.default
+        if default is parameter.empty:
+            continue
+        with suppress(Exception):  # a default can be any object, so each of these steps may fail
+            if isinstance(default, Sized) and len(default) > LONGEST_DEFAULT:  # too large to be worth converting
                 continue
-            data = encode_data(masked(parameter.name, plain(parameter.default, _as_plain)))
-            if len(json.dumps(data)) <= LONGEST_DEFAULT:
-                defaults[parameter.name] = data
+            plain_data = plain(default, other=_as_plain)
+            json_data = encode_data(masked(parameter.name, plain_data))
+            if len(json.dumps(json_data)) <= LONGEST_DEFAULT:
+                defaults[parameter.name] = json_data
     return json.dumps(defaults, separators=(",", ":")) if defaults else ""
 
 

@@ -5,6 +5,8 @@ the same digests, as long as its objects are what its file says. Other objects a
 
 A "use" of a module is its name with a path: ("a", "b") for `module.a.b`, `WHOLE` if any member may be used, or
 `IMPORTED` for the import alone. "Own" modules are the user's, as opposed to installed ones.
+The "text" of an own module is its parsed file, a `_Text`. `ImportWalk` keeps a queue of uses: for each it hashes the
+statements that the use depends on, and queues the uses that those statements make in turn.
 """
 
 from __future__ import annotations
@@ -39,6 +41,11 @@ class _Statement(NamedTuple):
     digest: bytes
     lookups: Lookups
 
+    @property
+    def may_have_side_effects(self) -> bool:
+        """Whether it may do more than define some names."""
+        return not self.names
+
 
 class _Text(NamedTuple):
     """A parsed module. `shapes` are those of its compiled functions, `defaults` their default values by name."""
@@ -49,6 +56,10 @@ class _Text(NamedTuple):
     written: Mapping[str, WrittenAttribute] = {}
     defaults: Mapping[str, WrittenAttribute] = {}
     shapes: frozenset[str] = frozenset()
+
+    def imported_as(self, name: str) -> list[Import]:
+        """Return the imports that bind a name in this module; for "*", those of the form `from … import *`."""
+        return [target for alias, target in self.aliases if alias == name]
 
     def defines(self, fn: FunctionType) -> bool:
         """Return whether some function of this text compiles to the code of a live function."""
@@ -62,19 +73,32 @@ class Module(NamedTuple):
     text: _Text | None
 
 
+class _OwnModule(NamedTuple):
+    """An own module with its parsed file. Its relative imports start from `package`."""
+
+    name: str
+    package: str
+    is_package: bool
+    text: _Text
+
+
 def find_module(name: str, home: str) -> Module | None:
     """Return a module by name; None if it is missing, belongs to Python, or exists only in memory.
 
     `home` is a package that counts as the user's own even if it is installed."""
     package = package_of(name)
-    if package in sys.stdlib_module_names or package == "__main__" or (spec := spec_of_module(name)) is None:
+    if package in sys.stdlib_module_names or package == "__main__":
+        return None
+    spec = spec_of_module(name)  # finds it without importing it
+    if spec is None:
         return None
     if package != home and is_installed(place_of(spec)):
-        return Module(spec, text=None)
-    if (content := file_of(spec)) is not None:
-        return Module(spec, _parsed(content))
+        return Module(spec, text=None)  # the file of an installed module is not read
+    file_content = file_of(spec)
+    if file_content is not None:
+        return Module(spec, text=_parsed(file_content))
     is_folder = spec.submodule_search_locations is not None  # a package without `__init__.py`
-    return Module(spec, _Text()) if is_folder else None
+    return Module(spec, text=_Text()) if is_folder else None
 
 
 class ImportWalk:
@@ -93,69 +117,98 @@ class ImportWalk:
 
     def follow(self, imports: Iterable[Import], package: str) -> None:
         """Fill `digests` and `objects` with all that some imports lead to. Relative ones start from `package`."""
-        self._queue(imports, package)
+        self._queue_imports(imports, package)
         seen = set()
         while self._todo:
-            name, path = self._todo.pop()
-            if (name, path) in seen or len(path) > _LONGEST_PATH:
-                continue
-            seen.add((name, path))
-            top_name = package_of(name)
-            if (top_module := self._find(top_name)) and top_module.text is None:  # installed: only its release counts
-                self.digests[top_name] = installed_release(top_name).encode()
-            elif (module := self._find(name)) and module.text is not None:
-                self._follow_use(name, module.spec, module.text, path)
+            module_name, path = self._todo.pop()
+            is_endless = len(path) > _LONGEST_PATH  # modules that import from each other can lengthen it for ever
+            if (module_name, path) not in seen and not is_endless:
+                seen.add((module_name, path))
+                self._follow_use(module_name, path)
 
-    def _queue(self, imports: Iterable[Import], package: str) -> None:
+    def _queue_imports(self, imports: Iterable[Import], package: str) -> None:
         """Queue the uses that some imports in a package stand for, except relative ones that lead nowhere."""
         self._todo += [(module, target.path) for target in imports if (module := absolute(target, package))]
 
-    def _follow_use(self, module: str, spec: ModuleSpec, text: _Text, path: tuple[str, ...]) -> None:
-        """Hash what one use of an own module needs of its text, and queue the uses that follow from it."""
-        package = spec.parent or ""
-        if path == IMPORTED:
-            with_side_effects = [statement for statement in text.statements if not statement.names]
-            self._hash_statements(module, with_side_effects, module, package)
-            self._queue(text.imports, package)
-            if parent := module.rpartition(".")[0]:  # importing `a.b` imports `a` first
-                self._todo.append((parent, IMPORTED))
+    def _follow_use(self, module_name: str, path: tuple[str, ...]) -> None:
+        """Follow one use of a module. Of an installed package, only the release is stored in `digests`."""
+        top_name = package_of(module_name)  # "numpy" for "numpy.linalg"
+        top_module = self._find(top_name)
+        if top_module is not None and top_module.text is None:  # only an installed module has no text
+            self.digests[top_name] = installed_release(top_name).encode()
             return
-        self._todo.append((module, IMPORTED))
+        module = self._find(module_name)
+        if module is None or module.text is None:
+            return
+        is_package = module.spec.submodule_search_locations is not None
+        own_module = _OwnModule(module_name, package=module.spec.parent or "", is_package=is_package, text=module.text)
+        self._follow_own_use(own_module, path)
+
+    def _follow_own_use(self, module: _OwnModule, path: tuple[str, ...]) -> None:
+        """Hash the statements that one use of an own module depends on, and queue the uses that follow from it."""
+        if path == IMPORTED:
+            self._follow_import_alone(module)
+            return
+        self._todo.append((module.name, IMPORTED))  # any other use imports the module too
         if path == WHOLE:
-            self._todo += [(module, (name,)) for name in {*text.written, *dict(text.aliases)}]
+            defined_and_imported = {*module.text.written, *dict(module.text.aliases)}
+            self._todo += [(module.name, (name,)) for name in defined_and_imported]
         elif path[0] == "*":  # all that the module itself gets by `from … import *`
-            self._queue([target for alias, target in text.aliases if alias == "*"], package)
+            self._queue_imports(module.text.imported_as("*"), module.package)
         else:
-            self._follow_member(module, spec, text, path)
+            self._follow_member(module, path)
 
-    def _follow_member(self, module: str, spec: ModuleSpec, text: _Text, path: tuple[str, ...]) -> None:
-        """Follow the first name of a path: the module may define it, import it, or have it as a submodule."""
-        package, name, rest = spec.parent or "", path[0], path[1:]
-        dotted = f"{module}.{name}"
-        definitions = [statement for statement in text.statements if name in statement.names]
-        self._hash_statements(dotted, definitions, module, package)
-        imports = [target.then(rest) for alias, target in text.aliases if alias == name]
-        imports += [target.then(path) for alias, target in text.aliases if alias == "*"]
-        self._queue(imports, package)
-        loaded = getattr(sys.modules.get(module), "__dict__", {})  # empty if the module is not loaded
-        if spec.submodule_search_locations is not None and self._find(dotted):  # a submodule
-            self._todo.append((dotted, rest))
-        elif name in loaded and not name.startswith("__"):
-            follows_from_file = _is_as_written(name, loaded, text) if name in text.written else bool(imports)
-            if not follows_from_file:  # it was set or changed after the import
-                self.objects[dotted] = loaded[name]
+    def _follow_import_alone(self, module: _OwnModule) -> None:
+        """Hash the statements of a module that may have side effects, and queue the modules that importing it loads."""
+        with_side_effects = [statement for statement in module.text.statements if statement.may_have_side_effects]
+        self._hash_statements(module, with_side_effects, key=module.name)
+        self._queue_imports(module.text.imports, module.package)
+        if parent := module.name.rpartition(".")[0]:  # importing `a.b` imports `a` first
+            self._todo.append((parent, IMPORTED))
 
-    def _hash_statements(self, label: str, statements: list[_Statement], module: str, package: str) -> None:
-        """Store the digest of some statements of a module under a label, and queue the imports and globals they use."""
-        if statements:
-            self.digests[label] = digest(*(statement.digest for statement in statements))
-        for lookups in (statement.lookups for statement in statements):
-            self._queue(lookups.imports, package)
-            if lookups.evaluates:  # a computed string may name any global
-                self._todo.append((module, WHOLE))
-            else:
-                self._todo += [(module, chain) for chain in lookups.chains]
-                self._todo += [(module, (name,)) for name in lookups.names | lookups.guesses]
+    def _follow_member(self, module: _OwnModule, path: tuple[str, ...]) -> None:
+        """Follow the use `module.name.rest`. The module may define `name`, import it, or have it as a submodule."""
+        name, rest = path[0], path[1:]
+        dotted_name = f"{module.name}.{name}"
+        definitions = [statement for statement in module.text.statements if name in statement.names]
+        self._hash_statements(module, definitions, key=dotted_name)
+
+        # If the module imports the name, the use goes on in the module that it comes from.
+        imports = [target.then(rest) for target in module.text.imported_as(name)]
+        imports += [target.then(path) for target in module.text.imported_as("*")]
+        self._queue_imports(imports, module.package)
+
+        if module.is_package and self._find(dotted_name):  # it is a submodule
+            self._todo.append((dotted_name, rest))
+        else:
+            self._note_if_changed(module, name, may_be_imported=bool(imports))
+
+    def _note_if_changed(self, module: _OwnModule, name: str, *, may_be_imported: bool) -> None:
+        """Add a global of a loaded module to `objects`, if its value is not what the module's file says."""
+        module_globals = getattr(sys.modules.get(module.name), "__dict__", {})  # empty if the module is not loaded
+        if name not in module_globals or name.startswith("__"):  # Python sets names such as `__file__`
+            return
+        if name in module.text.written:  # the file assigns or defines it
+            follows_from_file = _is_as_written(name, module_globals, module.text)
+        else:  # unless the file imports it, it was set from outside
+            follows_from_file = may_be_imported
+        if not follows_from_file:
+            self.objects[f"{module.name}.{name}"] = module_globals[name]
+
+    def _hash_statements(self, module: _OwnModule, statements: list[_Statement], *, key: str) -> None:
+        """Store one digest of some statements as `digests[key]`, and queue the imports and globals that they use."""
+        if not statements:
+            return
+        self.digests[key] = digest(*(statement.digest for statement in statements))
+        for statement in statements:
+            lookups = statement.lookups
+            self._queue_imports(lookups.imports, module.package)
+            if lookups.evaluates:  # it runs a computed string, which may name any global
+                self._todo.append((module.name, WHOLE))
+                continue
+            self._todo += [(module.name, chain) for chain in lookups.chains]  # ("a", "b") for `a.b`
+            names_in_strings = lookups.names | lookups.guesses
+            self._todo += [(module.name, (name,)) for name in names_in_strings]
 
 
 @lru_cache(maxsize=100)
@@ -168,13 +221,14 @@ def _parsed(content: bytes) -> _Text:
         node for statement in body if not isinstance(statement, Function | ast.ClassDef) for node in ast.walk(statement)
     ]
     module_code = compiled(tree)
+    code_objects = codes_in(module_code) if module_code else ()
     return _Text(
         statements=tuple(map(_summarized, body)),
-        aliases=tuple(aliases_in(outside_definitions)),
-        imports=tuple(modules_imported(outside_definitions)),
-        written=written_in(body),
+        aliases=tuple(aliases_in(outside_definitions)),  # the names that its imports bind
+        imports=tuple(modules_imported(outside_definitions)),  # the modules that they load
+        written=written_in(body),  # how it assigns or defines each global
         defaults={node.name: _defaults(node.args) for node in body if isinstance(node, ast.FunctionDef)},
-        shapes=frozenset(repr(shape_of(code)) for code in codes_in(module_code)) if module_code else frozenset(),
+        shapes=frozenset(repr(shape_of(code)) for code in code_objects),  # to compare live functions with
     )
 
 
@@ -190,21 +244,30 @@ def _is_idle(statement: ast.stmt) -> bool:
 
 
 def _summarized(statement: ast.stmt) -> _Statement:
-    """Return the digest and the lookups of a statement, with the names it defines unless it may have side effects."""
-    as_module = ast.Module([statement], [])  # so that the decorators of a function are not left out
+    """Return a statement's digest, the names that it defines, and what it uses (`lookups`).
+
+    One that may have side effects gets no names, which makes it count for every use of its module."""
+    as_module = ast.Module([statement], type_ignores=[])  # so that the decorators of a function are not left out
     statement_digest = digest(tree_bytes(as_module))
     if isinstance(statement, ImportStatement):
         names = tuple(name for name, _ in aliases_in([statement]))
-        return _Statement(() if "*" in names else names, statement_digest, Lookups())
-    written = written_in([statement])
-    if isinstance(statement, Function | ast.ClassDef):  # a decorator may register it somewhere
+        if "*" in names:  # it may define any name
+            names = ()
+        return _Statement(names=names, digest=statement_digest, lookups=Lookups())
+    definitions = written_in([statement])
+    names = tuple(definitions) if _only_defines_names(statement, definitions) else ()
+    return _Statement(names=names, digest=statement_digest, lookups=lookups_in(as_module))
+
+
+def _only_defines_names(statement: ast.stmt, definitions: Mapping[str, WrittenAttribute]) -> bool:
+    """Return whether a statement has no side effects. `definitions` says how it defines each of its names."""
+    if isinstance(statement, Function | ast.ClassDef):  # an unknown decorator may register it somewhere
         decorator_names = (ast.unparse(decorator).partition("(")[0] for decorator in statement.decorator_list)
-        only_defines = all(name.endswith(_HARMLESS) for name in decorator_names)
-    else:  # an assignment has no side effects if its value is a lambda, or calls nothing
-        only_defines = isinstance(statement, ast.Assign | ast.AnnAssign) and all(
-            value.is_definition or (value.code and not value.calls) for value in written.values()
-        )
-    return _Statement(tuple(written) if only_defines else (), statement_digest, lookups_in(as_module))
+        return all(name.endswith(_HARMLESS) for name in decorator_names)
+    if not isinstance(statement, ast.Assign | ast.AnnAssign):
+        return False
+    # Each value must be a lambda, or an expression that calls nothing.
+    return all(value.is_definition or (value.code is not None and not value.calls) for value in definitions.values())
 
 
 def _defaults(arguments: ast.arguments) -> WrittenAttribute:
@@ -216,14 +279,25 @@ def _defaults(arguments: ast.arguments) -> WrittenAttribute:
 def _is_as_written(name: str, module_globals: Mapping[str, Any], text: _Text) -> bool:
     """Return whether the global `name` of a loaded module is what the module's file defines now."""
     written, value = text.written[name], module_globals[name]
-    namespace = {**vars(builtins), **module_globals}
-    if not written.is_definition:
+    namespace = {**vars(builtins), **module_globals}  # in which the file's expressions are evaluated again
+    if not written.is_definition:  # an assignment, and no `def` or `class`
         return has_written_value(written, value, namespace)
-    if isinstance(value, type):  # a class must have the attributes and the methods of its body
-        differing = {dotted.partition(".")[0] for dotted, _ in beyond(value, written.inner, namespace)}
-        return differing.isdisjoint(written.inner) and all(map(text.defines, functions_in(value)))
-    fn = inspect.unwrap(value) if callable(value) else value
-    if not isinstance(fn, FunctionType) or not text.defines(fn):
+    if isinstance(value, type):
+        return _has_written_attributes(value, written.inner, namespace) and all(map(text.defines, functions_in(value)))
+    undecorated = inspect.unwrap(value) if callable(value) else value
+    if not isinstance(undecorated, FunctionType) or not text.defines(undecorated):
         return False
-    defaults = (*(fn.__defaults__ or ()), *(fn.__kwdefaults__ or {}).values())
-    return name not in text.defaults or has_written_value(text.defaults[name], defaults, namespace)
+    if name not in text.defaults:  # only the defaults of a `def` at the top level are recorded
+        return True
+    return has_written_value(text.defaults[name], _default_values(undecorated), namespace)
+
+
+def _has_written_attributes(cls: type, body: Mapping[str, WrittenAttribute], namespace: Mapping[str, Any]) -> bool:
+    """Return whether all attributes that the body of a class defines still have the values that it gives them."""
+    changed = {dotted.partition(".")[0] for dotted, _ in beyond(cls, body, namespace)}  # "Inner" for "Inner.x"
+    return changed.isdisjoint(body)
+
+
+def _default_values(fn: FunctionType) -> tuple[Any, ...]:
+    """Return the defaults of a live function: of its positional parameters, then of its keyword-only ones."""
+    return (*(fn.__defaults__ or ()), *(fn.__kwdefaults__ or {}).values())

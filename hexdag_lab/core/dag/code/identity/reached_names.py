@@ -2,6 +2,8 @@
 
 A short digest covers one thing without the named things below it. So a changed constant changes its own short digest,
 and not those of the helpers that use it. `whole` is always the finished walk that hashed the function with all it uses.
+Its `root` is that function as the node calls it, which may be a `partial` or a decorator's wrapper. To "describe" an
+object is to list its content as bytes, and to "refer" to a value is to return the bytes that stand for it in that list.
 """
 
 from __future__ import annotations
@@ -24,43 +26,67 @@ _MOST_WRAPPERS = 20
 
 def own_digest(whole: FullDigest) -> bytes:
     """Return the short digest of a function alone: of its syntax tree, its decorators and its preset arguments."""
-    root, function = whole.root, as_written(whole.root)
+    function = as_written(whole.root)  # without decorators and `partial`
+    preset_values: list[Any] = []
+    if isinstance(whole.root, partial):
+        preset_values += [whole.root.args, whole.root.keywords]
     source = source_of(function) if isinstance(function, FunctionType) else None
-    values: list[Any] = [root.args, root.keywords] if isinstance(root, partial) else []
-    if source is None:  # the object itself has to stand in for its text
-        values.append(_Alone(function, whole).digest())
-    elif function.__defaults__ or function.__kwdefaults__:
-        values += [function.__defaults__, function.__kwdefaults__]
-    syntax = (source.tree, source.decorators) if source else ()
-    values_digest = _Alone(values, whole).digest() if values else b""
-    return digest(*syntax, values_digest)[:OWN_SIZE]
+    if source is None:  # there is no text to hash, so the object itself is hashed
+        object_digest = _Alone(function, whole).digest()
+        return digest(_Alone([*preset_values, object_digest], whole).digest())[:OWN_SIZE]
+    if function.__defaults__ or function.__kwdefaults__:
+        preset_values += [function.__defaults__, function.__kwdefaults__]
+    presets_digest = _Alone(preset_values, whole).digest() if preset_values else b""
+    return digest(source.tree, source.decorators, presets_digest)[:OWN_SIZE]
 
 
 def reached_digests(whole: FullDigest) -> tuple[tuple[str, str], ...]:
-    """Return (name, hexadecimal digest) for each thing that a function reaches, sorted by name."""
-    if len(whole.met) == 1 and not whole.extended:  # a shortcut: the walk met only the function and plain data
-        constants = sorted(whole.last_reached.items())[:MOST_NAMES]
-        return tuple((name, _short({whole.reading.digest([whole.refer(value)])})) for name, value in constants)
-    root, function = whole.root, as_written(whole.root)
+    """Return (name, short digest) for each thing that a function reaches: (("LIMIT", "9f2c01ab"), ("clean", …))."""
+    uses_only_plain_data = len(whole.queue) == 1 and not whole.exceeds_first_scheme  # the function is all it queued
+    digests = _digests_of_constants(whole) if uses_only_plain_data else _digests_by_name(whole)
+    return tuple((name, _short(digests[name])) for name in sorted(digests))
+
+
+def _digests_of_constants(whole: FullDigest) -> dict[str, set[bytes]]:
+    """Return the same as `_digests_by_name`, but faster, for a function that uses nothing but plain data."""
+    constants = sorted(whole.last_reached.items())[:MOST_NAMES]
+    return {name: {whole.reading.digest([whole.refer(value)])} for name, value in constants}
+
+
+def _digests_by_name(whole: FullDigest) -> dict[str, set[bytes]]:
+    """Hash each named thing that a function reaches, the nearest first. One name may stand for several values."""
+    function = as_written(whole.root)  # without decorators and `partial`
     module = module_of(function)
-    todo = [("", function)]  # a value without a name is searched, but not listed in the result
-    if root is not function:  # `root` is a wrapper, and is listed under the name of the decorator that made it
-        decorator = root.__code__.co_qualname.partition(".")[0] if isinstance(root, FunctionType) else ""
-        todo.append((decorator, root))
+    todo = _named_starting_points(whole, function, module)
     seen: set[tuple[str, int]] = set()
-    digests: dict[str, set[bytes]] = {}  # one name may stand for several values
+    digests: dict[str, set[bytes]] = {}
     for name, value in todo:  # grows during the loop
-        is_recursive_call = value is function and bool(seen)
+        is_recursive_call = value is function
         is_over_limit = len(digests) >= MOST_NAMES and name not in digests
         if (name, id(value)) in seen or is_recursive_call or is_over_limit:
             continue
         seen.add((name, id(value)))
         walk = _Alone(value, whole, module)
         value_digest = walk.digest()
-        if name:
+        todo += walk.names_met  # the named things that this value uses in turn
+        if name:  # a wrapper such as a `partial` has none, so it is searched but not listed
             digests.setdefault(name, set()).add(value_digest)
-        todo += walk.names_met
-    return tuple((name, _short(digests[name])) for name in sorted(digests))
+    return digests
+
+
+def _named_starting_points(whole: FullDigest, function: Any, module: str) -> list[tuple[str, Any]]:
+    """Return (name, value) for the wrapper around `function`, if it has one, and for the things that it names itself.
+
+    A wrapper is named after the decorator that made it. Its name is "" if it is no function, as for a `partial`."""
+    walk = _Alone(function, whole, module)
+    walk.digest()  # only to fill `names_met`
+    wrapper = whole.root
+    if wrapper is function:
+        return walk.names_met
+    decorator_name = ""
+    if isinstance(wrapper, FunctionType):
+        decorator_name = wrapper.__code__.co_qualname.partition(".")[0]  # "timed" for "timed.<locals>.wrapper"
+    return [(decorator_name, wrapper), *walk.names_met]
 
 
 def _short(digests: set[bytes]) -> str:
@@ -72,13 +98,13 @@ class _Alone(FullDigest):
     """Walks over one value, and stops at whatever has a name. `names_met` collects those names with their values."""
 
     def __init__(self, value: Any, whole: FullDigest, module: str = "") -> None:
-        super().__init__(whole.root, whole.reading, whole.given)
+        super().__init__(whole.root, whole.reading, whole.param_values)
         self.start, self.module = value, module  # the module is that of the node's function
         self.names_met: list[tuple[str, Any]] = []
 
     def digest(self) -> bytes:
         """Return the digest of the value alone, and fill `names_met`."""
-        return self.reading.digest([self.refer_named(self.start), *self.described()])
+        return self.reading.digest([self.refer_without_members(self.start), *self.described()])
 
     def label(self, name: str, module: str) -> str:
         """Return a name as the user sees it: with its module in front, unless that is the node's or the main one."""
@@ -87,15 +113,19 @@ class _Alone(FullDigest):
     def refer_reached(self, reached: Mapping[str, Any], module: str) -> Iterable[bytes]:
         """Add what a definition uses by name to `names_met`. Return nothing, so that it stays out of the digest."""
         for name in sorted(reached):
-            value = plain_function(reached[name])
-            if name.startswith(IMPORT):
-                label = name.split()[1]  # "helpers.clean" for "import helpers.clean as loaded"
-            elif self.is_decorated(value):  # `name` is a decorator's variable, which the user does not know
-                label = self.label(value.__code__.co_qualname, module_of(value))
-            else:
-                label = name if "." in name else self.label(name, module)
-            self.names_met.append((label, value))
+            value = plain_function(reached[name])  # the function under a `@node`
+            self.names_met.append((self.label_of_used(name, value, module), value))
         return ()
+
+    def label_of_used(self, name: str, value: Any, module: str) -> str:
+        """Return the name to show to the user for a value that code in `module` uses under `name`."""
+        if name.startswith(IMPORT):
+            return name.split()[1]  # "helpers.clean" for "import helpers.clean as loaded"
+        if self.is_decorated(value):  # `name` is a variable inside the decorator, such as `fn`, which says nothing
+            return self.label(value.__code__.co_qualname, module_of(value))
+        if "." in name:  # it has its module in front already
+            return name
+        return self.label(name, module)
 
     def is_decorated(self, value: Any) -> bool:
         """Return whether a value is one of the user's functions that is written with a decorator."""
@@ -139,10 +169,13 @@ def _wrapped_by(fn: Any) -> Any:
         return fn.func
     if hasattr(fn, "__wrapped__"):
         return fn.__wrapped__
-    if isinstance(fn, FunctionType) and fn.__closure__ and not decorators_of(fn):
-        # A wrapper without `functools.wraps` has the decorated function in its closure.
-        return next((value for value in cells_of(fn).values() if decorators_of(value)), None)
-    return None
+    if not isinstance(fn, FunctionType) or not fn.__closure__:
+        return None
+    if decorators_of(fn):  # it has `@…` above its `def`, so it is the decorated function itself
+        return None
+    # A wrapper without `functools.wraps` holds the decorated function in a closure variable.
+    closure_values = cells_of(fn).values()
+    return next((value for value in closure_values if decorators_of(value)), None)
 
 
 def decorators_of(fn: Any) -> bytes:

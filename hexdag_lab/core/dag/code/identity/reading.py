@@ -1,4 +1,8 @@
-"""`Reading`: shares the work on values and modules between the digests of several functions."""
+"""`Reading`: shares the work on values and modules between the digests of several functions.
+
+"Plain" data is None, numbers, strings and bytes, and builtin containers of these. `canonical` writes it as bytes, with
+dicts sorted, and a "=" in front marks such bytes as a value. Any other object is read as `pickle` would read it.
+"""
 
 from __future__ import annotations
 
@@ -42,15 +46,15 @@ class Reading:
         self._modules: dict[tuple[str, str], Module | None] = {}
 
     def plain(self, value: Any) -> Plain | None:
-        """Return the bytes of a value; None unless it and everything in it is of builtin types."""
+        """Return plain data as bytes, both without and with the order of its dicts; None for any other value."""
         kind = type(value)
-        if kind in _SMALL:  # not worth caching
+        if kind in _SMALL:  # None or a number, which is not worth caching
             data = b"=" + canonical(value)
-            return Plain(data, data)
+            return Plain(unordered=data, ordered=data)
         if kind not in _SCALARS and kind not in _SEQUENCES and kind is not dict:
             return None
         if id(value) not in self._plain:
-            self._plain[id(value)] = value, _plain_bytes(value)
+            self._plain[id(value)] = value, _plain_bytes(value)  # holds the value, so its id is not reused
         _, plain = self._plain[id(value)]
         return plain
 
@@ -72,16 +76,21 @@ class Reading:
         return self._cached_digest(buffer, b"buffer", buffer.raw())
 
     def digest(self, parts: Sequence[bytes]) -> bytes:
-        """Return the same as `canon.digest`, but large parts that were hashed before are not hashed again."""
+        """Return the digest of some parts. If one is large, the result is cached, so that it is not hashed again."""
         if max(map(len, parts)) < LARGE:
             return digest(*parts)
-        # The cache's key has each small part itself ("="), and the digest of each large one ("#").
-        key = digest(*[b"=" + part if len(part) < LARGE else b"#" + self._cached_digest(part, part) for part in parts])
-        if (hashed := _WITH_LARGE.get(key)) is None:
+        cache_key = digest(*map(self._shortened, parts))
+        if (hashed := _WITH_LARGE.get(cache_key)) is None:
             if len(_WITH_LARGE) >= _MAX_WITH_LARGE:
                 _WITH_LARGE.clear()
-            hashed = _WITH_LARGE[key] = digest(*parts)
+            hashed = _WITH_LARGE[cache_key] = digest(*parts)
         return hashed
+
+    def _shortened(self, part: bytes) -> bytes:
+        """Return a small part itself, and the digest of a large one. The first byte tells the two apart."""
+        if len(part) < LARGE:
+            return b"=" + part
+        return b"#" + self._cached_digest(part, part)
 
     def _cached_digest(self, value: Any, *parts: bytes | memoryview) -> bytes:
         """Return the digest of `parts`, which are the content of `value`. It is computed once for each value."""

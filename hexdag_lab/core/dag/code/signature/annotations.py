@@ -50,8 +50,9 @@ def demands(fn: Any) -> Mapping[str, Any]:
     if type(fn) is not types.FunctionType:
         return _NO_HINTS
     if fn not in _DEMANDS:
-        checked = {name: wants for name, wants in hints(fn).items() if name != "return" and not is_open(bare(wants))}
-        _DEMANDS[fn] = checked or _NO_HINTS
+        param_types = {name: hint for name, hint in hints(fn).items() if name != "return"}
+        restrictive = {name: hint for name, hint in param_types.items() if not is_open(bare(hint))}
+        _DEMANDS[fn] = restrictive or _NO_HINTS  # one shared empty dict saves memory in a large graph
     return _DEMANDS[fn]
 
 
@@ -59,8 +60,8 @@ def _evaluated_annotations(fn: types.FunctionType) -> Iterable[tuple[str, Any]]:
     """Yield (name, type) for a function's annotations. Strings are evaluated, and left out if that fails."""
     inner = inspect.unwrap(fn)
     scope = getattr(inner, "__globals__", {})
-    if cells := cells_of(inner):  # only copy the globals if needed: that is slow in a large module
-        scope = {**scope, **cells}
+    if closure := cells_of(inner):  # only copy the globals if needed: that is slow in a large module
+        scope = {**scope, **closure}
     for name, annotation in annotations_of(fn).items():
         if isinstance(annotation, str):
             try:
@@ -106,8 +107,8 @@ def clash(given: Any, wanted: Any, class_rule: ClashRule | None = None, depth: i
     `class_rule` replaces the rule for whether two plain classes clash. `depth` counts the levels of recursion."""
     if depth > MAX_DEPTH:
         return False
-    given, wanted = bare(given), bare(wanted)
-    if given is wanted or is_open(given) or is_open(wanted):
+    given, wanted = bare(given), bare(wanted)  # without wrappers such as `Annotated`
+    if given is wanted or is_open(given) or is_open(wanted):  # an "open" type, such as `Any`, fits everything
         return False
     parts_clash = partial(clash, class_rule=class_rule, depth=depth + 1)
     if union := members(given):  # a union clashes only if all its members do
@@ -206,20 +207,25 @@ def _arguments_clash(given: Any, wanted: Any, items_clash: ClashRule) -> bool:
     """Return whether the type arguments of two containers clash, as those of `list[int]` and `Sequence[str]` do."""
     given_class, wanted_class = _class_of(given), _class_of(wanted)
     given_items, wanted_items = get_args(given), get_args(wanted)
-    if not given_items or not wanted_items:
+    if not given_items or not wanted_items:  # a bare `list` says nothing about its items
         return False
     if given_class is tuple and wanted_class is tuple:
         return _tuples_clash(given_items, wanted_items, items_clash)
-    # A mapping is only compared with a mapping, and any other container only with one that has a single item type.
-    is_comparable = (
-        issubclass(wanted_class, Mapping) if issubclass(given_class, Mapping) else wanted_class in _ITEM_CONTAINERS
-    )
+    if not _have_comparable_arguments(given_class, wanted_class):
+        return False
     if given_class is tuple:  # each item of `tuple[int, str]` must fit the one item type of `Sequence[int]`
         given_items = tuple(item for item in given_items if item is not ...)
         wanted_items *= len(given_items)
-    if not is_comparable or len(given_items) != len(wanted_items):
+    if len(given_items) != len(wanted_items):  # as for `Counter[str]` and `dict[str, int]`: they cannot be paired
         return False
     return any(map(items_clash, given_items, wanted_items))
+
+
+def _have_comparable_arguments(given_class: type, wanted_class: type) -> bool:
+    """Return whether the type arguments of two containers mean the same: keys and values, or the type of the items."""
+    if issubclass(given_class, Mapping):
+        return issubclass(wanted_class, Mapping)
+    return wanted_class in _ITEM_CONTAINERS
 
 
 def _tuples_clash(given_items: tuple[Any, ...], wanted_items: tuple[Any, ...], items_clash: ClashRule) -> bool:

@@ -5,11 +5,14 @@ that is sure to fail. Values that pydantic may convert, or that a model's own va
 
 `given` is always the upstream's model or type, and `wanted` the model that validates it. A `Model` only has its live
 class, `cls`, in a process that has the code. Without it, the names of the fields' types are compared.
+
+Two types "clash" if a value of one cannot be valid as the other. A "before validator" runs ahead of pydantic's own
+check of a field, and may convert anything, so such a field is never refused. A field's "key" is its alias or its name.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -75,28 +78,53 @@ def misfit_of_classes(given: Any, wanted: Any) -> str | None:
     """Return why an object of one model class cannot be validated by another one; None if it may be valid.
 
     The classes are compared field by field, and so is each pair of models that is nested in them."""
-    todo, seen = [(given, wanted)], set()
+    todo = [(given, wanted)]
+    seen = set()  # a model may contain itself
     while todo:
         given, wanted = todo.pop()
         if issubclass(given, wanted) or (given, wanted) in seen or _takes_anything(wanted):
             continue
         seen.add((given, wanted))
-        given_types = {info.alias or name: info.annotation for name, info in given.model_fields.items()}
-        for name, wanted_field in wanted.model_fields.items():
-            key = wanted_field.alias or name
-            if key not in given_types:
-                if wanted_field.is_required() and not _has_before_validator(wanted, name):
-                    return f"{given.__qualname__} has no field {key!r}, which {wanted.__qualname__} requires"
-                continue
-            given_type, wanted_type = given_types[key], wanted_field.annotation
-            if is_model(given_type) and is_model(wanted_type):
-                todo.append((given_type, wanted_type))
-            elif not _has_before_validator(wanted, name) and clash(given_type, wanted_type, _surely_invalid):
-                return (
-                    f"{given.__qualname__}.{key} is {shown(given_type)}, "
-                    f"but {wanted.__qualname__}.{key} is {shown(wanted_type)}"
-                )
+        if reason := _misfit_of_fields(given, wanted):
+            return reason
+        todo += _nested_model_pairs(given, wanted)
     return None
+
+
+def _misfit_of_fields(given: Any, wanted: Any) -> str | None:
+    """Return why the first field of the model class `wanted` that `given` cannot fill is invalid; else None."""
+    given_types = _field_types(given)
+    for name, wanted_field in wanted.model_fields.items():
+        if _has_before_validator(wanted, name):
+            continue
+        key = wanted_field.alias or name
+        if key not in given_types:
+            if wanted_field.is_required():
+                return f"{given.__qualname__} has no field {key!r}, which {wanted.__qualname__} requires"
+            continue
+        given_type, wanted_type = given_types[key], wanted_field.annotation
+        if is_model(given_type) and is_model(wanted_type):  # the caller compares nested models
+            continue
+        if clash(given_type, wanted_type, class_rule=_surely_invalid):
+            return (
+                f"{given.__qualname__}.{key} is {shown(given_type)}, "
+                f"but {wanted.__qualname__}.{key} is {shown(wanted_type)}"
+            )
+    return None
+
+
+def _nested_model_pairs(given: Any, wanted: Any) -> Iterator[tuple[Any, Any]]:
+    """Yield (given type, wanted type) for each field that holds a model in both of two model classes."""
+    given_types = _field_types(given)
+    for name, wanted_field in wanted.model_fields.items():
+        given_type = given_types.get(wanted_field.alias or name)
+        if is_model(given_type) and is_model(wanted_field.annotation):
+            yield given_type, wanted_field.annotation
+
+
+def _field_types(model: Any) -> dict[str, Any]:
+    """Return the types of the fields of a model class, by key."""
+    return {info.alias or name: info.annotation for name, info in model.model_fields.items()}
 
 
 def misfit_in_dict(given: Model, param: str, wanted: Model) -> str | None:
@@ -113,21 +141,29 @@ def misfit_of_type(given: Any, param: str | None, wanted: Model) -> str | None:
     """Return why a value of the type `given` cannot be the field `param` of a model; None if it may be valid.
 
     If `param` is None, the value is validated as the whole model."""
-    model = wanted.cls
-    if model is None or _takes_anything(model):
+    if wanted.cls is None or _takes_anything(wanted.cls):
         return None
-    if param is None:
-        if is_model(given):
-            return misfit_of_classes(given, model)
-        return f"{shown(given)} does not fit {wanted.name}" if clash(given, model, _surely_invalid) else None
-    names_by_alias = {info.alias or name: name for name, info in model.model_fields.items()}
-    if (field_name := names_by_alias.get(param)) is None or _has_before_validator(model, field_name):
+    if param is not None:
+        return _misfit_as_field(given, param, wanted)
+    if is_model(given):
+        return misfit_of_classes(given, wanted.cls)
+    if clash(given, wanted.cls, class_rule=_surely_invalid):
+        return f"{shown(given)} does not fit {wanted.name}"
+    return None
+
+
+def _misfit_as_field(given: Any, key: str, wanted: Model) -> str | None:
+    """Return why a value of the type `given` cannot be the field `key` of a live model; None if it may be valid."""
+    fields = wanted.cls.model_fields
+    names_by_key = {info.alias or name: name for name, info in fields.items()}
+    field_name = names_by_key.get(key)
+    if field_name is None or _has_before_validator(wanted.cls, field_name):
         return None
-    field_type = model.model_fields[field_name].annotation
+    field_type = fields[field_name].annotation
     if is_model(given) and is_model(field_type):
         return misfit_of_classes(given, field_type)
-    if clash(given, field_type, _surely_invalid):
-        return f"{param!r} gets a {shown(given)}, but {wanted.name}.{param} is {shown(field_type)}"
+    if clash(given, field_type, class_rule=_surely_invalid):
+        return f"{key!r} gets a {shown(given)}, but {wanted.name}.{key} is {shown(field_type)}"
     return None
 
 

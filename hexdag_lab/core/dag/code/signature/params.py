@@ -3,6 +3,9 @@
 `as_data` writes a value as plain data, where dates, paths and objects become `Typed`. That form is hashed, journaled
 and sent. `as_given` makes the value again. The class of an object always comes from code: the node's own code on a
 worker, or its function when a graph is read with a catalog. It is never looked up by a name that a text contains.
+
+A `Typed` is a record of a value's `kind`, such as a date, and its content as plain `data`. The kind `OBJECT` is for
+objects of users' classes, which also have their attributes in `fields`.
 """
 
 from __future__ import annotations
@@ -27,30 +30,39 @@ _CONTAINERS = (tuple, frozenset, list, set, dict)
 
 
 def as_data(value: Any) -> tuple[Any, Any]:
-    """Return two forms of a value: as plain data and `Typed`, and as a deep copy that is restored from that data.
+    """Return two deep copies of a value: one written as data, and one with the original types.
 
+    For `[date(2024, 1, 31)]` these are a list with a `Typed` for the date, and a new list with an equal date.
     If the value is plain data, both are one object. Raises `SchemaError` if the value cannot be written as data."""
-    converted = []
+    is_plain_data = True
 
     def convert(item: Any, copy: Callable[[Any], Any]) -> Any:
-        """Return the data for an item that is not of a builtin type, and note that there was such an item."""
-        converted.append(item)
+        """Return the data for an item. `plain` calls this only for items that are not of a builtin type."""
+        nonlocal is_plain_data
+        is_plain_data = False
         return _converted(item, copy)
 
-    data = plain(value, convert)
-    return data, (as_given(data) if converted else data)
+    data = plain(value, other=convert)
+    if is_plain_data:
+        return data, data
+    return data, as_given(data)
 
 
 def params_of(node: str, params: Any) -> tuple[FrozenDict[Any], FrozenDict[Any]]:
-    """Return the parameter values of a node as data, and as they were given. Raises `SchemaError`."""
+    """Return two frozen copies of a node's parameter values: one written as data, and one with the original types.
+
+    Raises `SchemaError`, which names the `node`, unless `params` maps names to values that can be written as data."""
     if not isinstance(params, Mapping) or not all(isinstance(name, str) for name in params):
         raise SchemaError(f"{node}: params must be a dict of parameter names and values, not {params!r}")
     try:
-        data, given = as_data({composed(name): value for name, value in params.items()})
+        with_normalized_names = {composed(name): value for name, value in params.items()}  # Unicode's composed form
+        data, given = as_data(with_normalized_names)
     except SchemaError as error:
         raise SchemaError(f"{node}: {error}") from error
-    frozen = FrozenDict[Any](data)
-    return frozen, frozen if given is data else FrozenDict(given)
+    frozen_data = FrozenDict[Any](data)
+    if given is data:  # all values are plain data, so one dict serves as both
+        return frozen_data, frozen_data
+    return frozen_data, FrozenDict(given)
 
 
 def _converted(value: Any, copy: Callable[[Any], Any]) -> Any:
@@ -60,7 +72,7 @@ def _converted(value: Any, copy: Callable[[Any], Any]) -> Any:
     cls = type(value)
     if cls is Typed:
         return value
-    if isinstance(value, DirectedNumber):
+    if isinstance(value, DirectedNumber):  # a float that also says whether more or less is better
         return float(value)
     if (kind := kind_of(cls)) is not None:  # a known type, such as a date or a path
         return Typed(kind.name, copy(kind.write(value)))
@@ -78,7 +90,8 @@ def _converted(value: Any, copy: Callable[[Any], Any]) -> Any:
 
 def _typed_object(cls: type, data: Any, fields: Any) -> Typed:
     """Return the `Typed` for an object of a user's class: its builtin value, its attributes and its class."""
-    return Typed(OBJECT, data, fields, f"{cls.__module__}:{cls.__qualname__}", class_digest(cls).hex(), cls)
+    class_name = f"{cls.__module__}:{cls.__qualname__}"
+    return Typed(kind=OBJECT, data=data, fields=fields, of=class_name, code=class_digest(cls).hex(), cls=cls)
 
 
 def is_value(cls: type) -> bool:
@@ -122,7 +135,9 @@ def as_given(data: Any, class_of: ClassOf = lambda value: value.cls) -> Any:
         return data
     if data.kind == OBJECT:  # of a user's class
         cls = class_of(data)
-        return data if cls is None else _restored(cls, as_given(data.data, class_of), as_given(data.fields, class_of))
+        if cls is None:
+            return data
+        return _restored(cls, data=as_given(data.data, class_of), fields=as_given(data.fields, class_of))
     if (kind := kind_of(data.kind)) is None:  # anything else should be a known type, such as a date or a path
         raise SchemaError(f"unknown kind of value: {data.kind!r}; was it written by a newer hexdag_lab?")
     return kind.read(as_given(data.data, class_of))
@@ -132,24 +147,34 @@ def _restored(cls: Any, data: Any, fields: Any) -> Any:
     """Return an object of a class, made without its `__init__`, as `pickle` does.
 
     `data` is its value as a builtin type, if the class derives from one. `fields` are its attributes."""
-    if issubclass(cls, Enum):
-        return cls(data) if issubclass(cls, Flag) else cls[data]
-    base = _builtin_base(cls)
-    # A mutable object is made empty and filled below. An immutable one gets its value at once.
-    restored: Any = cls.__new__(cls) if base in (None, list, set, dict) else base.__new__(cls, data)
-    if base is list:
-        restored.extend(data)
-    elif base is set:
-        restored.update(data)
-    elif base is dict:
-        for key, item in data.items():
-            restored[key] = item
+    if issubclass(cls, Flag):  # stored by its number
+        return cls(data)
+    if issubclass(cls, Enum):  # stored by its name
+        return cls[data]
+    restored = _new_object(cls, data)
     for name, item in (fields or {}).items():
-        if isinstance(getattr(cls, name, None), MemberDescriptorType):  # a slot
-            object.__setattr__(restored, name, item)
+        is_slot = isinstance(getattr(cls, name, None), MemberDescriptorType)
+        if is_slot:
+            object.__setattr__(restored, name, item)  # not `setattr`, which a frozen class refuses
         else:
             vars(restored)[name] = item
     return restored
+
+
+def _new_object(cls: Any, data: Any) -> Any:
+    """Return an object of a class, without attributes. If the class derives from a builtin type, it holds `data`."""
+    base: Any = _builtin_base(cls)
+    if base not in (None, list, set, dict):  # an immutable type such as `str` or `tuple` cannot be filled later
+        return base.__new__(cls, data)
+    instance = cls.__new__(cls)
+    if base is list:
+        instance.extend(data)
+    elif base is set:
+        instance.update(data)
+    elif base is dict:
+        for key, item in data.items():
+            instance[key] = item
+    return instance
 
 
 def objects_in(data: Any) -> Iterator[Typed]:
