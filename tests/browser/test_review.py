@@ -97,6 +97,31 @@ def test_a_board_is_live_shows_text_as_text_and_proposes(
     study.proposal.withdraw()
 
 
+@pytest.mark.slow
+def test_a_board_stops_discards_and_extends(served: tuple[hx.Lab, str], pages: Pages) -> None:
+    lab, address = served
+    _, study = opened(lab)
+    study.submit(**slope(3.0)).wait(30)
+    trains = "def predict(features):\n    import time\n    print('loss 5.0', flush=True)\n    time.sleep(600)\n"
+    running = study.submit(code={"predict": trains})
+    page = pages.open(f"{address}&page=Studies&study={study.id}")
+    page.get_by_role("button", name="Discard e1").click(timeout=30_000)
+    page.get_by_role("button", name="Discard e1 and all that builds on it?").click()
+    page.get_by_role("row", name=re.compile("e1 Discarded")).wait_for()
+    page.get_by_role("row", name=re.compile("e2 Running")).click()
+    selected = page.get_by_role("region", name="Experiment e2")
+    selected.get_by_role("button", name="Output").click()
+    expect(selected.locator(".outputs")).to_contain_text("loss 5.0")
+    selected.get_by_role("button", name="Cut e2 short").click()
+    selected.get_by_role("button", name="Stop e2?").click()
+    expect(selected).to_contain_text("dana stopped it")
+    page.get_by_text("More experiments or time").click()
+    page.get_by_role("button", name="Extend").click()
+    expect(page.locator(".limits")).to_contain_text("of 150")
+    assert (running.state, study.best, pages.errors) == ("FAILED", "baseline", [])
+    study.stop()
+
+
 #: The numbers that take more than one line, leave the screen, or are cut off by their cell.
 BROKEN = """(figures) => figures.filter((figure) => figure.checkVisibility() && figure.textContent).filter((figure) => {
   const limit = figure.closest("td, .evidence, .limits, .panel").getBoundingClientRect().right;

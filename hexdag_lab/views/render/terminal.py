@@ -23,7 +23,7 @@ from rich.text import Text
 from ...core.base.safe_text import UNSAFE, safe, safe_line
 from ...core.base.wording import duration
 from ...core.machine.state import RunState
-from ...core.machine.studies.opening import evidence_now, handover
+from ...core.machine.studies.opening import evidence_now, handover, study_terms_in
 from ...core.runs.run import NodeState
 from ...core.votes.proposal import Proposal
 from ...core.votes.study import UNCONFINED
@@ -232,8 +232,8 @@ def card(
 def study_lines(state: RunState, proposal: Proposal) -> list[Text]:
     """The terms of the study that a proposal opens, or the evidence of the study that has made it."""
     styles = {UNCONFINED: "bold red"}
-    if proposal.opens is not None:
-        lines = list(proposal.opens.lines())
+    if (terms := study_terms_in(state, proposal)) is not None:
+        lines = list(terms.lines())
     elif (evidence := evidence_now(state, proposal)) is not None:
         lines = [*evidence.lines(), handover(state, proposal)]
         verdict = next(line for line in lines if line.startswith(f"Verdict: {evidence.verdict}."))

@@ -5,6 +5,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.lab.tools.audit import audit
 from hexdag_lab.runtime.agents.notices import notices
+from hexdag_lab.views.render import terminal
 from tests.lab.conftest import until
 from tests.lab.study.conftest import DAG, improved, slope
 
@@ -62,6 +63,8 @@ def test_an_extension_waits_for_the_policy_also_over_a_restart(tmp_path):
         study.wait(30)
         extension = study.extend(experiments=5).id
         assert not study.open
+        card = terminal.study_lines(run.state, run.state.proposals[extension])
+        assert any(line.plain.startswith("Limits: 105 experiments") for line in card)
     with hx.Lab(pool="inline", store=store, owner="dana") as lab:
         run = lab.attach("fit")
         run.proposal(extension).vote("marie", "approve")

@@ -115,9 +115,11 @@ def terms_of(state: RunState, study: str) -> StudyTerms:
 
 def study_terms_in(state: RunState, proposal: Proposal) -> StudyTerms | None:
     """Return the terms under which a proposal lets code run: those of the study that it opens or extends."""
-    if proposal.extends is not None and proposal.extends.study in opened(state):
-        return terms_of(state, proposal.extends.study)
-    return proposal.opens
+    extension = proposal.extends
+    if extension is None or extension.study not in opened(state):
+        return proposal.opens
+    terms = extended_terms(state, extension.study)
+    return terms if proposal.state is ProposalState.APPLIED else extension.added_to(terms)
 
 
 def extensions_of(state: RunState, study: str) -> list[Proposal]:
