@@ -260,3 +260,14 @@ def test_tools_that_were_listed_as_harmless_run_no_unconfined_code_later(lab, ru
     assert "inspect" in risky_tools(server)
     asyncio.run(server.call_tool("inspect", look))
     assert file.exists()
+
+
+@pytest.mark.slow
+def test_an_agent_stops_and_discards_its_own_experiments(lab, study):
+    ask = caller(Toolbox(lab, "claude"))
+    (winner,) = ask("experiment", **slope(3))["experiments"]
+    assert (winner["within_noise"], "seconds" in winner) == (False, True)
+    ask("experiment", code={"predict": FOREVER}, base="baseline", seconds=0)
+    stopped, discarded = ask("experiment", stop=["e2"], discard=["e1"], reason="a leak")["experiments"]
+    assert "claude stopped it" in stopped["error"]
+    assert ("a leak" in discarded["discarded"], discarded["best"], study.best) == (True, False, "baseline")
