@@ -1,8 +1,12 @@
-"""Writes a graph as one Python module that needs no store.
+"""Writes a graph as one Python module that runs without the lab's stored history.
 
-The nodes of a version can have seen different values of one name, such as a helper before and after an edit. Such
-nodes get a copy of their module. The exported file stands for the "top" module, and holds the others as strings, which
-it unpacks into a temporary folder. A `part` is a `Definition`: the statements that bind one name.
+The source of a node is a list of `Definition`s, here called `part`s: each is the text that binds one name in one
+module, such as a function, a constant or an import. What a text "lacks" is what it leaves out, such as a secret. An
+`Entry` is a node's `spec` with its `wires`, the edges into it.
+
+The exported file stands for one of the user's modules, the "top" module. It holds the others as strings, which it
+unpacks into a temporary folder. Two nodes can have seen different values of one name, such as a helper before and
+after an edit. One of them then gets a copy of its module, such as "main_2".
 """
 
 from __future__ import annotations
@@ -31,7 +35,7 @@ from ..syntax import bindings, body_of, compiled, packages_in, parsed
 from .text_diff import NO_SOURCE, ONLY_FUNCTION, FunctionText, source_or_note
 
 _FUTURE = re.compile(r"^from __future__ import .*\n?", re.MULTILINE)
-_LAZY = "from __future__ import annotations"  # so that a name in an annotation need not be defined
+_LAZY_ANNOTATIONS = "from __future__ import annotations"  # so that a name in an annotation need not be defined
 _UNPACK = '''\
 def _unpack(modules):
     """Make the project's own modules importable, as they were in this version."""
@@ -65,54 +69,83 @@ def module_text(
         files: The files that the nodes have read.
         earlier: Finds the functions of nodes that earlier releases have stored.
     """
-    entries = [dag.entries[name] for name in sorted(dag, key=lambda name: (dag.level(name), natural(name)))]
-    sources = [source_or_note(entry.spec, earlier) for entry in entries]
-    project = _Project(_top_module(sources))
-    modules = {source: project.add(source) for source in dict.fromkeys(sources)}
-    project.import_package("hx", "import hexdag_lab as hx")
-    calls = [project.call(entry, source, modules[source]) for entry, source in zip(entries, sources, strict=True)]
-    statements = [_graph(dag, entries, calls, project)]
+    upstream_first = sorted(dag, key=lambda name: (dag.level(name), natural(name)))
+    entries = [dag.entries[name] for name in upstream_first]
+    sources = {entry.spec.name: source_or_note(entry.spec, earlier) for entry in entries}
+    project = _Project(_top_module(list(sources.values())))
+
+    calls = project.add_nodes(entries, sources)
+    statements = [_dag_statement(dag, entries, calls, project)]
     if inputs:
         items = [f"{quoted(name)}: {text}" for name, text in sorted(inputs.items())]
-        statements.append(bracketed("inputs = {", items, "}", 0))
+        statements.append(bracketed("inputs = {", items, "}", depth=0))
 
-    # The sources of nodes from earlier releases carry a note on what is missing.
-    for note, what in ((NO_SOURCE, "the code"), (ONLY_FUNCTION, "the helpers, constants and imports")):
-        noted = {source for source in modules if any(part.text == note for part in source.definitions)}
-        if names := [entry.spec.name for entry, source in zip(entries, sources, strict=True) if source in noted]:
-            project.lacks.append(f"{what} of {', '.join(names)}, which an earlier release did not store")
-    head = _head(title, [*project.lacks, *lacks], project.packages(), sorted(set(files)), bool(inputs))
-    return "\n\n\n".join([f"{head}\n\n{_LAZY}", *project.blocks(), *statements]) + "\n"
+    docstring = _docstring(
+        title,
+        lacks=[*project.lacks, *_not_stored(sources), *lacks],
+        packages=project.packages(),
+        files=sorted(set(files)),
+        has_inputs=bool(inputs),
+    )
+    return "\n\n\n".join([f"{docstring}\n\n{_LAZY_ANNOTATIONS}", *project.blocks(), *statements]) + "\n"
+
+
+def _not_stored(sources: Mapping[str, NodeSource]) -> Iterator[str]:
+    """Yield phrases that name the nodes whose code an earlier release did not store in full. `sources` is by node.
+
+    Such a source has a comment in place of what is missing: `NO_SOURCE` or `ONLY_FUNCTION`."""
+    for comment, missing in ((NO_SOURCE, "the code"), (ONLY_FUNCTION, "the helpers, constants and imports")):
+        nodes = [node for node, source in sources.items() if any(part.text == comment for part in source.definitions)]
+        if nodes:
+            yield f"{missing} of {', '.join(nodes)}, which an earlier release did not store"
 
 
 def _top_module(sources: Sequence[NodeSource]) -> str:
     """Return the module that the exported file stands for: the one with the most nodes.
 
-    If other code imports that module, it needs a file of its own, and the top module is a new one without a name."""
+    If other code imports that module, it needs a file of its own. The result is then "", for a new module."""
     node_counts = Counter(source.module for source in sources)
-    commonest = max(node_counts, key=node_counts.__getitem__, default="__main__")
-    parts = [part for source in sources for part in source.definitions]
-    imported = {
-        *(part.origin[0] for part in parts if part.origin),  # by an import at the top of a module
-        *(part.module for part in parts if part.kind == "module"),  # inside a function
-        *(name for part in parts if part.kind == "proposed" for name in packages_in(parsed(part.text))),
-    }
+    commonest = max(node_counts, key=lambda module: node_counts[module], default="__main__")
+    imported = {module for source in sources for part in source.definitions for module in _modules_imported(part)}
     return "" if commonest in imported else commonest
 
 
-def _graph(dag: Dag, entries: Sequence[Entry], calls: Sequence[str], project: _Project) -> str:
-    """Return the statement `dag = …`. `calls` has the expression that makes the node of each entry."""
-    # `Dag.of` wires each node by the names of its parameters. It will do if that gives the same edges.
-    if all(wire(spec, [up for up, _ in wires], dag.__contains__) == wires for spec, wires in entries):
-        return "dag = hx.Dag.of(\n" + "".join(f"    {call},\n" for call in calls) + ")"
-    # Later changes have left edges that the names of the parameters would not give.
+def _modules_imported(part: Definition) -> Iterator[str]:
+    """Yield the modules that must be importable for a definition to run, as far as they may be the user's own."""
+    if part.origin:  # an import at the top of a module
+        from_module, _member = part.origin
+        yield from_module
+    if part.kind == "module":  # a whole file, which a function imports in its body
+        yield part.module
+    if part.kind == "proposed":  # text that somebody has proposed, with imports of its own
+        yield from packages_in(parsed(part.text))
+
+
+def _dag_statement(dag: Dag, entries: Sequence[Entry], calls: Sequence[str], project: _Project) -> str:
+    """Return the statement `dag = …`, and add what it imports to `project`.
+
+    `calls` has the text `hx.NodeSpec(…)` for each entry."""
+    if all(_has_default_wires(entry, dag) for entry in entries):
+        rows = [f"    {call},\n" for call in calls]
+        return f"dag = hx.Dag.of(\n{''.join(rows)})"
+    # Later changes have left edges that `Dag.of` would not infer, so spell out all edges.
     project.import_package("Wire", "from hexdag_lab.core.dag.wiring import Wire")
-    wires = ["".join(f"Wire({up!r}, {param!r}), " for up, param in entry.wires) for entry in entries]
-    rows = "".join(f"    ({call}, ({text.rstrip()})),\n" for call, text in zip(calls, wires, strict=True))
-    return f"dag = hx.Dag.from_entries([\n{rows}])"
+    rows = []
+    for call, entry in zip(calls, entries, strict=True):
+        wires = " ".join(f"Wire({up!r}, {param!r})," for up, param in entry.wires)
+        rows.append(f"    ({call}, ({wires})),\n")
+    return f"dag = hx.Dag.from_entries([\n{''.join(rows)}])"
 
 
-def _head(title: str, lacks: Sequence[str], packages: Sequence[str], files: Sequence[str], has_inputs: bool) -> str:
+def _has_default_wires(entry: Entry, dag: Dag) -> bool:
+    """Return whether a node has the edges that `Dag.of` infers from the names of its function's parameters."""
+    upstreams = [up for up, _param in entry.wires]
+    return wire(entry.spec, upstreams, dag.__contains__) == entry.wires
+
+
+def _docstring(
+    title: str, *, lacks: Sequence[str], packages: Sequence[str], files: Sequence[str], has_inputs: bool
+) -> str:
     """Return the docstring of the exported file: how to run it, what it needs, and what it lacks."""
     start = "lab.start(dag, inputs=inputs)" if has_inputs else "lab.start(dag)"
     lines = [
@@ -125,6 +158,7 @@ def _head(title: str, lacks: Sequence[str], packages: Sequence[str], files: Sequ
         lines += [f"It reads {first_few(files, 10)}."]
     if lacks:
         lines += ["", "It lacks:", *(f"- {what}" for what in dict.fromkeys(lacks))]
+    # No backslash or quote in a user's text may end the docstring.
     text = "\n".join(safe_line(line).replace("\\", "\\\\").replace('"', "'") for line in lines)
     return f'"""{text}\n"""'
 
@@ -138,24 +172,42 @@ class _Project:
         self._bound: dict[tuple[str, str], str] = {}  # the text that binds each name, by module and name
         self.lacks: list[str] = []
 
-    def add(self, source: NodeSource) -> str:
+    def add_nodes(self, entries: Sequence[Entry], sources: Mapping[str, NodeSource]) -> list[str]:
+        """Add the definitions of all nodes, and return the text `hx.NodeSpec(…)` for each. `sources` is by node."""
+        module_of = {source: self._add_source(source) for source in dict.fromkeys(sources.values())}
+        self.import_package("hx", "import hexdag_lab as hx")
+        calls = []
+        for entry in entries:
+            source = sources[entry.spec.name]
+            calls.append(self._node_call(entry, source, module_of[source]))
+        return calls
+
+    def _add_source(self, source: NodeSource) -> str:
         """Add the definitions of a node, and return the name of the module that has its function.
 
-        If a definition clashes with that of an earlier node, all of its module's definitions go into a copy."""
-        new_names = {"__main__": "main"} if self._top != "__main__" else {}  # `__main__` cannot be imported
-        if all(part.kind == "import" and part.origin is None for part in source.definitions):
-            new_names = {source.module: self._top}  # a function of a package needs no module of its own
+        If one gives a name another meaning than an earlier node did, those of its module go into a copy of it."""
+        new_names = self._initial_module_names(source)  # for each module that is renamed
         own_modules = {part.module for part in source.definitions}
-        while True:  # a copy changes the imports of it, which may clash in turn
+        while True:  # renaming a module changes the imports of it, which may clash in turn
             clashing = {part.module for part in source.definitions if self._clashes(_renamed(part, new_names))}
-            if not (copyable := {module for module in clashing if "." not in module}):  # a submodule keeps its name
+            copyable = {module for module in clashing if "." not in module}  # a submodule cannot be renamed
+            if not copyable:
                 break
             for module in copyable:
                 new_names[module] = self._name_for_copy(module, taken={*own_modules, *new_names.values()})
-        self.lacks += [f"the other version of {module} that some nodes use" for module in sorted(clashing)]
+        self.lacks += [f"the other version of {submodule} that some nodes use" for submodule in sorted(clashing)]
         for part in source.definitions:
             self._define(_renamed(part, new_names))
         return new_names.get(source.module, source.module)
+
+    def _initial_module_names(self, source: NodeSource) -> dict[str, str]:
+        """Return the new names that a node's modules need even if nothing clashes, by their old names."""
+        only_imports_libraries = all(part.kind == "import" and part.origin is None for part in source.definitions)
+        if only_imports_libraries:  # it needs no module of its own
+            return {source.module: self._top}
+        if self._top != "__main__":  # the exported file could not import a module of that name
+            return {"__main__": "main"}
+        return {}
 
     def _clashes(self, part: Definition) -> bool:
         """Return whether a definition binds a name that its module already binds with another text."""
@@ -166,64 +218,77 @@ class _Project:
         return next(name for name in names if name not in self._modules and name not in taken)
 
     def _define(self, part: Definition) -> None:
-        """Add a definition to its module, and note in `lacks` what keeps it from running."""
-        self._modules.setdefault(part.module, {}).setdefault(part.text, part)
-        self._bound |= {(part.module, name): text for name, text in _texts_by_name(part).items()}
-        if part.lacks and part.text not in (NO_SOURCE, ONLY_FUNCTION):
-            self.lacks.append(f"{part.name or part.module}: {part.lacks}")
-        # A closure with `nonlocal` does not compile without the function around it.
-        if part.kind == "function" and "nonlocal" in part.text and not compiled(ast.Module(body_of(part.text), [])):
-            self.lacks.append(f"{part.name}: the function around it, whose variables it changes")
+        """Add a definition to its module, unless it is there. What keeps it from running is listed in `self.lacks`."""
+        parts_by_text = self._modules.setdefault(part.module, {})
+        parts_by_text.setdefault(part.text, part)
+        for name, text in _texts_by_name(part).items():
+            self._bound[part.module, name] = text  # for `_clashes` to compare later definitions with
+        self.lacks += _obstacles(part)
 
     def import_package(self, name: str, text: str) -> None:
         self._define(Definition(self._top, name, "import", text))
 
-    def call(self, entry: Entry, source: NodeSource, module: str) -> str:
+    def _node_call(self, entry: Entry, source: NodeSource, module: str) -> str:
         """Return the text `hx.NodeSpec(…)` for the top module, for a node whose definitions are in `module`."""
 
-        def seen_from_top(expression: str) -> str:
-            if module == self._top:
-                return expression
-            self._define(import_of(self._top, module, (module, "")))
-            if not expression.isidentifier():  # it needs its module's names, so it is assigned to a name there
-                name = f"_expression_{len(self._modules.setdefault(module, {}))}"
-                self._define(Definition(module, name, "constant", f"{name} = {expression}"))
-                expression = name
-            return f"{module}.{expression}"
+        def name_of_class(value: Any) -> str | None:
+            if isinstance(value, Typed):  # a stored object of one of the user's classes
+                return self._seen_from_top(module, value.name)
+            if isinstance(value, type | ModuleType):
+                return self._import_from_library(value)
+            return None
 
-        def name_of(value: Any) -> str | None:
-            if isinstance(value, Typed):
-                return seen_from_top(value.name)
-            return self._imported(value) if isinstance(value, type | ModuleType) else None
-
-        unmasked = own_data(entry.spec)
-        params = {name: masked(name, value) for name, value in unmasked.items()}
-        secrets = [name for name in unmasked if params[name] is not unmasked[name]]
-        self.lacks += [f"the parameter {name} of {entry.spec.name}: a secret" for name in secrets]
-        options = {name: seen_from_top(text) for name, text in source.options}
+        params = self._masked_params(entry)
+        options = {name: self._seen_from_top(module, expression) for name, expression in source.options}
         return node_call(
             entry.spec,
-            seen_from_top(source.call),
+            function=self._seen_from_top(module, source.call),
             params=params,
             options=options,
             wires=entry.wires,
-            writer=Literals(name_of),
+            writer=Literals(name_of=name_of_class),
             depth=1,
         )
 
-    def _imported(self, value: Any) -> str:
+    def _masked_params(self, entry: Entry) -> dict[str, Any]:
+        """Return a node's parameters with their secrets masked, and list each secret in `self.lacks`."""
+        params = {}
+        for name, value in own_data(entry.spec).items():
+            params[name] = masked(name, value)
+            if params[name] is not value:
+                self.lacks.append(f"the parameter {name} of {entry.spec.name}: a secret")
+        return params
+
+    def _seen_from_top(self, module: str, expression: str) -> str:
+        """Return how the top module refers to an expression of `module`: "helpers.fit" for "fit". Adds the import."""
+        if module == self._top:
+            return expression
+        self._define(import_of(self._top, name=module, origin=(module, "")))
+        if expression.isidentifier():
+            return f"{module}.{expression}"
+        # A lambda or a call uses the globals of its module, so it is assigned to a new name there.
+        unused_number = len(self._modules.setdefault(module, {}))
+        name = f"_expression_{unused_number}"
+        self._define(Definition(module, name, kind="constant", text=f"{name} = {expression}"))
+        return f"{module}.{name}"
+
+    def _import_from_library(self, value: Any) -> str:
         """Import a library's class or module into the top module, and return the name that it has there."""
         if isinstance(value, ModuleType):
             module, member = value.__name__, ""
         else:
-            module, member = value.__module__.partition("._")[0], value.__name__  # without private submodules
+            module = value.__module__.partition("._")[0]  # "sklearn.svm" for "sklearn.svm._classes"
+            member = value.__name__
         name = member or module
         if module != "builtins" and hasattr(builtins, name):  # NumPy's `bool` would hide Python's
             name += "_"
-        while self._clashes(part := import_of(self._top, name, (module, member))._replace(origin=None)):
+        while True:
+            # Only an import from the user's own modules has an origin.
+            statement = import_of(self._top, name, origin=(module, member))._replace(origin=None)
+            if not self._clashes(statement):
+                self._define(statement)
+                return name
             name += "_"
-        self._define(part)
-        return name
 
     def packages(self) -> list[str]:
         """Return the installed packages that the modules import."""
@@ -234,20 +299,42 @@ class _Project:
 
     def blocks(self) -> Iterator[str]:
         """Yield the blocks of the exported file: the code that unpacks the other modules, then its own definitions."""
-        others = self._modules.keys() - {self._top}
-        packages = {module.rsplit(".", up)[0] for module in others for up in range(1, module.count(".") + 1)}
-        files = []
-        for module in sorted(others | packages):
-            path = module.replace(".", "/") + ("/__init__.py" if module in packages else ".py")
-            text = _text(self._modules[module].values() if module in others else ())
-            files.append(f"{quoted(path)}: " + quoted(f"{_LAZY}\n\n{text}\n"))
+        files = self._other_files()
         if files:
-            yield _UNPACK
-            yield bracketed("_folder = _unpack({", files, "})", 0)
-        yield _text(self._modules[self._top].values())
+            items = [f"{quoted(path)}: {quoted(text)}" for path, text in files.items()]
+            yield _UNPACK  # the text of the function `_unpack`
+            yield bracketed("_folder = _unpack({", items, "})", depth=0)
+        yield _module_body(self._modules[self._top].values())
+
+    def _other_files(self) -> dict[str, str]:
+        """Return the text of each module but the top one, by path. Each of their packages gets an `__init__.py`."""
+        modules = self._modules.keys() - {self._top}
+        packages = {package for module in modules for package in _parent_packages(module)}
+        files = {}
+        for module in sorted(modules | packages):
+            stem = module.replace(".", "/")
+            path = f"{stem}/__init__.py" if module in packages else f"{stem}.py"
+            body = _module_body(self._modules[module].values()) if module in modules else ""
+            files[path] = f"{_LAZY_ANNOTATIONS}\n\n{body}\n"
+        return files
 
 
-def _text(definitions: Iterable[Definition]) -> str:
+def _parent_packages(module: str) -> list[str]:
+    """Return ["a", "a.b"] for "a.b.c"."""
+    path = module.split(".")
+    return [".".join(path[:length]) for length in range(1, len(path))]
+
+
+def _obstacles(part: Definition) -> Iterator[str]:
+    """Yield a phrase for each thing that a definition needs to run, but that its text leaves out."""
+    if part.lacks and part.text not in (NO_SOURCE, ONLY_FUNCTION):  # `_not_stored` reports those two
+        yield f"{part.name or part.module}: {part.lacks}"
+    # A closure with `nonlocal` does not compile without the function around it.
+    if part.kind == "function" and "nonlocal" in part.text and not compiled(ast.Module(body_of(part.text), [])):
+        yield f"{part.name}: the function around it, whose variables it changes"
+
+
+def _module_body(definitions: Iterable[Definition]) -> str:
     """Return the text of a module with these definitions, without `__future__` imports.
 
     If its whole file is among them, only the constants are added, since they may have changed after its import."""
@@ -258,18 +345,29 @@ def _text(definitions: Iterable[Definition]) -> str:
 
 
 def _with_registries(parts: list[Definition]) -> list[Definition]:
-    """Return definitions in an order that runs, with each registry first as an empty container and last in full.
+    """Return the definitions of a module in an order that runs, even if some are registries.
 
-    A registry is a dict or list that needs itself: it holds functions whose decorators add them to it."""
+    A registry, such as `MODELS = {"tree": tree}`, holds functions whose decorators add them to it. It is needed both
+    before and after these functions, so it comes first as `MODELS = {}`, and last in full."""
     by_name = {part.name: part for part in parts}
-    used = {(module, name): by_name[name] for part in parts for module, name in part.uses if name in by_name}
-    empty, registries = [], []
+    # Looked up by name alone, since `uses` still has the old name of a module that was renamed.
+    by_place = {(module, name): by_name[name] for part in parts for module, name in part.uses if name in by_name}
+    empty_registries, full_registries = [], []
     for part in parts:
-        bracket = part.text.removeprefix(f"{part.name} = ")[:1]
-        if part.kind == "constant" and bracket in ("{", "[") and part in needed(part.uses, used):
-            empty.append(part._replace(text=f"{part.name} = {'{}' if bracket == '{' else '[]'}"))
-            registries.append(part)
-    return [*empty, *(part for part in parts if part not in registries), *registries]
+        empty = _empty_container(part)
+        if empty is not None and part in needed(part.uses, by_place):  # what it holds uses it in turn
+            empty_registries.append(part._replace(text=f"{part.name} = {empty}"))
+            full_registries.append(part)
+    others = [part for part in parts if part not in full_registries]
+    return [*empty_registries, *others, *full_registries]
+
+
+def _empty_container(part: Definition) -> str | None:
+    """Return "{}" for a constant `name = {…}`, "[]" for `name = […]`, and None for any other definition."""
+    if part.kind != "constant":
+        return None
+    value = part.text.removeprefix(f"{part.name} = ")
+    return {"{": "{}", "[": "[]"}.get(value[:1])
 
 
 def _texts_by_name(part: Definition) -> Mapping[str, str]:

@@ -1,4 +1,7 @@
-"""`Hidden`: the nodes and definitions whose code and values a reader may not see."""
+"""`Hidden`: the nodes and definitions whose code and values a study keeps from a reader until it has ended.
+
+A `Definition` is the text of one helper, constant or import of a node. Its "place" is its module and its name.
+"""
 
 from __future__ import annotations
 

@@ -1,16 +1,19 @@
-"""The unified diff of nodes: their code with all that it reaches, their parameters, options and edges.
+"""The unified diff of nodes: their code with all that it uses, their parameters, options and edges.
 
-A `part` is a `Definition`: the statements that bind one name. Its "place" is its module and that name. Earlier releases
-stored less of a node's source, or none. A note then stands in for what is missing.
+The source of a node is a list of `Definition`s, here called `part`s: each is the text that binds one name, such as a
+helper, a constant or an import. Its "place" is its module and that name, and its `lacks` says what the text leaves
+out, such as a secret. An `Entry` is a node's `spec` with its `wires`, the edges into it. A "text" node runs code that
+somebody has proposed as text. The "owner" is the person who started the run.
+
+Earlier releases stored less of a node's source, or none. A "note", which is a comment, then says what is missing.
 """
 
 from __future__ import annotations
 
 import ast
-from collections.abc import Callable, Container, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from difflib import unified_diff
-from functools import cache, lru_cache, partial
-from itertools import chain
+from functools import cached_property, lru_cache
 from typing import Any, NamedTuple
 
 from ....base.safe_text import python_lines, visible
@@ -53,6 +56,23 @@ class TextDiff(NamedTuple):
     unseen: tuple[str, ...] = ()
 
 
+class _DefinitionsInUse:
+    """The definitions that the nodes of a graph use after a change."""
+
+    def __init__(self, dag: Dag, change: Changeset) -> None:
+        self._dag = dag
+        self._change = change
+
+    def __contains__(self, part: Definition) -> bool:
+        return part.text in self._texts
+
+    @cached_property  # it visits the whole graph, and most diffs never ask
+    def _texts(self) -> set[str]:
+        unchanged = [entry.spec for name, entry in self._dag.entries.items() if name not in self._change.nodes]
+        changed = [node.new for node in self._change.nodes.values() if node.new is not None]
+        return {part.text for source in distinct_sources(unchanged + changed) for part in source.definitions}
+
+
 class Differ:
     """Compares nodes, and collects the diff. A definition that several nodes share is shown once.
 
@@ -74,10 +94,12 @@ class Differ:
         hidden: Hidden = NOTHING_HIDDEN,
     ) -> None:
         self._old_label, self._new_label = labels
-        self._is_owners, self._earlier, self._by_owner, self._hidden = is_owners, earlier, by_owner, hidden
-        self._shown: set[tuple[str | None, str | None]] = set()
+        self._is_owners = is_owners
+        self._earlier = earlier
+        self._by_owner = by_owner
+        self._hidden = hidden
+        self._shown: set[tuple[str | None, str | None]] = set()  # the old and new text of each definition so far
         self._sections: list[str] = []
-        self._still_used: Callable[[], Container[str]] = frozenset
         self.unseen: list[str] = []
 
     def result(self) -> TextDiff:
@@ -94,34 +116,29 @@ class Differ:
 
     def graph(self, dag: Dag, change: Changeset) -> None:
         """Add the diffs of all nodes that a change adds, removes, changes or rewires."""
-        unchanged = (entry.spec for name, entry in dag.entries.items() if name not in change.nodes)
-        new_specs = (node.new for node in change.nodes.values() if node.new is not None)
-        self._still_used = cache(partial(_definition_texts, chain(unchanged, new_specs)))
-        changed_wires: dict[str, dict[str, Wire | None]] = {}  # by downstream and upstream node; None if it is removed
-        for (up, down), edge in change.edges.items():
-            changed_wires.setdefault(down, {})[up] = edge.new
+        still_used = _DefinitionsInUse(dag, change)
+        changed_wires = _changed_wires(change)
         for name in sorted({*change.nodes, *changed_wires}, key=natural):
             old = dag.entries.get(name)
-            spec = change.nodes[name].new if name in change.nodes else old and old.spec
-            old_wires = {wire.up: wire for wire in old.wires} if old else {}
-            wires = old_wires | changed_wires.get(name, {})
-            new = None if spec is None else Entry(spec, tuple(sorted(filter(None, wires.values()))))
+            new = _entry_after(change, name, old, changed_wires.get(name, {}))
             if any(self._hidden.covers(entry.spec) for entry in (old, new) if entry is not None):
-                self.section(name, "", f"# This change is {HIDDEN}.", whole=False)
-            elif old and new and cells_in(old.spec) and cells_in(new.spec):
-                self._cells(old.spec, new.spec)
+                self.section(name, old="", new=f"# This change is {HIDDEN}.", whole=False)
+            elif old and new and cells_in(old.spec) and cells_in(new.spec):  # the node runs a notebook or a script
+                self._add_cell_diffs(old.spec, new.spec)
             else:
-                self._node(name, old, new)
+                self._add_node_diff(name, old, new, still_used)
 
-    def _cells(self, old: NodeSpec, new: NodeSpec) -> None:
-        """Add the diff of each cell of a notebook or script.
+    def _add_cell_diffs(self, old: NodeSpec, new: NodeSpec) -> None:
+        """Add a diff for each cell of the notebook or script that a node runs.
 
         Secrets are only masked in the lines that the old cell has, since a mask in a new line could hide code."""
-        file, old_cells = new.params["file"], cells_in(old)
+        file = new.params["file"]
+        old_cells = cells_in(old)  # their texts, by number
         for number, new_cell in cells_in(new).items():
             old_cell = old_cells.get(number, "")
-            masked_lines = dict(zip(_lines(old_cell), _lines(masked_code(old_cell)), strict=False))
-            before, after = _with_lines_replaced(old_cell, masked_lines), _with_lines_replaced(new_cell, masked_lines)
+            masked_by_line = dict(zip(_lines(old_cell), _lines(masked_code(old_cell)), strict=False))
+            before = _with_lines_replaced(old_cell, masked_by_line)
+            after = _with_lines_replaced(new_cell, masked_by_line)
             self.section(f"{file}, {cell_place(file, number)}", before, after, whole=False)
 
     def _visible_source(self, spec: NodeSpec) -> NodeSource:
@@ -130,96 +147,176 @@ class Differ:
 
     def _sources(self, old: Entry | None, new: Entry | None) -> tuple[NodeSource | None, NodeSource | None]:
         """Return the sources of a node before and after a change; None for a side on which it does not exist."""
-        if old is None or new is None:
-            return old and self._visible_source(old.spec), new and self._visible_source(new.spec)
-        before, after = self._visible_source(old.spec), self._visible_source(new.spec)
-        if old.spec.code.digest == new.spec.code.digest and not is_text(new.spec):
-            # The code is the same, so a side that was stored without its source must not show as a difference.
-            return (before, after) if old.spec.source and new.spec.source else (after, after)
-        if _note(before, NO_SOURCE) in before.definitions and is_text(new.spec) and new.spec.params.get(REPLACED):
-            # The old function was not stored, but the proposed text carries a copy of it.
-            return source_or_note(old.spec, lambda _: new.spec.params[REPLACED]), after
+        before = None if old is None else self._visible_source(old.spec)
+        after = None if new is None else self._visible_source(new.spec)
+        if old is None or new is None or before is None:
+            return before, after
+
+        has_same_code = old.spec.code.digest == new.spec.code.digest and not is_text(new.spec)
+        both_were_stored = old.spec.source is not None and new.spec.source is not None
+        if has_same_code and not both_were_stored:  # the missing text must not show as a difference
+            return after, after
+
+        old_text_is_missing = _note(before, NO_SOURCE) in before.definitions
+        if old_text_is_missing and is_text(new.spec):
+            copy_of_old_text = new.spec.params.get(REPLACED)  # a proposal may carry the function that it replaces
+            if copy_of_old_text:
+                return source_or_note(old.spec, earlier=lambda _spec: copy_of_old_text), after
         return before, after
 
-    def _node(self, name: str, old: Entry | None, new: Entry | None) -> None:
-        """Add the diff of a node, and of the other modules that it reaches."""
+    def _add_node_diff(self, name: str, old: Entry | None, new: Entry | None, still_used: _DefinitionsInUse) -> None:
+        """Add the diff of a node, and of the other modules that it uses. `old` or `new` is None if it is absent."""
         old_source, new_source = self._sources(old, new)
         before, after = _by_place(old_source), _by_place(new_source)
-        old_call, new_call = self._call(old, old_source, previous=None), self._call(new, new_source, previous=old)
-        changed = changed_names(old.spec.code, new.spec.code) if old and new else ()
-        if old and new and (note := _unexplained(old.spec, new.spec, before == after, changed)):
-            new_call = f"{note}\n{new_call}"
+        old_call = self._call(old, old_source, previous=None)
+        new_call = self._call(new, new_source, previous=old)
 
-        after = {place: _marked(part, before.get(place), changed) for place, part in after.items()}
-        for place in before.keys() - after.keys():  # a helper is not shown as deleted while another node uses it
-            if old_source and before[place].name != old_source.call and before[place].text in self._still_used():
-                del before[place]
+        if old is not None and new is not None:  # point out the changes that the texts do not show
+            changed = changed_names(old.spec.code, new.spec.code)
+            if comment := _comment_on_invisible_change(old.spec, new.spec, changed, same_text=before == after):
+                new_call = f"{comment}\n{new_call}"
+            after = {place: _marked(part, before.get(place), changed) for place, part in after.items()}
+        if old_source is not None:
+            _drop_helpers_still_used(before, after, still_used, function_name=old_source.call)
         self._drop_shown(before, after)
-        self._note_unseen(name, [part for place, part in after.items() if part != before.get(place)])
 
+        new_or_changed = [part for place, part in after.items() if part != before.get(place)]
+        self._note_unseen(name, new_or_changed)
         self.section(name, _module_text(before, _NODE_MODULE, old_call), _module_text(after, _NODE_MODULE, new_call))
-        for module in sorted({module for module, _ in (*before, *after)} - {_NODE_MODULE}):
+        self._add_other_modules(before, after)
+
+    def _add_other_modules(self, before: dict[GlobalName, Definition], after: dict[GlobalName, Definition]) -> None:
+        """Add a diff for each module that a node uses, other than that of its function."""
+        modules = {module for module, _name in (*before, *after)}
+        for module in sorted(modules - {_NODE_MODULE}):
             path = f"{module.replace('.', '/')}.py"
             self.section(path, _module_text(before, module), _module_text(after, module), whole=False)
 
     def _drop_shown(self, before: dict[GlobalName, Definition], after: dict[GlobalName, Definition]) -> None:
         """Remove from both sides the differences that an earlier node's diff has shown, and remember the others."""
         for place in {*before, *after}:
-            old, new = (side[place].text if place in side else None for side in (before, after))
-            if old != new and (old, new) in self._shown:
+            old_text = before[place].text if place in before else None
+            new_text = after[place].text if place in after else None
+            if old_text != new_text and (old_text, new_text) in self._shown:
                 before.pop(place, None)
                 after.pop(place, None)
-            self._shown.add((old, new))
+            self._shown.add((old_text, new_text))
 
-    def _note_unseen(self, node: str, new: Iterable[Definition]) -> None:
-        """Note the new definitions whose text does not show all that they do."""
-        for part in new:
-            if part.lacks == SECRET and not self._by_owner:
-                self.unseen.append(f"{node} uses a secret that is not shown, in {part.name or part.module}")
-            if part.kind == "unknown" and part.text == NO_SOURCE:
+    def _note_unseen(self, node: str, new_parts: Iterable[Definition]) -> None:
+        """Add a warning to `self.unseen` for each new definition whose text does not show all that it does."""
+        for part in new_parts:
+            where = part.name or part.module  # a whole file has no name
+            if part.lacks == SECRET and not self._by_owner:  # somebody else could hide code behind the mask
+                self.unseen.append(f"{node} uses a secret that is not shown, in {where}")
+            has_no_source = part.kind == "unknown"
+            if has_no_source and part.text == NO_SOURCE:
                 self.unseen.append(f"the code of {node} was stored without its text")
-            elif part.kind == "unknown" and part.text != ONLY_FUNCTION:
-                self.unseen.append(f"{node} runs code without source: {part.name or part.module}")
+            elif has_no_source and part.text != ONLY_FUNCTION:  # with that note, the function itself is shown
+                self.unseen.append(f"{node} runs code without source: {where}")
 
     def _call(self, entry: Entry | None, source: NodeSource | None, previous: Entry | None) -> str:
         """Return the text `hx.NodeSpec(…)` of a node, with the owner's secrets masked; empty if there is no node.
 
-        Comments above it name the secrets that differ from `previous`, and upstreams that fill another name."""
+        Comments above it say what the call does not show. `previous` is the node before the change, if any."""
         if entry is None or source is None:
             return ""
-        params, notes = own_data(entry.spec), []
+        params = own_data(entry.spec)
+        masked_secrets = self._masked_secrets(params)
+        comments = []
+        if previous is not None:
+            old_params = previous.spec.data
+            for name in masked_secrets:
+                if name in old_params and old_params[name] != params[name]:
+                    comments.append(f"# The secret in {name} has changed.")
+        for upstream, param in entry.wires:
+            # An upstream node usually fills the parameter of its own name, or none, or one that collects many.
+            if param not in (upstream, None, MANY):
+                comments.append(f"# {upstream} fills {param}.")
+        call = node_call(
+            entry.spec,
+            function=source.call,
+            params=params | masked_secrets,
+            options=dict(source.options),
+            wires=entry.wires,
+            writer=Literals(),
+        )
+        return "\n".join([*comments, call])
+
+    def _masked_secrets(self, params: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the parameters that hold a secret of the owner's, with their values masked."""
+        secrets = {}
         for name, value in params.items():
             safe = masked(name, value)
             if safe is not value and self._is_owners(name, value):
-                params[name] = safe
-                if previous is not None and previous.spec.data.get(name, value) != value:
-                    notes.append(f"# The secret in {name} has changed.")
-        notes += [f"# {up} fills {param}." for up, param in entry.wires if param not in (up, None, MANY)]
-        call = node_call(
-            entry.spec, source.call, params=params, options=dict(source.options), wires=entry.wires, writer=Literals()
-        )
-        return "\n".join([*notes, call])
+                secrets[name] = safe
+        return secrets
+
+
+def _changed_wires(change: Changeset) -> dict[str, dict[str, Wire | None]]:
+    """Return the edges that a change touches, as {downstream node: {upstream node: new wire, or None if removed}}."""
+    wires: dict[str, dict[str, Wire | None]] = {}
+    for (up, down), edge in change.edges.items():
+        wires.setdefault(down, {})[up] = edge.new
+    return wires
+
+
+def _entry_after(
+    change: Changeset, name: str, old: Entry | None, changed_wires: Mapping[str, Wire | None]
+) -> Entry | None:
+    """Return a node and its edges after a change; None if it does not exist then.
+
+    `changed_wires` has its new edges by upstream node, and None for each that is removed."""
+    spec = None if old is None else old.spec
+    if name in change.nodes:
+        spec = change.nodes[name].new
+    if spec is None:
+        return None
+    old_wires = {} if old is None else {wire.up: wire for wire in old.wires}
+    wires = {**old_wires, **changed_wires}
+    return Entry(spec, wires=tuple(sorted(wire for wire in wires.values() if wire is not None)))
+
+
+def _drop_helpers_still_used(
+    before: dict[GlobalName, Definition],
+    after: dict[GlobalName, Definition],
+    still_used: _DefinitionsInUse,
+    *,
+    function_name: str,
+) -> None:
+    """Remove from `before` the helpers that a node no longer uses, but others do, lest they show as deleted."""
+    for place in before.keys() - after.keys():
+        part = before[place]
+        if part.name != function_name and part in still_used:
+            del before[place]
 
 
 def source_or_note(spec: NodeSpec, earlier: FunctionText | None) -> NodeSource:
-    """Return the source of a node. If it was stored without one, return what there is, with a note."""
+    """Return the source of a node. If it was stored without one, return what there is, with a note.
+
+    `earlier` finds the text of a function that an earlier release has stored."""
     source = full_source(spec)
-    if source is not None and spec.source is None and spec.params.get(REPLACED):  # a text without its helpers
-        return source._replace(definitions=(_note(source, ONLY_FUNCTION), *source.definitions))
     if source is not None:
+        # An earlier release stored a proposed text and the function that it replaces, but not their helpers.
+        lacks_helpers = spec.source is None and spec.params.get(REPLACED)
+        if lacks_helpers:
+            return source._replace(definitions=(_note(source, ONLY_FUNCTION), *source.definitions))
         return source
-    if spec.fn is not None:  # a graph that no lab has stored
+    if spec.fn is not None:  # it was never stored, so its function is at hand
         return source_of_node(spec)
-    # An earlier release stored this node. `earlier` may still find the text of its function.
-    name = spec.code.name.rpartition(".")[2]
-    source = NodeSource(spec.code.module, name if name.isidentifier() else "...")
-    text = undecorated(earlier(spec)) if earlier is not None else ""
+    text = "" if earlier is None else undecorated(earlier(spec))
+    return _source_from_function_text(spec, text)
+
+
+def _source_from_function_text(spec: NodeSpec, text: str) -> NodeSource:
+    """Return a source for a node of which only the text of its function is known, or nothing if `text` is empty."""
+    name = spec.code.name.rpartition(".")[2]  # "fit" for "make.<locals>.fit"
+    empty = NodeSource(module=spec.code.module, call="...")
     if name == "<lambda>" and (expression := _only_lambda(text)):
-        return source._replace(call=expression, definitions=(_note(source, ONLY_FUNCTION),))
+        return empty._replace(call=expression, definitions=(_note(empty, ONLY_FUNCTION),))
     if text and name.isidentifier():
-        function = Definition(source.module, name, "function", masked_code(text).rstrip())
-        return source._replace(definitions=(_note(source, ONLY_FUNCTION), function))
-    return source._replace(call="...", definitions=(_note(source, NO_SOURCE),))
+        function = Definition(empty.module, name, kind="function", text=masked_code(text).rstrip())
+        return empty._replace(call=name, definitions=(_note(empty, ONLY_FUNCTION), function))
+    return empty._replace(definitions=(_note(empty, NO_SOURCE),))
 
 
 def _only_lambda(line: str) -> str:
@@ -231,10 +328,6 @@ def _only_lambda(line: str) -> str:
 def _note(source: NodeSource, text: str) -> Definition:
     """Return a comment for the node's module, as a definition without a name."""
     return Definition(source.module, "", "unknown", text, lacks=text.removeprefix("# "))
-
-
-def _definition_texts(specs: Iterable[NodeSpec]) -> set[str]:
-    return {part.text for source in distinct_sources(specs) for part in source.definitions}
 
 
 def _by_place(source: NodeSource | None) -> dict[GlobalName, Definition]:
@@ -249,7 +342,7 @@ def _by_place(source: NodeSource | None) -> dict[GlobalName, Definition]:
 def _module_text(definitions: dict[GlobalName, Definition], module: str, call: str = "") -> str:
     """Return the text of those definitions that are in a module, followed by the call that makes a node."""
     text = file_text(part for (home, _), part in definitions.items() if home == module)
-    return "\n\n\n".join(filter(None, (text, call)))
+    return "\n\n\n".join(block for block in (text, call) if block)
 
 
 def _marked(new: Definition, old: Definition | None, changed: Iterable[str]) -> Definition:
@@ -261,17 +354,23 @@ def _marked(new: Definition, old: Definition | None, changed: Iterable[str]) -> 
     return new._replace(text=f"{new.text}  # changed") if text_hides_change and has_changed else new
 
 
-def _unexplained(old: NodeSpec, new: NodeSpec, same_text: bool, changed: Iterable[str]) -> str:
-    """Return a comment if two nodes differ in a way that no text shows, such as a package's release; else "".
+def _comment_on_invisible_change(old: NodeSpec, new: NodeSpec, changed: Iterable[str], *, same_text: bool) -> str:
+    """Return a comment if a node's code has changed although its text has not, as with a library's release; else "".
 
-    `changed` are the names whose digests differ. Those that `_marked` points out are not repeated."""
-    if not same_text or old.code.digest == new.code.digest or old.version != new.version:
+    `changed` are the globals whose digests differ, such as "LIMIT" or "helpers.LIMIT"."""
+    if not same_text or old.code.digest == new.code.digest:
         return ""
-    marked = {part.name for part in (new.source.definitions if new.source else ()) if part.lacks}
+    if old.version != new.version:  # the diff shows the new `version=`, which explains it
+        return ""
+    # Secrets and data get a "# changed" of their own from `_marked`, so they are not repeated here.
+    definitions = () if new.source is None else new.source.definitions
+    marked = {part.name for part in definitions if part.lacks}
     unmarked = [name for name in changed if name.rpartition(".")[2] not in marked]
-    if changed and not unmarked:
+    if unmarked:
+        return f"# Changed, with the same text: {', '.join(unmarked)}."
+    if changed:
         return ""
-    return f"# Changed, with the same text: {', '.join(unmarked) or 'a secret, or something that it uses'}."
+    return "# Changed, with the same text: a secret, or something that it uses."
 
 
 @lru_cache(maxsize=256)  # screens ask for the diffs of open proposals again and again

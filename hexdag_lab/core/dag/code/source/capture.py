@@ -1,7 +1,10 @@
-"""Makes a `NodeSource` of live functions. It follows the same names as the digest of their code does.
+"""Writes a running function, and the helpers, constants and imports that it uses, as Python text: a `NodeSource`.
 
-Each global name that a function reaches becomes a `Definition` at a "place", which is a module and a name. Two closures
-may give one name different values. One of them is then defined in a copy of its module, such as "main_2".
+Each global name that the function uses becomes a `Definition`: the statement that gives the name its value. A "place"
+is where a definition is, as (module, name). Its `uses` are the places that its text refers to, and its `lacks` says
+what the text leaves out, such as a secret or a table. The "user's" code is that of the project, not of a library.
+
+Two closures may give one name different values. One of them is then defined in a copy of its module, such as "main_2".
 """
 
 from __future__ import annotations
@@ -9,11 +12,11 @@ from __future__ import annotations
 import ast
 import re
 import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache, partial
 from importlib.util import decode_source
-from itertools import accumulate, chain, count
+from itertools import chain, count
 from types import FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
@@ -70,32 +73,42 @@ def source_of_node(spec: NodeSpec) -> NodeSource:
 def _source_of(spec: NodeSpec) -> NodeSource:
     """Return the source of a node's function, of its options that are code, and of the classes of its parameters."""
     fn = plain_function(spec.fn)
-    unwrapped = as_written(fn)
-    capture = Capture(unwrapped, spec.data)
-    module = module_of(unwrapped) if capture.is_users(unwrapped) else "__main__"
-    call = capture.expression(module, fn)
+    undecorated = as_written(fn)
+    capture = Capture(undecorated, spec.data)
+    # A library's function has no text of ours, so the notebook or script imports it.
+    module = module_of(undecorated) if capture.is_users(undecorated) else "__main__"
 
-    settings = {
-        **{name: getattr(getattr(spec, name), "fn", None) for name in CALLBACKS},
-        **{name: getattr(getattr(spec, name), "cls", None) for name in MODELS},
-        "preview": spec.preview or None,
-        "sample": spec.sample,
-    }
-    options = {name: capture.expression(module, value) for name, value in settings.items() if callable(value)}
-    classes = [capture.expression(module, value.cls) for value in objects_in(spec.data) if value.cls is not None]
-    used_by_settings = [place for written in (*options.values(), *classes) for place in written.uses]
+    function = capture.expression(module, fn)
+    options = {name: capture.expression(module, code) for name, code in _options_that_are_code(spec).items()}
+    classes = [capture.expression(module, param.cls) for param in objects_in(spec.data) if param.cls is not None]
+
+    used_by_settings = [place for setting in (*options.values(), *classes) for place in setting.uses]
     return NodeSource(
-        module,
-        call.text,
-        definitions=tuple(capture.definitions([*used_by_settings, *call.uses])),
-        options=tuple((name, written.text) for name, written in options.items()),
+        module=module,
+        call=function.text,
+        definitions=tuple(capture.definitions([*used_by_settings, *function.uses])),
+        options=tuple((name, option.text) for name, option in options.items()),
         uses=tuple(dict.fromkeys(used_by_settings)),
     )
 
 
+def _options_that_are_code(spec: NodeSpec) -> dict[str, Any]:
+    """Return the functions and classes that a node was given as options, such as `when=is_ready`, by option."""
+    options = {}
+    for name in CALLBACKS:
+        callback = getattr(spec, name)  # None if the option is not set
+        options[name] = getattr(callback, "fn", None)
+    for name in MODELS:
+        model = getattr(spec, name)
+        options[name] = getattr(model, "cls", None)
+    options["preview"] = spec.preview or None
+    options["sample"] = spec.sample
+    return {name: value for name, value in options.items() if callable(value)}
+
+
 def definitions_of(module: str, names: Mapping[str, Any], *, most: int = MOST_ITEMS) -> list[Definition]:
-    """Return the definitions of some names of a module, and of all that they reach."""
-    capture = Capture(sys.modules.get(module), None, most)
+    """Return the definitions of some names of a module, and of all that they use."""
+    capture = Capture(sys.modules.get(module), params=None, most=most)
     return capture.definitions([capture.bind(module, name, value) for name, value in names.items()])
 
 
@@ -109,17 +122,19 @@ class Capture:
     """
 
     def __init__(self, root: Any, params: Any, most: int = MOST_ITEMS) -> None:
-        self._walk, self._most = FullDigest(root, Reading(), params), most
+        self._walk = FullDigest(root, Reading(), params)  # so that the text covers the same names as the digest
+        self._most = most
         self._values: dict[GlobalName, Any] = {}
         self._definitions: dict[GlobalName, Definition] = {}
-        self._defined_at: dict[tuple[int, str], GlobalName] = {}  # by the `id` of a function or class, and a module
+        self._place_of_code: dict[tuple[int, str], GlobalName] = {}  # by the `id` of a function or class, and a module
         self._original_of: dict[str, str] = {}  # for each copy of a module
-        self._todo: list[Callable[[], Definition]] = []  # instead of recursion, since chains of helpers can be long
+        self._unwritten: list[tuple[str, str, Any]] = []  # a stack, since chains of helpers can be too long to recurse
 
     def definitions(self, places: Iterable[GlobalName]) -> list[Definition]:
-        """Return the definitions at some places and all that they need, each after what it needs."""
-        while self._todo:
-            definition = self._todo.pop()()
+        """Return the definitions at some places and all that they use, each after what it uses."""
+        while self._unwritten:  # writing one definition may add more
+            module, name, value = self._unwritten.pop()
+            definition = self._definition(module, name, value)
             self._definitions[definition.place] = definition
         return needed(places, self._definitions)
 
@@ -131,133 +146,197 @@ class Capture:
         place, value = (module, name), plain_function(value)
         if place not in self._values:
             self._values[place] = value
-            self._todo.append(partial(self._definition, module, name, value))
+            self._unwritten.append((module, name, value))
         return place
 
     def expression(self, module: str, value: Any) -> _WrittenValue:
-        """Return an expression for a value in a module.
+        """Return an expression that stands for a function or class in a module, such as `partial(fit, depth=3)`.
 
-        If it would leave something out, it is the name of a new definition, which says what is missing."""
+        An expression has no room for a comment on what it leaves out. An incomplete one is therefore assigned to a
+        new name, and that name is returned."""
         written = self._write(module, value, name="")
         if not written.lacks:
             return written
         name = self._free_name(module, "function", value)
-        return _WrittenValue(name, uses=[self.bind(module, name, value)], lacks=[])
+        place = self.bind(module, name, value)
+        return _WrittenValue(text=name, uses=[place], lacks=[])
 
     def _write(self, module: str, value: Any, name: str) -> _WrittenValue:
-        """Return a value as an expression, with its secrets masked. Its `name`, if any, may mark it as a secret."""
+        """Return a value as an expression for a module, with its secrets masked.
+
+        `name` is the variable that holds the value, or "". A name such as "password" marks it as a secret."""
         uses: list[GlobalName] = []
-        writer = Literals(lambda part: self._reference(module, part, uses, writer), self._most)
+
+        def write_non_literal(item: Any) -> str | None:
+            return self._reference(module, item, uses, writer)
+
+        writer = Literals(name_of=write_non_literal, most=self._most)
         is_too_large = isinstance(value, dict | list | tuple | set | frozenset) and len(value) > self._most
-        safe = value if is_too_large else masked(name, value)  # what is too large is not written anyway
+        safe = value if is_too_large else masked(name, value)  # what is too large becomes `...`, so it needs no mask
         text = writer.write(safe)
-        secrets = [] if safe is value else [SECRET]
-        return _WrittenValue(text, uses, lacks=writer.hidden or secrets)
+        if writer.hidden:  # the descriptions of what was written as `...`
+            return _WrittenValue(text, uses, lacks=writer.hidden)
+        was_masked = safe is not value
+        return _WrittenValue(text, uses, lacks=[SECRET] if was_masked else [])
 
     def _reference(self, module: str, value: Any, uses: list[GlobalName], writer: Literals) -> str | None:
-        """Return an expression for a module, for code, or for an object of one of the user's classes; else None.
+        """Return an expression for a module, a function, a class or an object of the user's class.
 
-        The definitions that the expression needs are added to `uses`."""
+        The places that the expression refers to are appended to `uses`. None leaves the value to `writer`."""
         value = plain_function(value)
-        if isinstance(value, Typed):
+        if isinstance(value, Typed):  # a parameter in its stored form, which `writer` knows
             return None
         if isinstance(value, MethodType):
-            return f"{writer.write(value.__self__, 1)}.{value.__name__}"
-        if _is_lambda(value) and (source := self._source(value)):  # written in place, if its names fit the module
-            scope, needs = self._scope_for(module, value, source)
-            text, has_secret = text_of(source)
-            if scope == module and not has_secret:
-                uses += self._bind_all(module, value, source, needs)
-                return text
-        if isinstance(value, ModuleType) or _is_code(value) or _package_member(value):  # defined under a name
-            name = _name(value)
-            if getattr(sys.modules["builtins"], name, None) is value and (module, name) not in self._values:
-                return name  # a builtin needs no definition
-            if module_of(value) == "numpy" and name == "bool":  # it would hide Python's `bool`
-                name = "bool_"
-            name = self._free_name(module, name, value)
-            uses.append(self.bind(module, name, value))
-            return name
-        if self.is_users(type(value)) and _is_its_attributes(value):  # written as a call of `restored`
-            self._definitions[module, "restored"] = Definition(module, "restored", "function", _RESTORED)
-            uses.append((module, "restored"))
-            attributes = [(key, masked(key, item)) for key, item in vars(value).items()]
-            writer.hidden += [SECRET for key, item in attributes if item is not vars(value)[key]]
-            return writer.call("restored", [type(value)], attributes, depth=0)
-        if self.is_users(type(value)):  # its class is code, even if its content is not shown
-            uses.append(self.bind(module, self._free_name(module, type(value).__name__, type(value)), type(value)))
+            return f"{writer.write(value.__self__, depth=1)}.{value.__name__}"
+        if _is_lambda(value) and (text := self._inline_lambda(module, value, uses)):
+            return text
+        if isinstance(value, ModuleType) or _is_code(value) or _package_member(value):
+            return self._name_in_module(module, value, uses)
+        cls = type(value)
+        if not self.is_users(cls):
+            return None
+        if _has_all_state_in_dict(value):
+            return self._call_of_restored(module, value, uses, writer)
+        # The object may end up as `...`, but its class is still part of the node's code.
+        class_name = self._free_name(module, cls.__name__, cls)
+        uses.append(self.bind(module, class_name, cls))
         return None
+
+    def _inline_lambda(self, module: str, fn: FunctionType, uses: list[GlobalName]) -> str | None:
+        """Return the text of a lambda, and append the places that it refers to to `uses`.
+
+        Return None if it needs a definition of its own: it has no source, holds a secret, or uses a name that has
+        another value in `module`."""
+        source = self._source(fn)
+        if source is None:
+            return None
+        used_values = self._values_used_by(fn, source)
+        fitting_module = self._module_without_clash(module, used_values)
+        text, has_secret = text_of(source)
+        if fitting_module != module or has_secret:
+            return None
+        uses.extend(self._bind_used(module, fn, source, used_values))
+        return text
+
+    def _name_in_module(self, module: str, value: Any, uses: list[GlobalName]) -> str:
+        """Give a function, class or module a name in `module`, and return the name. Its place is appended to `uses`."""
+        name = _name(value)
+        is_builtin = getattr(sys.modules["builtins"], name, None) is value
+        is_shadowed = (module, name) in self._values
+        if is_builtin and not is_shadowed:
+            return name  # it needs no definition
+        if module_of(value) == "numpy" and name == "bool":  # it would hide Python's `bool`
+            name = "bool_"
+        name = self._free_name(module, name, value)
+        uses.append(self.bind(module, name, value))
+        return name
+
+    def _call_of_restored(self, module: str, value: Any, uses: list[GlobalName], writer: Literals) -> str:
+        """Return an object as `restored(Scaler, mean=2.5)`, and define the helper `restored`, which rebuilds it.
+
+        The helper's place is appended to `uses`. Secrets in the attributes are masked."""
+        helper = Definition(module=module, name="restored", kind="function", text=_RESTORED)
+        self._definitions[helper.place] = helper
+        uses.append(helper.place)
+        attributes = vars(value)
+        safe_attributes = {name: masked(name, item) for name, item in attributes.items()}
+        for name, safe in safe_attributes.items():
+            if safe is not attributes[name]:
+                writer.hidden.append(SECRET)  # the writer's list of what its text leaves out
+        return writer.call(helper.name, args=[type(value)], named=safe_attributes.items(), depth=0)
 
     def _free_name(self, module: str, name: str, value: Any) -> str:
         """Return a name for a value that means nothing else in a module: `name`, or else `name_2` and so on."""
-        members = vars(sys.modules[module]) if module in sys.modules else {}
         candidates = chain([name], (f"{name}_{number}" for number in count(2)))
-        # A name means what was captured for it, or else what the live module has. An unused one may mean `value`.
-        return next(new for new in candidates if _same(self._values.get((module, new), members.get(new, value)), value))
+        return next(candidate for candidate in candidates if self._is_free_for(module, candidate, value))
+
+    def _is_free_for(self, module: str, name: str, value: Any) -> bool:
+        """Return whether a name is unused in a module, or already stands for this value."""
+        if (module, name) in self._values:
+            return _same(self._values[module, name], value)
+        live_globals = _globals_of(module)
+        return name not in live_globals or _same(live_globals[name], value)
 
     # -- definitions
 
     def _definition(self, module: str, name: str, value: Any) -> Definition:
-        """Return the statement that gives a name its value: an import, a constant, or the user's own code."""
+        """Return the statement that gives a name its value: an import, a `def`, a `class` or an assignment."""
         if isinstance(value, ModuleType):
-            statement = import_of(module, name, (value.__name__, ""))  # only the user's own modules keep an origin
-            return statement if self._walk.is_own_module(value) else statement._replace(origin=None)
-        is_own_code = _is_code(value) and self.is_users(as_written(value))
-        if not is_own_code and not is_plain(value) and (origin := _package_member(value, name)):
-            return import_of(module, name, origin)._replace(uses=(), origin=None)
-        if not _is_code(value):
-            return self._constant(module, name, value)
-        if (source := self._source(value)) is None:
-            return Definition(
-                module, name, "unknown", f"{name} = ...  # {_name(value)} has no source", lacks="its source"
-            )
-        place = self._define_once(module, name, value, source)
-        own_module, own_name = place
-        if own_module != module:
-            return import_of(module, name, place)
-        if own_name != name:  # an alias
-            return Definition(module, name, "constant", f"{name} = {own_name}", (place,))
+            whole_module = (value.__name__, "")
+            if self._walk.is_own_module(value):
+                return import_of(module, name, whole_module)
+            return _library_import(module, name, whole_module)
+        is_users_code = _is_code(value) and self.is_users(as_written(value))
+        if not is_users_code and not is_plain(value):  # numbers, strings and lists of them are always written out
+            library_member = _package_member(value, name)
+            if library_member is not None:
+                return _library_import(module, name, library_member)
+        if _is_code(value):
+            return self._code_definition(module, name, value)
+        return self._constant(module, name, value)
+
+    def _code_definition(self, module: str, name: str, code: Any) -> Definition:
+        """Return the statement that binds a name to a function or class: its own text, an import of it, or an alias."""
+        source = self._source(code)
+        if source is None:
+            text = f"{name} = ...  # {_name(code)} has no source"
+            return Definition(module, name, kind="unknown", text=text, lacks="its source")
+        place = self._define_once(module, name, code, source)
+        defining_module, defined_name = place
+        if defining_module != module:
+            return import_of(module, name, origin=place)
+        if defined_name != name:
+            return Definition(module, name, kind="constant", text=f"{name} = {defined_name}", uses=(place,))
         return self._definitions[place]
 
-    def _define_once(self, module: str, name: str, value: Any, source: DefinitionSource) -> GlobalName:
-        """Define a function or class under its own name, unless that was done before, and return its place.
+    def _define_once(self, module: str, name: str, code: Any, source: DefinitionSource) -> GlobalName:
+        """Record the `def` or `class` statement of `code`, unless that was done before, and return its place.
 
         `module` and `name` are where it is used, which may be an import or an alias of it."""
-        written = _under_decorators(value)
-        home = module_of(written) if self.is_users(written) else module
-        if self._original_of.get(module) == home:  # a copy cannot import from its original, which imports from it
-            home = module
-        if (id(value), home) in self._defined_at:
-            return self._defined_at[id(value), home]
-        scope, needs = self._scope_for(home, written, source)
-        own_name = _name(written)
-        if _is_lambda(written):
-            own_name = name if scope == module else self._free_name(scope, name, value)
-        elif self._clashes(scope, own_name, value):
-            scope = self._new_scope(home)
-        place = scope, own_name
-        self._defined_at[id(value), home] = self._defined_at[id(value), scope] = place
-        self._values[place] = value
+        undecorated = _under_decorators(code)
+        home = self._home_module(undecorated, used_in=module)
+        if (id(code), home) in self._place_of_code:
+            return self._place_of_code[id(code), home]
 
-        text, has_secret = text_of(source)
-        if written is value and _is_unwrapped(value):  # leave out the decorators, which would wrap it
-            def_line = ast.parse(text).body[0].lineno
-            text = "\n".join(text.split("\n")[def_line - 1 :])
-        if _is_lambda(written):
-            text = f"{own_name} = {text}"
-        uses = tuple(self._bind_all(scope, written, source, needs))
-        kind: DefinitionKind = "class" if isinstance(written, type) else "function"
-        self._definitions[place] = Definition(scope, own_name, kind, text, uses, lacks=SECRET if has_secret else "")
+        used_values = self._values_used_by(undecorated, source)
+        target = self._module_without_clash(home, used_values)
+        if _is_lambda(undecorated):  # it has no name of its own, so it takes the one under which it is used
+            defined_name = name if target == module else self._free_name(target, name, code)
+        else:
+            defined_name = _name(undecorated)
+            if self._clashes(target, defined_name, code):
+                target = self._new_copy_of(home)
+
+        place = (target, defined_name)
+        self._place_of_code[id(code), home] = place
+        self._place_of_code[id(code), target] = place
+        self._values[place] = code  # before its helpers are bound, since one of them may be `code` itself
+        uses = tuple(self._bind_used(target, undecorated, source, used_values))
+        self._definitions[place] = _written_definition(place, code, source, uses)
         return place
+
+    def _home_module(self, code: Any, *, used_in: str) -> str:
+        """Return the module to define a function or class in: the one where the user wrote it, or else `used_in`."""
+        if not self.is_users(code):
+            return used_in
+        written_in = module_of(code)
+        if self._original_of.get(used_in) == written_in:  # the original imports from its copy, so avoid a cycle
+            return used_in
+        return written_in
 
     def _constant(self, module: str, name: str, value: Any) -> Definition:
         """Return the assignment of a value. A comment describes the data in it that cannot be written out."""
-        text, uses, lacks = self._write(module, value, name)
-        data = "; ".join(what for what in dict.fromkeys(lacks) if what != SECRET)
-        if not data:
-            return Definition(module, name, "constant", f"{name} = {text}", tuple(uses), lacks=SECRET if lacks else "")
+        written = self._write(module, value, name)
+        assignment = Definition(
+            module, name, kind="constant", text=f"{name} = {written.text}", uses=tuple(written.uses)
+        )
+        if not written.lacks:
+            return assignment
+        missing_data = "; ".join(what for what in dict.fromkeys(written.lacks) if what != SECRET)
+        if not missing_data:
+            return assignment._replace(lacks=SECRET)
         kind: DefinitionKind = "unknown" if callable(value) else "data"
-        return Definition(module, name, kind, f"{name} = {text}  # {data}", tuple(uses), lacks=data)
+        return assignment._replace(kind=kind, text=f"{assignment.text}  # {missing_data}", lacks=missing_data)
 
     def _clashes(self, module: str, name: str, value: Any) -> bool:
         return (module, name) in self._values and not _same(self._values[module, name], value)
@@ -266,59 +345,82 @@ class Capture:
         written = _under_decorators(value)
         return definition_of(written) if isinstance(written, FunctionType | type) else None
 
-    def _scope_for(self, module: str, value: Any, source: DefinitionSource) -> tuple[str, dict[str, Any]]:
-        """Return the module in which to define a function or class, and the names that it needs with their values.
+    def _values_used_by(self, code: Any, source: DefinitionSource) -> dict[str, Any]:
+        """Return the globals and closure variables that a function or class uses, with their values."""
+        if not isinstance(code, FunctionType):
+            return self._walk.reached(source, scope_of(code))
+        in_header = header_values(code, source)
+        in_body = self._walk.reached(source, scope_of(code), defaults=(code.__defaults__, code.__kwdefaults__))
+        return in_header | in_body
 
-        That is `module`, or a new copy of it if one of these names already has another value there."""
-        defaults = (value.__defaults__, value.__kwdefaults__) if isinstance(value, FunctionType) else None
-        needs = header_values(value, source) if isinstance(value, FunctionType) else {}
-        needs |= self._walk.reached(source, scope_of(value), defaults)
-        has_clash = any(self._clashes(module, name, needed_value) for name, needed_value in needs.items())
-        return (self._new_scope(module) if has_clash else module), needs
+    def _module_without_clash(self, module: str, values: Mapping[str, Any]) -> str:
+        """Return `module`, or a new copy of it if one of these names already has another value there."""
+        if any(self._clashes(module, name, value) for name, value in values.items()):
+            return self._new_copy_of(module)
+        return module
 
-    def _new_scope(self, module: str) -> str:
+    def _new_copy_of(self, module: str) -> str:
         """Return the name of a new copy of a module, such as "main_2", for names that clash."""
         original = self._original_of.get(module, module)
         name = f"{original.strip('_')}_{len(self._original_of) + 2}"
         self._original_of[name] = original
         return name
 
-    def _bind_all(
-        self, scope: str, value: Any, source: DefinitionSource, needs: dict[str, Any]
+    def _bind_used(
+        self, module: str, code: Any, source: DefinitionSource, used_values: Mapping[str, Any]
     ) -> Iterator[GlobalName]:
-        """Bind in `scope` all that a function or class `needs`, and yield the places of these definitions."""
-        visible = scope_of(value)
-        imported_inside = {name for name, _ in source.imports}
-        for name, item in sorted(needs.items()):
-            root = package_of(name)
-            if root in imported_inside:
+        """Queue a definition in `module` for all that a function or class uses, and yield their places."""
+        visible = scope_of(code)  # its globals and closure variables
+        yield from self._bind_variables(module, used_values, source, visible)
+        yield from self._bind_submodules(module, source, visible)
+        if source.lookups.imports:  # it has import statements in its body
+            yield from self._define_imported_files(source, package=str(visible.get("__package__") or ""))
+
+    def _bind_variables(
+        self, module: str, used_values: Mapping[str, Any], source: DefinitionSource, visible: Mapping[str, Any]
+    ) -> Iterator[GlobalName]:
+        """Queue a definition for each name that a function uses, such as "LIMIT" or "helpers.clean"; yield the places.
+
+        `visible` has the function's globals and closure variables."""
+        imported_in_body = {name for name, _ in source.imports}
+        for name, value in sorted(used_values.items()):
+            first_name = package_of(name)  # "helpers" for "helpers.clean"
+            if first_name in imported_in_body:  # the function's own text defines it
                 continue
-            if root != name:  # a path, such as "helpers.clean"
-                yield from self._member(visible.get(root), name)
-            elif not name.startswith((IMPORT, "__")):  # those only count for the digest
-                yield self.bind(scope, name, item)
-        for path in source.paths:  # `sklearn.metrics.f1_score` needs `import sklearn.metrics`, not just the package
-            prefixes = (".".join(path[:end]) for end in range(len(path), 1, -1))  # the longest first
-            submodules = [name for name in prefixes if getattr(sys.modules.get(name), "__name__", "") == name]
-            if submodules and visible.get(path[0]) is sys.modules.get(path[0]):  # unless a variable hides the package
-                yield self.bind(scope, submodules[0], sys.modules[submodules[0]])
-        if source.lookups.imports:
-            yield from self._imported(source, str(visible.get("__package__") or ""))
+            if first_name != name:
+                yield from self._bind_members(visible.get(first_name), name)
+                continue
+            is_only_for_digest = name.startswith((IMPORT, "__"))  # such as "import helpers" or "__file__"
+            if not is_only_for_digest:
+                yield self.bind(module, name, value)
 
-    def _member(self, module: Any, dotted: str) -> Iterator[GlobalName]:
-        """Bind each step of a path such as `helpers.clean` inside the user's own modules, and yield their places.
+    def _bind_submodules(
+        self, module: str, source: DefinitionSource, visible: Mapping[str, Any]
+    ) -> Iterator[GlobalName]:
+        """Queue `import sklearn.metrics` for a function that uses `sklearn.metrics.f1_score`, and yield its place.
 
-        `module` is the value of its first name."""
+        `import sklearn` alone might not load the submodule. `visible` has the function's globals."""
+        for path in source.paths:  # such as ("sklearn", "metrics", "f1_score")
+            submodule = _longest_submodule(path)
+            package = path[0]
+            if submodule and visible.get(package) is sys.modules.get(package):  # unless a variable hides the package
+                yield self.bind(module, submodule, sys.modules[submodule])
+
+    def _bind_members(self, module: Any, dotted: str) -> Iterator[GlobalName]:
+        """Queue a definition for each name after a dot in `helpers.text.clean`, and yield their places.
+
+        `module` is the value of `helpers`. It stops at the first value that is not one of the user's modules."""
         for name in dotted.split(".")[1:]:
             if not self._walk.is_own_module(module) or name not in vars(module):
                 return
-            yield self.bind(module.__name__, name, vars(module)[name])
-            module = vars(module)[name]
+            member = vars(module)[name]
+            yield self.bind(module.__name__, name, member)
+            module = member
 
-    def _imported(self, source: DefinitionSource, package: str) -> Iterator[GlobalName]:
-        """Define the user's files that a function imports in its body, and yield their places.
+    def _define_imported_files(self, source: DefinitionSource, package: str) -> Iterator[GlobalName]:
+        """Record the user's files that a function imports in its body, and those that they import; yield their places.
 
-        A worker runs such a file, so all of it is one definition, which has no name."""
+        Importing a file runs all of it, so it is one definition. `package` is where relative imports start."""
         files: dict[str, Module] = {}
 
         def find_and_record(name: str) -> Module | None:
@@ -327,27 +429,69 @@ class Capture:
                 files[name] = module
             return module
 
+        # The walk calls `find_and_record` for each import that it meets, which fills `files`.
         ImportWalk(find_and_record).follow(source.lookups.imports, package)
-        for name, module in sorted(files.items()):
-            if (place := (name, "")) not in self._definitions:
-                self._definitions[place] = _whole_file(name, module)
+        for module_name, module in sorted(files.items()):
+            place = (module_name, "")  # a whole file has no name in its module
+            if place not in self._definitions:
+                self._definitions[place] = _whole_file(module_name, module)
             yield place
 
 
+def _library_import(module: str, name: str, origin: GlobalName) -> Definition:
+    """Return the import of a library or of its member. It refers to no other definition, since a library has none."""
+    return import_of(module, name, origin)._replace(uses=(), origin=None)
+
+
+def _written_definition(
+    place: GlobalName, code: Any, source: DefinitionSource, uses: tuple[GlobalName, ...]
+) -> Definition:
+    """Return a function or class as the user wrote it, as the definition at a place. A lambda is assigned to a name."""
+    module, name = place
+    undecorated = _under_decorators(code)
+    text, has_secret = text_of(source)
+    if undecorated is code and _is_unwrapped(code):  # `code` is `fit.__wrapped__`, so the decorators must not run
+        def_line = ast.parse(text).body[0].lineno
+        text = "\n".join(text.split("\n")[def_line - 1 :])
+    if _is_lambda(undecorated):
+        text = f"{name} = {text}"
+    kind: DefinitionKind = "class" if isinstance(undecorated, type) else "function"
+    return Definition(module, name, kind=kind, text=text, uses=uses, lacks=SECRET if has_secret else "")
+
+
+def _longest_submodule(path: Sequence[str]) -> str | None:
+    """Return "a.b" for ("a", "b", "c") if that is the longest dotted name of a loaded module; None if there is none."""
+    for length in range(len(path), 1, -1):
+        name = ".".join(path[:length])
+        if getattr(sys.modules.get(name), "__name__", "") == name:  # not an alias, as `os.path` is for `posixpath`
+            return name
+    return None
+
+
+def _globals_of(module: str) -> Mapping[str, Any]:
+    """Return the globals of a module; none if it is not loaded."""
+    return vars(sys.modules[module]) if module in sys.modules else {}
+
+
 def _is_decorated(value: Any) -> bool:
-    """Return whether a value is the result of the `@decorators` above a `def`, and not of wrapping it by hand."""
+    """Return whether a value is what the `@decorators` above a `def` have made of the function.
+
+    That is so for `fit` after `@cached def fit(): …`, but not for `faster` after `faster = cached(fit)`."""
     if isinstance(value, partial | type | ModuleType) or not callable(value):
         return False
-    written = as_written(value)
-    source = definition_of(written) if written is not value and isinstance(written, FunctionType) else None
+    inner = as_written(value)  # the function under all wrappers
+    if inner is value or not isinstance(inner, FunctionType):
+        return False
+    source = definition_of(inner)
     if source is None or not source.decorators:
         return False
-    bound = _bound_to(written)
-    if bound is not None and bound is not value:  # as after `faster = cached(fit)`
+    result_of_def = _global_named_after(inner)
+    if result_of_def is not None and result_of_def is not value:  # `value` was wrapped by hand afterwards
         return False
-    if isinstance(value, FunctionType) and value.__globals__ is written.__globals__:
-        # The wrapper is from the same module, so the function that made it must be among the decorators.
-        return value.__code__.co_qualname.partition(".")[0].encode() in source.decorators
+    if isinstance(value, FunctionType) and value.__globals__ is inner.__globals__:
+        # A wrapper from the same module tells which function made it: "cached" for "cached.<locals>.wrapper".
+        maker = value.__code__.co_qualname.partition(".")[0]
+        return maker.encode() in source.decorators
     return True
 
 
@@ -355,7 +499,7 @@ def _under_decorators(value: Any) -> Any:
     return as_written(value) if _is_decorated(value) else value
 
 
-def _bound_to(written: FunctionType) -> Any:
+def _global_named_after(written: FunctionType) -> Any:
     """Return the global of a function's name, if that is the function or a wrapper of it; else None."""
     bound = plain_function(written.__globals__.get(written.__code__.co_qualname))
     return bound if callable(bound) and as_written(bound) is written else None
@@ -363,7 +507,7 @@ def _bound_to(written: FunctionType) -> Any:
 
 def _is_unwrapped(value: Any) -> bool:
     """Return whether a value is the bare function inside a decorated one, such as `fit.__wrapped__`."""
-    return isinstance(value, FunctionType) and _bound_to(value) not in (None, value)
+    return isinstance(value, FunctionType) and _global_named_after(value) not in (None, value)
 
 
 def _is_lambda(value: Any) -> bool:
@@ -386,29 +530,42 @@ def _name(value: Any) -> str:
 def _same(first: Any, second: Any) -> bool:
     """Return whether two values need only one definition: one object, equal scalars, or classes with equal code."""
     first, second = plain_function(first), plain_function(second)
-    if isinstance(first, type) and isinstance(second, type) and first is not second:  # as after its cell has run again
-        one, other = definition_of(first), definition_of(second)
-        return bool(one and other and one.tree and one.tree == other.tree)
-    are_scalars = type(first) is type(second) and type(first) in (int, float, str, bytes)
-    return first is second or (are_scalars and first == second)
+    if first is second:
+        return True
+    if isinstance(first, type) and isinstance(second, type):  # running a notebook's cell again makes a new class
+        first_source, second_source = definition_of(first), definition_of(second)
+        if first_source is None or second_source is None:
+            return False
+        return bool(first_source.tree) and first_source.tree == second_source.tree
+    return type(first) is type(second) and type(first) in (int, float, str, bytes) and first == second
 
 
 def _package_member(value: Any, name: str = "") -> GlobalName | None:
-    """Return the module and the name by which to import a value from an installed package; None if there are none.
+    """Return where to import a value from, such as ("pandas", "DataFrame"); None if no installed package has it.
 
-    It is looked for under `name` and under its own name. The shortest module wins: `pandas`, not `pandas.core`."""
+    It is looked for under `name`, and under its own `__name__`."""
     with suppress(Exception):  # a user's object may raise anything
-        names = [text for text in (name, getattr(value, "__name__", None)) if isinstance(text, str) and text]
-        for home in (getattr(value, "__module__", None), type(value).__module__):
-            for module in accumulate(str(home).split("."), "{}.{}".format):  # a, a.b, a.b.c
-                members = vars(sys.modules[module]) if module in sys.modules and module != "__main__" else {}
-                for member in names:
-                    if member in members and members[member] is value:
-                        return None if is_own(module) else (module, member)
+        own_name = getattr(value, "__name__", None)
+        names = [candidate for candidate in (name, own_name) if isinstance(candidate, str) and candidate]
+        for module in _modules_that_may_export(value):
+            members = _globals_of(module)
+            for member in names:
+                if member in members and members[member] is value:
+                    return None if is_own(module) else (module, member)  # the user's own module is not a package
     return None
 
 
-def _is_its_attributes(value: Any) -> bool:
+def _modules_that_may_export(value: Any) -> Iterator[str]:
+    """Yield the module of a value, and then that of its class, each after its parents: `pandas`, `pandas.core`, …"""
+    for defining_module in (getattr(value, "__module__", None), type(value).__module__):
+        path = str(defining_module).split(".")
+        for length in range(1, len(path) + 1):
+            module = ".".join(path[:length])
+            if module != "__main__":
+                yield module
+
+
+def _has_all_state_in_dict(value: Any) -> bool:
     """Return whether copying its `__dict__` restores an object, because its class keeps no state in another way."""
     cls: Any = type(value)
     signs_of_other_state = ("__dataclass_fields__", "__pydantic_fields__", "__slots__", "__setstate__", "_member_map_")
@@ -425,37 +582,59 @@ def definition_of(value: FunctionType | type) -> DefinitionSource | None:
     """Return the source of a function or class, from its file or from a notebook's cells; None if it has none."""
     if (source := source_of(value)) is not None:
         return source
-    if not isinstance(value, type):
-        return _timed_function(value)
-    # A class without methods does not tell where it was defined, so search the cells that IPython keeps in `In`.
-    names = vars(sys.modules[value.__module__]) if value.__module__ in sys.modules else {}
-    cells = names.get("In")
-    if names.get(value.__name__) is not value or not isinstance(cells, list):
+    if isinstance(value, type):
+        return _class_from_notebook(value)
+    return _timed_function(value)
+
+
+def _class_from_notebook(cls: type) -> DefinitionSource | None:
+    """Return the source of a class from the newest notebook cell that defines it; None if there is none.
+
+    A class without methods does not tell where it was defined, but IPython keeps the text of all cells in `In`."""
+    notebook_globals = _globals_of(cls.__module__)
+    cells = notebook_globals.get("In")
+    is_newest_of_its_name = notebook_globals.get(cls.__name__) is cls
+    if not is_newest_of_its_name or not isinstance(cells, list):
         return None
-    texts = (_timed_body(cell, names) or cell for cell in reversed(cells) if f"class {value.__name__}" in str(cell))
-    return next(filter(None, (class_in(text, value.__name__) for text in texts)), None)
+    for cell in reversed(cells):
+        if f"class {cls.__name__}" in str(cell):
+            python = _timed_body(cell, notebook_globals) or cell  # a `%%time` cell holds its Python in a string
+            if source := class_in(python, cls.__name__):
+                return source
+    return None
 
 
 def _timed_function(fn: FunctionType) -> DefinitionSource | None:
-    """Return the source of a function from the newest `%%time` cell that has it; else None.
+    """Return the source of a function that a notebook has defined in a `%%time` cell; else None.
 
-    IPython compiles such a cell without a file, but keeps the text of all cells in `In`."""
-    code, cells = fn.__code__, fn.__globals__.get("In")
-    if code.co_filename not in _WITHOUT_FILE or not isinstance(cells, list):
+    IPython compiles such a cell without a file, but keeps the text of all cells in the global `In`."""
+    cells = fn.__globals__.get("In")
+    if fn.__code__.co_filename not in _WITHOUT_FILE or not isinstance(cells, list):
         return None
-    if fn not in _TIMED:  # remembered, since a later cell may differ from this one only in its defaults
-        bodies = (_timed_body(cell, fn.__globals__) for cell in reversed(cells) if code.co_name.strip("<>") in cell)
-        _TIMED[fn] = next(filter(None, (function_in(body, code) for body in bodies)), None)
+    if fn not in _TIMED:  # keep the first answer: a later cell with other defaults would match the same bytecode
+        _TIMED[fn] = _search_timed_cells(fn, cells)
     return _TIMED[fn]
 
 
-def _timed_body(cell: str, names: Mapping[str, Any]) -> str:
-    """Return the Python that a `%%time` or `%%prun` cell has run; "" for any other input."""
-    call = _TIMING.fullmatch(cell.strip())
-    if call is None or "get_ipython" not in names:
+def _search_timed_cells(fn: FunctionType, cells: Sequence[str]) -> DefinitionSource | None:
+    """Return the source of a function from the newest `%%time` cell that has it; else None."""
+    name = fn.__code__.co_name.strip("<>")  # "lambda" for "<lambda>"
+    for cell in reversed(cells):
+        if name in cell and (source := function_in(_timed_body(cell, fn.__globals__), fn.__code__)):
+            return source
+    return None
+
+
+def _timed_body(cell: str, notebook_globals: Mapping[str, Any]) -> str:
+    """Return the Python that a `%%time` or `%%prun` cell has run; "" for any other cell.
+
+    IPython keeps such a cell as `get_ipython().run_cell_magic('time', '', 'the body')`."""
+    match = _TIMING.fullmatch(cell.strip())
+    if match is None or "get_ipython" not in notebook_globals:
         return ""
-    *_, body = ast.literal_eval(call[1])
-    return str(names["get_ipython"]().transform_cell(body))
+    magic_arguments = ast.literal_eval(match[1])
+    shell = notebook_globals["get_ipython"]()
+    return str(shell.transform_cell(magic_arguments[-1]))  # the body may have magics of its own
 
 
 def text_of(source: DefinitionSource) -> tuple[str, bool]:
@@ -483,29 +662,46 @@ def _statement_text(node: Any, lines: Sequence[str]) -> str:
     text = "\n".join(lines[number - 1].removeprefix(indent) for number in numbers)
     if not indent:
         return text
-    # Unindenting may change a string of several lines. If it has, write the tree, which loses the comments.
-    expected = ast.parse(ast.unparse(node)).body[0]
-    assert isinstance(expected, Function | ast.ClassDef)
-    expected.decorator_list = [part for part in expected.decorator_list if not is_node(part)]
-    with suppress(SyntaxError):
-        if tree_bytes(ast.parse(text).body[0]) == tree_bytes(expected):
-            return text
-    return ast.unparse(expected)
+    # Unindenting also changes a string of several lines. Then write the syntax tree, although that loses the comments.
+    tree = _copy_without_node_decorator(node)
+    return text if _parses_to(text, tree) else ast.unparse(tree)
+
+
+def _copy_without_node_decorator(definition: ast.stmt) -> ast.stmt:
+    copy = ast.parse(ast.unparse(definition)).body[0]
+    assert isinstance(copy, Function | ast.ClassDef)
+    copy.decorator_list = [decorator for decorator in copy.decorator_list if not is_node(decorator)]
+    return copy
+
+
+def _parses_to(text: str, statement: ast.stmt) -> bool:
+    try:
+        return tree_bytes(ast.parse(text).body[0]) == tree_bytes(statement)
+    except SyntaxError:
+        return False
 
 
 def header_values(fn: FunctionType, source: DefinitionSource) -> dict[str, Any]:
     """Return the names in a function's decorators, defaults and annotations, with their values."""
-    node, scope = source.node, scope_of(fn)
-    assert isinstance(node, Function | ast.Lambda)
-    parts: list[Any] = [node.args, getattr(node, "returns", None), *getattr(node, "decorator_list", ())]
-    names = (name for part in parts if part and not is_node(part) for name in _names(part))
-    header = {name: scope[name] for name in names if name in scope}
-    default_expressions = [*node.args.defaults, *filter(None, node.args.kw_defaults)]
-    default_values = [*(fn.__defaults__ or ()), *(fn.__kwdefaults__ or {}).values()]
-    for default, value in zip(default_expressions, default_values, strict=False):
-        if isinstance(default, ast.Name):  # as in `lambda i=i: …`, the name may have another value by now
-            header[default.id] = value
-    return header
+    tree = source.node
+    assert isinstance(tree, Function | ast.Lambda)
+    header: list[ast.AST] = [tree.args]
+    if not isinstance(tree, ast.Lambda):
+        if tree.returns is not None and not is_node(tree.returns):
+            header.append(tree.returns)
+        header += [decorator for decorator in tree.decorator_list if not is_node(decorator)]  # `@node` is not written
+    visible = scope_of(fn)  # its globals and closure variables
+    values = {name: visible[name] for part in header for name in _names(part) if name in visible}
+    return values | _names_given_as_defaults(fn, tree.args)
+
+
+def _names_given_as_defaults(fn: FunctionType, args: ast.arguments) -> dict[str, Any]:
+    """Return {"i": 3} for `lambda x=i: …` if `i` was 3 when the function was made. It may have another value by now."""
+    expressions = [default for default in (*args.defaults, *args.kw_defaults) if default is not None]
+    positional_values = fn.__defaults__ or ()
+    keyword_values = fn.__kwdefaults__ or {}
+    pairs = zip(expressions, [*positional_values, *keyword_values.values()], strict=False)
+    return {expression.id: value for expression, value in pairs if isinstance(expression, ast.Name)}
 
 
 @lru_cache(maxsize=2048)  # each start of a run looks at all functions of the owner
@@ -514,10 +710,11 @@ def _names(tree: ast.AST) -> tuple[str, ...]:
 
 
 def _whole_file(name: str, module: Module) -> Definition:
-    """Return the file of a module as one definition, with its secrets masked."""
+    """Return the file of the module `name` as one definition, with its secrets masked."""
     try:
-        text = "\n".join(python_lines(decode_source(file_of(module.spec) or b""))).rstrip()
+        content = decode_source(file_of(module.spec) or b"")
+        text = "\n".join(python_lines(content)).rstrip()  # the same line ends on every system
         safe = masked_code(text)
-    except (ValueError, SyntaxError):  # a compiled extension
-        return Definition(name, "", "unknown", f"# {name} has no source", lacks="its source")
-    return Definition(name, "", "module", safe, lacks=SECRET if safe != text else "")
+    except (ValueError, SyntaxError):  # it is no text, but a compiled extension
+        return Definition(module=name, name="", kind="unknown", text=f"# {name} has no source", lacks="its source")
+    return Definition(module=name, name="", kind="module", text=safe, lacks=SECRET if safe != text else "")

@@ -1,6 +1,7 @@
-"""`NodeSource`: the text of a node's function and of all that it reaches, as the journal keeps it.
+"""`NodeSource`: the text of a node's function and of the helpers, constants and imports that it uses.
 
-The text is split into a `Definition` for each global name. Its "place" is its module and its name.
+The text is split into a `Definition` for each global name. Its "place" is its module and its name, and its `uses` are
+the places that its text refers to. The journal, a run's log of JSON records, keeps these texts.
 """
 
 from __future__ import annotations
@@ -73,36 +74,44 @@ def import_of(module: str, name: str, origin: GlobalName) -> Definition:
 
 
 def needed(places: Iterable[GlobalName], known: Mapping[GlobalName, Definition]) -> list[Definition]:
-    """Return the known definitions at some places and all that they need, each after what it needs."""
+    """Return the definitions at some places and all that they use, each after what it uses.
+
+    Places that are not in `known` are skipped."""
     ordered: list[Definition] = []
     seen: set[GlobalName] = set()
-    # Each place is on the stack twice: first to push what it needs, and then, marked as ready, to be listed.
+    # A depth-first search without recursion. A place is popped twice: before what it uses is listed, and after.
     stack = [(place, False) for place in reversed(list(places))]
     while stack:
-        place, is_ready = stack.pop()
-        if is_ready:
+        place, uses_are_listed = stack.pop()
+        if uses_are_listed:
             ordered.append(known[place])
         elif place in known and place not in seen:
             seen.add(place)
-            stack += [(place, True), *((used, False) for used in reversed(known[place].uses))]
+            stack.append((place, True))
+            stack += [(used, False) for used in reversed(known[place].uses)]
     return ordered
 
 
 def file_text(definitions: Iterable[Definition]) -> str:
-    """Return definitions of one module as its text: the imports of packages first, then the rest in order."""
-    listed = list(definitions)
-    imports = {part.text for part in listed if part.kind == "import" and part.origin is None}
-    blocks = ["\n".join(sorted(imports, key=lambda line: (line.startswith("from"), line)))]
+    """Return the definitions of one module as its text: the imports of libraries first, then the rest in order.
+
+    Two blank lines separate them, except between short ones, such as constants."""
+    definitions = list(definitions)
+    # Only an import from the user's own modules has an origin.
+    library_imports = {part.text for part in definitions if part.kind == "import" and part.origin is None}
+    import_lines = sorted(library_imports, key=lambda line: (line.startswith("from"), line))  # `import …` first
+    blocks = ["\n".join(import_lines)]
     previous_is_short = False
-    for part in listed:
-        if part.text in imports:
+    for definition in definitions:
+        if definition.text in library_imports:
             continue
-        if previous_is_short and part.kind in _SHORT_KINDS:
-            blocks[-1] += f"\n{part.text}"
+        is_short = definition.kind in _SHORT_KINDS
+        if is_short and previous_is_short:
+            blocks[-1] += f"\n{definition.text}"
         else:
-            blocks.append(part.text)
-        previous_is_short = part.kind in _SHORT_KINDS
-    return "\n\n\n".join(filter(None, blocks))
+            blocks.append(definition.text)
+        previous_is_short = is_short
+    return "\n\n\n".join(block for block in blocks if block)
 
 
 class SourceTable:
@@ -116,23 +125,34 @@ class SourceTable:
         return self._sources.setdefault(source, len(self._sources))
 
     def to_data(self) -> dict[str, Any]:
-        """Return the field "sources" for the record, in which sources refer to definitions by number; {} if empty."""
-        numbers: dict[Definition, int] = {}
-        rows = []
+        """Return the sources as a field for a JSON record; {} if there are none.
+
+        The field is {"sources": {"definitions": […], "nodes": […]}}. A node lists its definitions by their index."""
+        if not self._sources:
+            return {}
+        index_of: dict[Definition, int] = {}
+        node_rows = []
         for source in self._sources:
-            own_numbers = [numbers.setdefault(definition, len(numbers)) for definition in source.definitions]
-            rows.append([source.module, source.call, own_numbers, source.options, source.uses])
-        return {"sources": {"definitions": list(map(list, numbers)), "nodes": rows}} if rows else {}
+            indexes = [index_of.setdefault(definition, len(index_of)) for definition in source.definitions]
+            node_rows.append([source.module, source.call, indexes, source.options, source.uses])
+        definition_rows = [list(definition) for definition in index_of]
+        return {"sources": {"definitions": definition_rows, "nodes": node_rows}}
 
 
 def sources_in(data: Mapping[str, Any]) -> Sequence[NodeSource]:
-    """Return the sources that a `SourceTable` has added to a record."""
+    """Return the sources in a record of the journal. This is the reverse of `SourceTable.to_data`."""
     if "sources" not in data:
         return ()
-    known = [_definition_from_row(*row) for row in data["sources"]["definitions"]]
+    definitions = [_definition_from_row(*row) for row in data["sources"]["definitions"]]
     return [
-        NodeSource(str(module), str(call), tuple([known[number] for number in numbers]), _pairs(options), _pairs(uses))
-        for module, call, numbers, options, uses in data["sources"]["nodes"]
+        NodeSource(
+            module=str(module),
+            call=str(call),
+            definitions=tuple([definitions[index] for index in indexes]),
+            options=_pairs(options),
+            uses=_pairs(uses),
+        )
+        for module, call, indexes, options, uses in data["sources"]["nodes"]
     ]
 
 
@@ -140,7 +160,10 @@ def _definition_from_row(
     module: str, name: str, kind: Any, text: str, uses: Any, lacks: str, origin: Any
 ) -> Definition:
     text = sys.intern(text)  # saves memory, since most versions of a run repeat most texts
-    return Definition(str(module), str(name), kind, text, _pairs(uses), str(lacks), origin and _pairs([origin])[0])
+    if origin:  # JSON has made a list of it
+        from_module, member = origin
+        origin = (str(from_module), str(member))
+    return Definition(str(module), str(name), kind, text, uses=_pairs(uses), lacks=str(lacks), origin=origin)
 
 
 def _pairs(data: Iterable[Sequence[str]]) -> tuple[tuple[str, str], ...]:

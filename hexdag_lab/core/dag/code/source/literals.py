@@ -1,6 +1,10 @@
 """Writes values as Python expressions, and a node as the call that makes it.
 
-`depth` is always how deep an expression is nested, and so how far its further lines are indented.
+`depth` is always how deep an expression is nested, and so how far its further lines are indented. A value that has no
+expression is written as `...`, and the writer describes it in its list `hidden`.
+
+Parameters are stored as JSON. `kind_of` returns the codec for a standard type that JSON lacks, such as a date or a
+path. A `Typed` is such a value, or an object of the user's class, in its stored form.
 """
 
 from __future__ import annotations
@@ -11,7 +15,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from enum import Enum, Flag
 from math import isfinite, prod
-from typing import Any
+from typing import Any, NamedTuple
 
 from ....base.field_types import DirectedNumber
 from ....base.frozen import FrozenDict
@@ -20,7 +24,7 @@ from ...formats.spec_data import PLAIN_FIELDS
 from ...node import CALLBACKS, DEFAULTS, MODELS, NodeSpec
 from ...wiring import Wire
 
-_OPTIONS = tuple(name for name in (*PLAIN_FIELDS, "requires", "cost") if name != "blob")
+_PLAIN_OPTIONS = tuple(name for name in (*PLAIN_FIELDS, "requires", "cost") if name != "blob")
 
 WIDTH = 100  #: columns from which a container gets a line for each item
 MOST_SHOWN = 50_000  #: items of a value that is set by hand
@@ -62,27 +66,23 @@ class Literals:
         return bracketed(f"{function}(", parts, ")", depth)
 
     def _expression_by_type(self, value: Any, depth: int) -> str:
-        kind = type(value)
-        self._count_against_limit(len(value) // 10 if kind in (str, bytes) else 1, depth)
-        if kind is str:
-            return quoted(value)
-        if kind is int:
-            return repr(value) if value.bit_length() < 10_000 else hex(value)  # Python refuses very long decimals
-        if kind is float and not isfinite(value):
-            return f'float("{value}")'
-        if value is None or value is ... or kind in (bool, float, bytes, range):
-            return repr(value)
-        if kind is complex:
+        """Return an expression for a value, or `...`. Raises `_TooLarge` once the writer has written too many items."""
+        cls = type(value)  # compared exactly, since a literal would not make an object of a subclass
+        item_count = len(value) // 10 if cls in (str, bytes) else 1  # ten characters count as one item
+        self._count_against_limit(item_count, depth)
+        if (text := _scalar_literal(value)) is not None:
+            return text
+        if cls is complex:
             return self.call("complex", (value.real, value.imag), depth=depth)
-        if kind in (dict, FrozenDict):
+        if cls in (dict, FrozenDict):
             pairs = [
                 f"{self.write(key, depth + 1)}: {self.write(item, depth + 1)}" for key, item in list(value.items())
             ]
             return bracketed("{", pairs, "}", depth)
-        if kind in (list, tuple, set, frozenset):
-            return _collection_literal(kind, [self.write(item, depth + 1) for item in value], depth)
-        if kind is Typed:
-            return self._typed(value, depth)
+        if cls in (list, tuple, set, frozenset):
+            return _collection_literal(cls, [self.write(item, depth + 1) for item in value], depth)
+        if cls is Typed:
+            return self._stored_value(value, depth)
         with suppress(Exception):  # a user's object may raise anything
             if text := self._name_of(value) or self._object(value, depth):
                 return text
@@ -95,69 +95,136 @@ class Literals:
         if depth > _MOST_DEPTH or (self._items_left is not None and self._items_left < 0):
             raise _TooLarge
 
-    def _typed(self, value: Typed, depth: int) -> str:
-        """Return an expression for a parameter in its stored form, which does not need the user's class."""
-        if value.kind != OBJECT:  # a standard type, such as a date
-            kind = kind_of(value.kind)
-            return repr(value) if kind is None else self.write(kind.read(value.data), depth)
-        name = self._name_of(value) or value.name
-        if value.fields is None and type(value.data) is str and value.data.isidentifier():
-            return f"{name}.{value.data}"  # a member of an enumeration
-        keywords = [(key, item) for key, item in (value.fields or {}).items() if not key.startswith("__")]
-        args = value.data if type(value.data) is tuple else (value.data,)
-        return self.call(name, () if value.data is None else args, keywords, depth=depth)
+    def _stored_value(self, stored: Typed, depth: int) -> str:
+        """Return an expression for a parameter from its stored form, without loading the user's class.
+
+        For example: `date.fromisoformat("2024-01-31")`, `Color.RED` or `Settings(depth=3)`."""
+        is_standard_type = stored.kind != OBJECT
+        if is_standard_type:
+            codec = kind_of(stored.kind)
+            if codec is None:
+                return repr(stored)
+            return self.write(codec.read(stored.data), depth)
+
+        # An object is stored as `data`, its positional arguments, and `fields`, its attributes. Each may be None.
+        class_name = self._name_of(stored) or stored.name
+        is_enum_member = stored.fields is None and type(stored.data) is str and stored.data.isidentifier()
+        if is_enum_member:
+            return f"{class_name}.{stored.data}"
+        if stored.data is None:
+            args: tuple[Any, ...] = ()
+        elif type(stored.data) is tuple:
+            args = stored.data
+        else:
+            args = (stored.data,)
+        fields = stored.fields or {}
+        keywords = [(name, item) for name, item in fields.items() if not name.startswith("__")]  # not internal state
+        return self.call(class_name, args, keywords, depth=depth)
 
     def _object(self, value: Any, depth: int) -> str | None:
         """Return an expression that makes an object, such as a date or a dataclass; None if none is known."""
-        cls, kind = type(value), kind_of(type(value))
-        if isinstance(value, DirectedNumber):
+        cls = type(value)
+        if isinstance(value, DirectedNumber):  # its `repr` is an expression
             return repr(value)
+        if isinstance(value, Flag):  # a combination of flags has no single name
+            return f"{self._name_of(cls)}({value.value!r})"
         if isinstance(value, Enum):
-            name = self._name_of(cls)
-            return f"{name}({value.value!r})" if isinstance(value, Flag) else f"{name}.{value.name}"
-        if kind is not None and kind.name in ("date", "datetime", "time"):
-            text = f"{self._name_of(cls)}.fromisoformat({quoted(value.isoformat())})"
-            zone = getattr(value, "tzinfo", None)
-            return f"{text}.astimezone({self.write(zone, depth + 1)})" if hasattr(zone, "key") else text  # a `ZoneInfo`
+            return f"{self._name_of(cls)}.{value.name}"
+        codec = kind_of(cls)
+        if codec is not None and codec.name in ("date", "datetime", "time"):
+            return self._date_or_time(value, depth)
         if cls is re.Pattern:
             return self.call(f"{self._name_of(re)}.compile", (value.pattern, value.flags), depth=depth)
         if construction := _construction(value):
-            maker, args, keywords = construction
-            return self.call(str(self._name_of(maker)), args, keywords, depth=depth)
+            maker_name = str(self._name_of(construction.maker))
+            return self.call(maker_name, construction.args, construction.keywords, depth=depth)
         return None
+
+    def _date_or_time(self, value: Any, depth: int) -> str:
+        text = f"{self._name_of(type(value))}.fromisoformat({quoted(value.isoformat())})"
+        zone = getattr(value, "tzinfo", None)
+        if hasattr(zone, "key"):  # a `ZoneInfo`, of which the ISO text only has the offset
+            return f"{text}.astimezone({self.write(zone, depth + 1)})"
+        return text
 
 
 class _TooLarge(BaseException):
     """Not an `Exception`, so that it passes the guards against users' objects."""
 
 
-def _construction(value: Any) -> tuple[Any, Sequence[Any], Iterable[tuple[str, Any]]] | None:
-    """Return the class or function that makes a value, its arguments and its keywords; None if they are unknown."""
-    cls, kind = type(value), kind_of(type(value))
-    if kind is not None and kind.name in _KINDS_MADE_FROM_TEXT:
-        return cls, (kind.write(value),), ()
-    if kind is not None and kind.name == "numpy":
-        # A scalar is stored as the name of its type, then its arguments. Kind "m" is a duration, which is left out.
-        return None if value.dtype.kind == "m" else (cls, kind.write(value)[1:], ())
-    if cls.__module__.startswith("pandas") and cls.__name__ in ("Timestamp", "Timedelta"):
-        return None if getattr(value, "tz", None) else (cls, (str(value),), ())
-    if (cls.__module__, cls.__name__) == ("functools", "partial"):
-        return cls, (value.func, *value.args), value.keywords.items()
-    if cls.__module__ == "collections" and isinstance(value, dict):
-        factory = [value.default_factory] if hasattr(value, "default_factory") else []
-        return cls, (*factory, dict(value)), ()
-    if dataclasses.is_dataclass(value):
-        return cls, (), [(field.name, getattr(value, field.name)) for field in dataclasses.fields(value) if field.init]
-    if isinstance(value, tuple) and hasattr(value, "_fields"):
-        return cls, (), zip(value._fields, value, strict=True)
-    if hasattr(cls, "__pydantic_fields__"):
-        return cls, (), list(value)
-    if hasattr(cls, "get_params") and not any(name.endswith("_") for name in vars(value)):  # an unfitted estimator
-        return cls, (), value.get_params(deep=False).items()
-    if cls.__module__.partition(".")[0] in ("builtins", "datetime", "fractions", "logging", "operator", "string"):
-        maker, args, *state = value.__reduce__()  # as pickle would make it; a call cannot restore further state
-        return None if any(state) else (maker, args, ())
+class _Construction(NamedTuple):
+    """The call that makes a value: `maker(*args, **keywords)`."""
+
+    maker: Any
+    args: Sequence[Any] = ()
+    keywords: Iterable[tuple[str, Any]] = ()
+
+
+def _scalar_literal(value: Any) -> str | None:
+    """Return the expression for a string, a real number or another builtin without items; None for other values."""
+    cls = type(value)
+    if cls is str:
+        return quoted(value)
+    if cls is int:
+        return repr(value) if value.bit_length() < 10_000 else hex(value)  # Python refuses very long decimals
+    if cls is float and not isfinite(value):
+        return f'float("{value}")'
+    if value is None or value is ... or cls in (bool, float, bytes, range):
+        return repr(value)
     return None
+
+
+def _construction(value: Any) -> _Construction | None:
+    """Return the call that makes a value, such as `Decimal("1.5")`; None if it is not known."""
+    cls = type(value)
+    codec = kind_of(cls)
+    if codec is not None and codec.name in _KINDS_MADE_FROM_TEXT:
+        return _Construction(cls, args=[codec.write(value)])
+    if codec is not None and codec.name == "numpy":  # a scalar
+        is_duration = value.dtype.kind == "m"
+        if is_duration:
+            return None
+        _type_name, *args = codec.write(value)
+        return _Construction(cls, args=args)
+    if cls.__module__.startswith("pandas") and cls.__name__ in ("Timestamp", "Timedelta"):
+        if getattr(value, "tz", None):  # its text would lose the name of the time zone
+            return None
+        return _Construction(cls, args=[str(value)])
+    if (cls.__module__, cls.__name__) == ("functools", "partial"):
+        return _Construction(cls, args=[value.func, *value.args], keywords=value.keywords.items())
+    if cls.__module__ == "collections" and isinstance(value, dict):
+        factory = [value.default_factory] if hasattr(value, "default_factory") else []  # of a `defaultdict`
+        return _Construction(cls, args=[*factory, dict(value)])
+    if (fields := _constructor_fields(value)) is not None:
+        return _Construction(cls, keywords=fields)
+    return _construction_as_by_pickle(value)
+
+
+def _constructor_fields(value: Any) -> Iterable[tuple[str, Any]] | None:
+    """Return the keyword arguments of a dataclass, named tuple, Pydantic model or unfitted estimator; else None."""
+    cls = type(value)
+    if dataclasses.is_dataclass(value):
+        return [(field.name, getattr(value, field.name)) for field in dataclasses.fields(value) if field.init]
+    if isinstance(value, tuple) and hasattr(value, "_fields"):
+        return zip(value._fields, value, strict=True)
+    if hasattr(cls, "__pydantic_fields__"):
+        return list(value)
+    if hasattr(cls, "get_params"):
+        is_fitted = any(name.endswith("_") for name in vars(value))  # scikit-learn's convention, as in `coef_`
+        if not is_fitted:
+            return list(value.get_params(deep=False).items())
+    return None
+
+
+def _construction_as_by_pickle(value: Any) -> _Construction | None:
+    """Return the call by which pickle would rebuild a simple object of the standard library; else None."""
+    package = type(value).__module__.partition(".")[0]
+    if package not in ("builtins", "datetime", "fractions", "logging", "operator", "string"):
+        return None
+    maker, args, *further_state = value.__reduce__()
+    if any(further_state):  # the call alone would not restore it
+        return None
+    return _Construction(maker, args=args)
 
 
 def _own_name(value: Any) -> str | None:
@@ -172,17 +239,24 @@ def literal(value: Any) -> str:
 def whole_value(value: Any) -> str:
     """Return all of a value as text, tables and arrays too; empty if it is too large, or cannot be shown."""
 
-    def write_array_or_class(part: Any) -> str | None:
-        if not getattr(part, "shape", None) or prod(part.shape) > MOST_SHOWN:  # no array, or too large
-            return _own_name(part) if isinstance(part, type) else None
-        if hasattr(part, "to_csv") or hasattr(part, "write_csv"):
-            table = part.to_csv() if hasattr(part, "to_csv") else part.write_csv()  # pandas, or Polars
-            return f"{type(part).__name__}({quoted(table)})"
-        return writer.call(type(part).__name__, [part.tolist()], depth=1)
+    def write_array_or_class(item: Any) -> str | None:
+        """Write what has no literal. None leaves it to the writer."""
+        shape = getattr(item, "shape", None)
+        is_small_array = bool(shape) and prod(item.shape) <= MOST_SHOWN
+        if not is_small_array:
+            return _own_name(item) if isinstance(item, type) else None
+        class_name = type(item).__name__
+        if hasattr(item, "to_csv"):  # pandas
+            return f"{class_name}({quoted(item.to_csv())})"
+        if hasattr(item, "write_csv"):  # Polars
+            return f"{class_name}({quoted(item.write_csv())})"
+        return writer.call(class_name, [item.tolist()], depth=1)
 
-    writer = Literals(write_array_or_class, MOST_SHOWN)
+    writer = Literals(name_of=write_array_or_class, most=MOST_SHOWN)
     text = writer.write(value)
-    return "" if writer.hidden or len(text) > 20 * MOST_SHOWN else text
+    is_incomplete = bool(writer.hidden)
+    is_too_long = len(text) > 20 * MOST_SHOWN  # 20 characters an item, since a table's text is not counted in items
+    return "" if is_incomplete or is_too_long else text
 
 
 def quoted(text: str) -> str:
@@ -227,10 +301,15 @@ def described(value: Any) -> str:
     package = cls.__module__.partition(".")[0]
     name = cls.__name__ if package in ("builtins", "__main__") else f"{package}.{cls.__name__}"
     with suppress(Exception):  # a user's object may raise anything
-        if (shape := getattr(value, "shape", None)) and all(isinstance(length, int) for length in shape):
-            return f"{name}, {' x '.join(f'{length:,}' for length in shape)}"
-        if isinstance(value, str | bytes | list | tuple | set | frozenset | dict):  # `len` may compute a lazy table
-            return f"{name}, {len(value):,} {'characters' if isinstance(value, str) else 'items'}"
+        shape = getattr(value, "shape", None)
+        if shape and all(isinstance(length, int) for length in shape):
+            lengths = " x ".join(f"{length:,}" for length in shape)
+            return f"{name}, {lengths}"
+        # Only builtin types are asked for their length, since a lazy table would load its data to answer.
+        if isinstance(value, str):
+            return f"{name}, {len(value):,} characters"
+        if isinstance(value, bytes | list | tuple | set | frozenset | dict):
+            return f"{name}, {len(value):,} items"
     return name
 
 
@@ -244,17 +323,24 @@ def node_call(
     writer: Literals,
     depth: int = 0,
 ) -> str:
-    """Return the text `hx.NodeSpec(…)` that makes a node, without the options that have their default.
+    """Return the call that makes a node, such as `hx.NodeSpec("fit", fit, params={"depth": 3}, deps=["data"])`.
 
-    `function` and `options` are expressions for its code. A callback or model without an expression is `...`."""
+    `function` is the expression for its function, and `options` has those for options that are code, such as `when`.
+    `wires` are the edges into the node. Options that have their default are left out."""
     arguments = [quoted(spec.name), function]
     if params:
         arguments.append(f"params={writer.write(dict(params), depth + 1)}")
-    for name in _OPTIONS:
-        if (value := getattr(spec, name)) != DEFAULTS[name]:
+
+    for name in _PLAIN_OPTIONS:
+        value = getattr(spec, name)
+        if value != DEFAULTS[name]:
             arguments.append(f"{name}={writer.write(_option_as_users_write_it(name, value), depth + 1)}")
-    placeholders = {name: "..." for name in (*CALLBACKS, *MODELS) if getattr(spec, name) is not None}
-    arguments += [f"{name}={text}" for name, text in (placeholders | dict(options)).items()]
+
+    # An option that is code shows as `...` if it is set, but `options` has no expression for it.
+    code_options = {name: "..." for name in (*CALLBACKS, *MODELS) if getattr(spec, name) is not None}
+    code_options.update(options)
+    arguments += [f"{name}={expression}" for name, expression in code_options.items()]
+
     if upstreams := [wire.up for wire in wires]:
         arguments.append(f"deps={writer.write(upstreams, depth + 1)}")
     return bracketed("hx.NodeSpec(", arguments, ")", depth)

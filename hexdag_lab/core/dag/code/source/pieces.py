@@ -1,7 +1,11 @@
-"""A node's code as single statements, which can be compared with those of a file whatever their layout.
+"""Splits a node's code into single statements, which can be compared with those of a file whatever their layout.
 
-Each statement is a `Piece`. A "stored" node comes from the journal, and a "live" one from the owner's present code.
-Approved text gets another digest once it is in the owner's file, so `same_source` compares pieces to recognise it.
+A `Piece` is one top-level statement: the node's function, a helper, a constant or an import. Its `identity` is bytes
+that are equal for statements that mean the same. Its `lacks` says what its text leaves out, such as a secret.
+
+A "stored" node comes from a run's history, and a "live" one from the code that the owner has now. A "text" node runs
+code that somebody has proposed as text. The owner may "pull" that text into a file, where it gets another digest, so
+`same_source` compares pieces to recognise it.
 """
 
 from __future__ import annotations
@@ -10,7 +14,8 @@ import ast
 import operator
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from functools import lru_cache
+from copy import copy
+from functools import lru_cache, partial
 from typing import Any, Literal, NamedTuple
 
 from ....base.errors import DagError
@@ -38,6 +43,8 @@ from .text_nodes import full_source, is_text, own_params
 
 Constants = Callable[[str], ast.expr | None]
 """Returns the expression that a global name is assigned, if that is certain."""
+
+_StatementKind = Literal["constant", "function", "class", "statement"]
 
 _NODE_MODULE = ""  #: the `Piece.module` of all that is in the same module as the node's function
 _OPERATORS: Mapping[type, Callable[[Any, Any], Any]] = {
@@ -85,75 +92,126 @@ class NodeCode(NamedTuple):
 
 @lru_cache(maxsize=1000)
 def code_in(source: NodeSource) -> NodeCode:
-    """Split a source into the node's function and its other pieces. Captured pieces that nothing uses are left out."""
+    """Split a source into the node's function and the other statements, without those that nothing uses."""
     pieces = [piece for definition in source.definitions for piece in _pieces(definition, source.module)]
-    # Of several pieces that bind one name, only the last counts.
+    pieces = _without_overwritten(pieces)
+    function = _function_piece(source.call, pieces)
+    others = [piece for piece in pieces if piece is not function]
+
+    # Proposed text runs as a whole, and the names of other modules cannot be followed from here.
+    always_kept = {piece for piece in others if piece.proposed or piece.module != _NODE_MODULE}
+    option_texts = [text for _option, text in source.options]
+    texts = [function.text, *option_texts, *(piece.text for piece in always_kept)]
+    used_names = [name for text in texts for name in global_names(text)]
+    used_names += [name for _module, name in source.uses]  # such as the classes of its parameters
+    kept = always_kept | _pieces_used_by(used_names, others)
+    return NodeCode(function, pieces=tuple(piece for piece in others if piece in kept))
+
+
+def _without_overwritten(pieces: list[Piece]) -> list[Piece]:
+    """Return the pieces without those whose name a later piece binds again."""
     last = {(piece.module, piece.name): piece for piece in pieces}
-    pieces = [piece for piece in pieces if not piece.name or piece is last[piece.module, piece.name]]
-
-    if (function := last.get((_NODE_MODULE, source.call))) and function.kind == "function":
-        pieces.remove(function)
-    else:  # an expression, such as a lambda or a `partial`
-        function = Piece(_NODE_MODULE, "", "constant", source.call, tree_bytes(parsed(source.call)))
-
-    always_kept = {piece for piece in pieces if piece.proposed or piece.module != _NODE_MODULE}
-    texts = [function.text, *dict(source.options).values(), *(piece.text for piece in always_kept)]
-    names = [name for text in texts for name in global_names(text)] + [name for _, name in source.uses]
-    kept = always_kept | _reached(names, pieces)
-    return NodeCode(function, tuple(piece for piece in pieces if piece in kept))
+    return [piece for piece in pieces if not piece.name or piece is last[piece.module, piece.name]]
 
 
-def _reached(names: Iterable[str], pieces: Iterable[Piece]) -> set[Piece]:
-    """Return the pieces of the node's module that some names lead to, directly or through other pieces."""
-    unvisited: dict[str, list[Piece]] = {}
+def _function_piece(call: str, pieces: Iterable[Piece]) -> Piece:
+    """Return the `def` that `call` names, or else a new piece for an expression such as a lambda or a `partial`."""
+    for piece in pieces:
+        if piece.kind == "function" and piece.module == _NODE_MODULE and piece.name == call:
+            return piece
+    return Piece(module=_NODE_MODULE, name="", kind="constant", text=call, identity=tree_bytes(parsed(call)))
+
+
+def _pieces_used_by(names: Iterable[str], pieces: Iterable[Piece]) -> set[Piece]:
+    """Return the pieces of the node's module that define some names, those that these pieces use, and so on."""
+    unvisited_by_name: dict[str, list[Piece]] = {}
     for piece in pieces:
         if piece.module == _NODE_MODULE:
-            unvisited.setdefault(package_of(piece.name), []).append(piece)  # `import a.b` binds a
-    reached, todo = set[Piece](), list(names)
-    while todo:
-        for piece in unvisited.pop(todo.pop(), ()):
-            reached.add(piece)
-            todo += global_names(piece.text)
-    return reached
+            bound_name = package_of(piece.name)  # `import a.b` binds "a"
+            unvisited_by_name.setdefault(bound_name, []).append(piece)
+    used: set[Piece] = set()
+    names_to_visit = list(names)
+    while names_to_visit:
+        name = names_to_visit.pop()
+        for piece in unvisited_by_name.pop(name, ()):
+            used.add(piece)
+            names_to_visit += global_names(piece.text)
+    return used
 
 
 def _pieces(definition: Definition, node_module: str) -> Iterator[Piece]:
-    """Yield a piece for each statement of a definition, and for each name of an import. A whole file is one piece."""
-    if definition.kind == "module" or not definition.name:
-        yield Piece(definition.module, "", "module", definition.text, definition.text.encode(), lacks=definition.lacks)
+    """Yield a piece for each statement in the text of a definition, and for each name of an import.
+
+    A whole file is one piece. `node_module` is the module of the node's function."""
+    text = definition.text
+    is_whole_file = definition.kind == "module" or not definition.name
+    if is_whole_file:
+        yield Piece(
+            definition.module, name="", kind="module", text=text, identity=text.encode(), lacks=definition.lacks
+        )
         return
     module = _NODE_MODULE if definition.module == node_module else definition.module
-    proposed = definition.kind == "proposed"
-    by_value = definition.kind not in ("proposed", "function", "class")
-    origin = definition.origin[0] if definition.origin else ""
-    body = [statement for statement in parsed(definition.text).body if not has_no_effect(statement)]
-    constants = {name: value for statement in body for name in bound_by(statement) if (value := assigned(statement))}
+    statements = [statement for statement in parsed(text).body if not has_no_effect(statement)]
+    constants = _assigned_expressions(statements)
     bound_earlier: set[str] = set()
-    for statement in body:
+    for statement in statements:
         if isinstance(statement, ImportStatement):
-            for name, text in single_imports(statement).items():
-                yield Piece(
-                    module,
-                    name,
-                    "import",
-                    text,
-                    identity_of(statement, name),
-                    proposed,
-                    by_value=not proposed,
-                    origin=origin,
-                )
-            continue
-        kind = _kind_of(statement, bound_earlier)
-        bound_earlier.update(bound_by(statement))
-        text = _text_of(statement, definition.text)
-        name = "" if kind == "statement" else bound_by(statement)[0]
-        identity = identity_of(statement, name, constants.get) if name else tree_bytes(statement)
-        if by_value and definition.kind != "constant":  # all data reads `name = ...`, so its comment has to count
-            identity += text.encode()
-        yield Piece(module, name, kind, text, identity, proposed, by_value, definition.lacks)
+            yield from _import_pieces(statement, definition, module)
+        else:
+            yield _statement_piece(statement, definition, module, _kind_of(statement, bound_earlier), constants.get)
+            bound_earlier.update(bound_by(statement))
 
 
-def _kind_of(statement: ast.stmt, bound_earlier: set[str]) -> Literal["constant", "function", "class", "statement"]:
+def _assigned_expressions(statements: Iterable[ast.stmt]) -> dict[str, ast.expr]:
+    """Return the right side of each `name = …`, by name."""
+    return {name: value for statement in statements for name in bound_by(statement) if (value := assigned(statement))}
+
+
+def _import_pieces(statement: ImportStatement, definition: Definition, module: str) -> Iterator[Piece]:
+    """Yield a piece for each name of an import in a definition: `import a` and `import b` for `import a, b`."""
+    is_proposed = definition.kind == "proposed"
+    imported_from = definition.origin[0] if definition.origin else ""  # only known for the user's own modules
+    for name, text in single_imports(statement).items():
+        yield Piece(
+            module=module,
+            name=name,
+            kind="import",
+            text=text,
+            identity=identity_of(statement, name),
+            proposed=is_proposed,
+            by_value=not is_proposed,  # we wrote the import ourselves, from the imported object
+            origin=imported_from,
+        )
+
+
+def _statement_piece(
+    statement: ast.stmt, definition: Definition, module: str, kind: _StatementKind, constants: Constants
+) -> Piece:
+    """Return the piece for one statement of a definition, other than an import."""
+    text = _text_of(statement, definition.text)
+    if kind == "statement":  # it defines no new name
+        name = ""
+        identity = tree_bytes(statement)
+    else:
+        name = bound_by(statement)[0]
+        identity = identity_of(statement, name, constants)
+    is_as_typed = definition.kind in ("proposed", "function", "class")  # we wrote the other kinds from their values
+    if not is_as_typed and definition.kind != "constant":
+        # A value that cannot be written reads `name = ...  # its type and size`, so the comment has to count.
+        identity += text.encode()
+    return Piece(
+        module=module,
+        name=name,
+        kind=kind,
+        text=text,
+        identity=identity,
+        proposed=definition.kind == "proposed",
+        by_value=not is_as_typed,
+        lacks=definition.lacks,
+    )
+
+
+def _kind_of(statement: ast.stmt, bound_earlier: set[str]) -> _StatementKind:
     """Return the kind of piece that a statement is. Only the first assignment to a name is a "constant"."""
     if isinstance(statement, Function | ast.ClassDef):
         return "class" if isinstance(statement, ast.ClassDef) else "function"
@@ -164,32 +222,53 @@ def _kind_of(statement: ast.stmt, bound_earlier: set[str]) -> Literal["constant"
 def _text_of(statement: ast.stmt, text: str) -> str:
     """Return a statement's part of a text. If it has its lines to itself, the comments above it are included."""
     lines = lines_of(text)
-    rest_of_line = lines[(statement.end_lineno or 0) - 1].encode()[statement.end_col_offset :]
-    if statement.col_offset > 0 or rest_of_line.lstrip().startswith(b";"):  # as in `a = 1; b = 2`
+    end_line = lines[(statement.end_lineno or 0) - 1]
+    after_statement = end_line.encode()[statement.end_col_offset :]  # `ast` counts columns in bytes
+    shares_a_line = statement.col_offset > 0 or after_statement.lstrip().startswith(b";")  # as in `a = 1; b = 2`
+    if shares_a_line:
         return ast.get_source_segment(text, statement) or ast.unparse(statement)
     start = first_line(statement) - 1
-    # A line that ends in triple quotes is the end of a string, even if it begins like a comment.
-    while start > 0 and lines[start - 1].startswith("#") and not lines[start - 1].rstrip().endswith(('"""', "'''")):
+    while start > 0 and _is_comment(lines[start - 1]):
         start -= 1
     return "".join(lines[start : last_line(statement, lines)]).rstrip()
+
+
+def _is_comment(line: str) -> bool:
+    ends_a_string = line.rstrip().endswith(('"""', "'''"))  # then its "#" is part of that string
+    return line.startswith("#") and not ends_a_string
 
 
 def identity_of(statement: ast.stmt, name: str, constants: Constants = lambda name: None) -> bytes:
     """Return bytes that are equal for statements which give `name` the same meaning, whatever their layout.
 
-    They hold the path of an import, the value of a plain constant, or else the syntax tree. A function's own name and
-    its `@node` are left out, so that a renamed function is the same."""
+    `LIMIT = 2 * 5` equals `LIMIT = 10`, for example. `constants` looks up the other names in such an expression."""
     if isinstance(statement, ImportStatement):
-        alias = statement.names[bound_by(statement).index(name)]
-        parent = f"{'.' * statement.level}{statement.module or ''}." if isinstance(statement, ast.ImportFrom) else ""
-        return f"import {parent}{alias.name}".encode()
+        return _import_identity(statement, name)
     if isinstance(statement, Function):
-        decorators = [tree_bytes(part) for part in statement.decorator_list if not is_node(part)]
-        nameless = type(statement)(**{**dict(ast.iter_fields(statement)), "name": ""})
-        recursive_call = tree_bytes(ast.Name(statement.name, ast.Load()))
-        return b"".join([*decorators, tree_bytes(nameless).replace(recursive_call, b"itself")])
-    value = assigned(statement)
-    return tree_bytes(statement) if value is None else value_identity(value, constants)
+        return _function_identity(statement)
+    right_side = assigned(statement)
+    if right_side is not None:
+        return value_identity(right_side, constants)
+    return tree_bytes(statement)
+
+
+def _import_identity(statement: ImportStatement, name: str) -> bytes:
+    """Return the full path of what is imported as `name`: b"import a.b" for `from a import b as name`."""
+    position = bound_by(statement).index(name)
+    path = statement.names[position].name
+    if isinstance(statement, ast.ImportFrom):
+        leading_dots = "." * statement.level
+        path = f"{leading_dots}{statement.module or ''}.{path}"
+    return f"import {path}".encode()
+
+
+def _function_identity(function: Function) -> bytes:
+    """Return a function's syntax tree as bytes, without `@node` and without its name, so that it may be renamed."""
+    decorators = [tree_bytes(decorator) for decorator in function.decorator_list if not is_node(decorator)]
+    nameless = copy(function)
+    nameless.name = ""
+    use_of_own_name = tree_bytes(ast.Name(function.name, ast.Load()))  # as in a recursive call
+    return b"".join(decorators) + tree_bytes(nameless).replace(use_of_own_name, b"itself")
 
 
 def value_identity(expression: ast.expr, constants: Constants = lambda name: None) -> bytes:
@@ -206,33 +285,49 @@ def is_plain_value(identity: bytes) -> bool:
 
 
 def value_of(expression: ast.expr, constants: Constants) -> Any:
-    """Return the value of literals, constants and arithmetic on numbers. Raises `ValueError` for anything else."""
+    """Return the value of literals, constants and arithmetic on numbers. Raises `ValueError` for anything else.
 
-    def value(node: ast.expr | None) -> Any:
-        match node:
-            case ast.Name(id=name):
-                return value(constants(name))
-            case ast.List(elts=items) | ast.Tuple(elts=items) | ast.Set(elts=items):
-                return {ast.List: list, ast.Tuple: tuple, ast.Set: set}[type(node)](map(value, items))
-            case ast.Dict(keys=keys, values=values):
-                return dict(zip(map(value, keys), map(value, values), strict=True))
-            case ast.Call(func=ast.Name(id="dict"), args=[], keywords=keywords) if all(item.arg for item in keywords):
-                return {item.arg: value(item.value) for item in keywords}
-            case ast.Call(func=ast.Name(id="range"), args=args, keywords=[]):
-                return range(*map(value, args))
-            case ast.BinOp(left=left, op=op, right=right) if type(op) in _OPERATORS:
-                first, second = value(left), value(right)
-                is_cheap = not isinstance(op, ast.Pow) or (abs(second) <= 64 and abs(first) < 2**64)
-                if is_cheap and isinstance(first, int | float) and isinstance(second, int | float):
-                    return _OPERATORS[type(op)](first, second)
-            case ast.Constant() | ast.UnaryOp():
-                return ast.literal_eval(node)
-        raise ValueError("not a plain value")
-
+    `constants` returns the expression that a name stands for, or None."""
     try:
-        return value(expression)
+        return _evaluate(expression, constants)
     except (TypeError, ArithmeticError, RecursionError) as error:
         raise ValueError("not a plain value") from error
+
+
+def _evaluate(expression: ast.expr | None, constants: Constants) -> Any:
+    """Compute an expression from its syntax tree, without running any of the user's code.
+
+    `constants` returns the expression that a name stands for. Raises `ValueError` for a form that is not listed."""
+    evaluate = partial(_evaluate, constants=constants)
+    match expression:
+        case ast.Constant() | ast.UnaryOp():
+            return ast.literal_eval(expression)
+        case ast.Name(id=name):
+            return evaluate(constants(name))
+        case ast.List(elts=items):
+            return list(map(evaluate, items))
+        case ast.Tuple(elts=items):
+            return tuple(map(evaluate, items))
+        case ast.Set(elts=items):
+            return set(map(evaluate, items))
+        case ast.Dict(keys=keys, values=values):
+            return dict(zip(map(evaluate, keys), map(evaluate, values), strict=True))
+        case ast.Call(func=ast.Name(id="dict"), args=[], keywords=keywords) if all(item.arg for item in keywords):
+            return {item.arg: evaluate(item.value) for item in keywords}  # `dict(a=1)`, but not `dict(**other)`
+        case ast.Call(func=ast.Name(id="range"), args=args, keywords=[]):
+            return range(*map(evaluate, args))
+        case ast.BinOp(left=left, op=op, right=right) if type(op) in _OPERATORS:
+            return _arithmetic(evaluate(left), op, evaluate(right))
+    raise ValueError("not a plain value")
+
+
+def _arithmetic(left: Any, op: ast.operator, right: Any) -> Any:
+    """Apply an operator to two numbers. Raises `ValueError` for other values, and for a power that could take long."""
+    if isinstance(left, int | float) and isinstance(right, int | float):
+        is_cheap = not isinstance(op, ast.Pow) or (abs(right) <= 64 and abs(left) < 2**64)
+        if is_cheap:
+            return _OPERATORS[type(op)](left, right)
+    raise ValueError("not a plain value")
 
 
 # -- comparing nodes
@@ -242,35 +337,55 @@ def same_source(stored: NodeSpec, live: NodeSpec) -> bool:
     """Return whether a live node is a stored one whose text was pulled into a file, or whose function was renamed.
 
     Helpers, constants, parameters and options must be the same, too. In doubt, the answer is no."""
-    is_pulled_or_renamed = is_text(stored) or stored.code.name != live.code.name
-    if is_text(live) or not is_pulled_or_renamed:
+    may_be_pulled_or_renamed = is_text(stored) or stored.code.name != live.code.name
+    if is_text(live) or not may_be_pulled_or_renamed:
         return False
-    try:
-        if stored.but(params=own_params(stored), code=live.code).digest != live.digest:  # more than the code differs
-            return False
-    except DagError:  # the stored parameters do not fit the live function
+    if not _same_apart_from_code(stored, live):
         return False
     old, new = _code(stored), _code(live)
     if old is None or new is None or not _same_function(old, new):
         return False
-    # Where both sides have a digest for a name, it decides: it also covers data, secrets and a package's release.
+
+    # A node has a digest for each global that it uses. That says more than text: it also covers data and secrets.
     old_digests, new_digests = dict(stored.code.reached), dict(live.code.reached)
-    hashed = (old_digests.keys() & new_digests.keys()) - {piece.name for piece in old.pieces if piece.proposed}
-    return all(old_digests[name] == new_digests[name] for name in hashed) and _same_pieces(old, new, hashed)
-
-
-def _same_pieces(old: NodeCode, new: NodeCode, known_same: set[str]) -> bool:
-    """Return whether each new piece was there before, and each old piece that is in use is still there.
-
-    New pieces with a name in `known_same` are not compared."""
-    old_pieces, new_pieces = _by_place(old), _by_place(new)
-    differing = [piece for place, piece in new_pieces.items() if not _same(old_pieces.get(place), piece)]
-    if not all(piece.name in known_same or _imports_same_package(piece, old_pieces.values()) for piece in differing):
+    defined_by_proposal = {piece.name for piece in old.pieces if piece.proposed}  # these are compared as text
+    compared_by_digest = (old_digests.keys() & new_digests.keys()) - defined_by_proposal
+    if any(old_digests[name] != new_digests[name] for name in compared_by_digest):
         return False
-    reached = _reached(global_names(old.function.text), old.pieces)
-    gone = [piece for place, piece in old_pieces.items() if place not in new_pieces]
-    missed = [piece for piece in gone if piece in reached or piece.kind == "statement"]  # it may have had an effect
-    return all(_imports_same_package(piece, new_pieces.values()) for piece in missed)
+    return _adds_nothing(old, new, known_same=compared_by_digest) and _loses_nothing(old, new)
+
+
+def _same_apart_from_code(stored: NodeSpec, live: NodeSpec) -> bool:
+    """Return whether two nodes have the same name, parameters and options."""
+    try:
+        stored_with_live_code = stored.but(params=own_params(stored), code=live.code)
+        return stored_with_live_code.digest == live.digest
+    except DagError:  # the stored parameters do not fit the live function
+        return False
+
+
+def _adds_nothing(old: NodeCode, new: NodeCode, known_same: set[str]) -> bool:
+    """Return whether the old code has each piece of the new code. Names in `known_same` are not compared."""
+    old_pieces = _by_place(old)
+    for place, piece in _by_place(new).items():
+        if piece.name in known_same or _same(old_pieces.get(place), piece):
+            continue
+        if not _imports_same_package(piece, old_pieces.values()):  # `import a.b` may stand in for `import a`
+            return False
+    return True
+
+
+def _loses_nothing(old: NodeCode, new: NodeCode) -> bool:
+    """Return whether the new code still has each old piece that the function uses, or that may have a side effect."""
+    new_pieces = _by_place(new)
+    used = _pieces_used_by(global_names(old.function.text), old.pieces)
+    for place, piece in _by_place(old).items():
+        may_have_side_effect = piece.kind == "statement"  # such as `random.seed(0)`
+        if place in new_pieces or not (piece in used or may_have_side_effect):
+            continue
+        if not _imports_same_package(piece, new_pieces.values()):  # `import a.b` may stand in for `import a`
+            return False
+    return True
 
 
 def _by_place(code: NodeCode) -> dict[GlobalName, Piece]:
@@ -286,13 +401,19 @@ def same_function(stored: NodeSpec, live: NodeSpec) -> bool:
 def changed_pieces(stored: NodeSpec, live: NodeSpec) -> tuple[str, ...]:
     """Return the sorted names of the helpers and constants that two nodes both have, but define differently.
 
-    The result is empty if their functions or their parameters differ, too."""
+    The result is empty unless the two nodes have the same function and the same parameters."""
     old, new = _code(stored), _code(live)
-    if old is None or new is None or not _same_function(old, new) or own_params(stored) != own_params(live):
+    if old is None or new is None:  # one of them has no source
         return ()
-    old_pieces = {place: piece for place, piece in _by_place(old).items() if piece.kind != "import"}
-    pairs = [(old_pieces.get((piece.module, piece.name)), piece) for piece in new.pieces]
-    return tuple(sorted(after.name for before, after in pairs if before and before.identity != after.identity))
+    if not _same_function(old, new) or own_params(stored) != own_params(live):
+        return ()
+    old_pieces = _by_place(old)
+    changed = []
+    for piece in new.pieces:
+        old_piece = old_pieces.get((piece.module, piece.name))
+        if old_piece is not None and old_piece.kind != "import" and old_piece.identity != piece.identity:
+            changed.append(piece.name)
+    return tuple(sorted(changed))
 
 
 def _same_function(old: NodeCode, new: NodeCode) -> bool:

@@ -1,7 +1,8 @@
-"""Nodes whose code is text that somebody has proposed.
+"""Nodes whose code is text that somebody has proposed, instead of a Python function: "text nodes".
 
-The text is the node's parameter `SOURCE`, so that a vote is for exactly that text. `REPLACED` has the text that it
-replaces, if the journal lacks that.
+The text is the node's parameter `SOURCE`, so that a vote is for exactly that text. The parameter `REPLACED` may have a
+copy of the function that the text replaces. A node's `source` has the helpers, constants and imports that its code
+uses, as one `Definition` each. The "place" of a definition is its module and its name.
 """
 
 from __future__ import annotations
@@ -33,15 +34,20 @@ def own_data(spec: NodeSpec) -> dict[str, Any]:
 
 
 def full_source(spec: NodeSpec) -> NodeSource | None:
-    """Return the source of a node, with its proposed text as the last definition; None if it was stored without one."""
+    """Return the source of a node; None if it was stored without one. A text node's text is the last definition."""
     if not is_text(spec):
         return spec.source
-    # A catalog's `python_source` node replaces no text, and its function is always called "run".
-    entry = spec.code.name if REPLACED in spec.code.names() else "run"
-    source = (spec.source or NodeSource("__main__", ""))._replace(call=entry)
-    used = tuple(part.place for part in source.definitions)
-    proposed = Definition(source.module, entry, "proposed", str(spec.params.get(SOURCE, "")).rstrip(), used)
-    return source._replace(definitions=(*source.definitions, proposed))
+    # A catalog's `python_source` node has no parameter `REPLACED`, and its function is always called "run".
+    function_name = spec.code.name if REPLACED in spec.code.names() else "run"
+    helpers = spec.source or NodeSource(module="__main__", call="")
+    proposed = Definition(
+        module=helpers.module,
+        name=function_name,
+        kind="proposed",
+        text=str(spec.params.get(SOURCE, "")).rstrip(),
+        uses=tuple(helper.place for helper in helpers.definitions),
+    )
+    return helpers._replace(call=function_name, definitions=(*helpers.definitions, proposed))
 
 
 def changed_definitions(old: NodeSpec, new: NodeSpec) -> tuple[str, ...]:
@@ -54,28 +60,37 @@ def changed_definitions(old: NodeSpec, new: NodeSpec) -> tuple[str, ...]:
 
 
 def source_diff(new: NodeSpec, old: NodeSpec | None) -> Iterator[str]:
-    """Yield the lines of a diff for each changed parameter that is code, or text of several lines.
+    """Yield the lines of a diff for each changed parameter that is proposed code, or other text of several lines.
 
     Each diff begins with the parameter's name and the SHA-256 of its new text."""
-    for name, text in new.params.items():
-        if not isinstance(text, str) or (is_text(new) and name == REPLACED):
+    for name, new_text in new.params.items():
+        is_copy_of_old_code = is_text(new) and name == REPLACED
+        if not isinstance(new_text, str) or is_copy_of_old_code:
             continue
-        before = old.params.get(name) if old else None
-        if is_text(new) and name == SOURCE:
-            before = before or _replaced_text(new, old)
-        elif "\n" not in text:
+        is_proposed_code = is_text(new) and name == SOURCE
+        if not is_proposed_code and "\n" not in new_text:
             continue
-        if text != before:
-            yield f"{new.name}.{name}, SHA-256 {sha256(text.encode()).hexdigest()}:"
-            old_lines = python_lines(before.rstrip()) if isinstance(before, str) and before else []
-            yield from list(unified_diff(old_lines, python_lines(text.rstrip()), lineterm=""))[2:]  # no "---", "+++"
+        old_value = old.params.get(name) if old else None
+        if is_proposed_code and not old_value:  # the old node was an ordinary function
+            old_value = _replaced_text(new, old)
+        if new_text != old_value:
+            yield f"{new.name}.{name}, SHA-256 {sha256(new_text.encode()).hexdigest()}:"
+            yield from _diff_lines(old_value if isinstance(old_value, str) else "", new_text)
+
+
+def _diff_lines(old: str, new: str) -> list[str]:
+    """Return a unified diff without its first two lines, which would name the files."""
+    old_lines = python_lines(old.rstrip()) if old else []
+    return list(unified_diff(old_lines, python_lines(new.rstrip()), lineterm=""))[2:]
 
 
 def _replaced_text(new: NodeSpec, old: NodeSpec | None) -> str:
     """Return the text of the old node's function. If that was not stored, the new node may carry a copy."""
-    source = None if old is None else old.source
-    texts = [part.text for part in source.definitions if part.place == (source.module, source.call)] if source else []
-    return texts[0] if texts else str(new.params.get(REPLACED, ""))
+    if old is not None and old.source is not None:
+        for definition in old.source.definitions:
+            if definition.place == (old.source.module, old.source.call):
+                return definition.text
+    return str(new.params.get(REPLACED, ""))
 
 
 def distinct_sources(specs: Iterable[NodeSpec]) -> Iterable[NodeSource]:
