@@ -32,12 +32,22 @@ def first_lines(lines: Sequence[str], most: int) -> list[str]:
     """Return the first lines, and a last one that counts the others: "… 4 more"."""
     if len(lines) <= most:
         return list(lines)
-    return [*lines[:most], f"… {len(lines) - most:,} more"]
+    return [*lines[:most], dots_more(len(lines) - most)]
+
+
+def dots_more(count: int) -> str:
+    """Return "… 4 more", for the rows that a list or a table leaves out."""
+    return f"… {count:,} more"
 
 
 def and_more(count: int) -> str:
     """Return "and 4 more", for items that a text leaves out."""
     return f"and {count:,} more"
+
+
+def shortened(text: str, most: int) -> str:
+    """Return a text in at most `most` characters. If it is cut, it ends with "…"."""
+    return text if len(text) <= most else text[: most - 1] + "…"
 
 
 def size(count: float) -> str:

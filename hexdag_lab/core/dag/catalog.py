@@ -21,6 +21,7 @@ from ..base.codec import record
 from ..base.encoding import composed
 from ..base.errors import DuplicateNode, SchemaError, UnknownNode
 from ..base.frozen import FrozenDict
+from .code.signature.models import is_model
 from .node import NodeSpec, current, spec_of
 from .options import check_name
 
@@ -102,7 +103,7 @@ class Operation:
         put(self, "spec", spec.but(name=self.name, requires=frozenset({*spec.requires, *needs}), deps=(), **more))
         text = self.doc or inspect.getdoc(spec.fn) or ""
         put(self, "doc", " ".join(text.partition("\n\n")[0].split()))
-        if self.params is not None and not _is_model(self.params):
+        if self.params is not None and not is_model(self.params):
             raise SchemaError(f"operation {self.name}: params must be a pydantic model class, not {self.params!r}")
 
     @cached_property
@@ -233,10 +234,6 @@ def _spec(value: Any, name: str) -> Any:
 
 def _words(text: str) -> set[str]:
     return {word.removesuffix("s") for word in _WORD.findall(text.lower())}
-
-
-def _is_model(value: Any) -> bool:
-    return isinstance(value, type) and isinstance(getattr(value, "model_fields", None), dict)
 
 
 _SCALARS = (str, int, float, bool)

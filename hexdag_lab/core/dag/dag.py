@@ -19,6 +19,7 @@ from ..base.persistent.merkle import MerkleMap
 from ..base.persistent.overlay import Overlay
 from ..base.screens import bundle
 from ..base.speedups import in_bulk
+from ..base.wording import and_more
 from .code.source.text_nodes import is_text, own_params
 from .conflict import Conflict
 from .formats import dag_text
@@ -506,7 +507,7 @@ class Dag:
         """The nodes in the order of their waves, each with its upstreams."""
         names = [name for wave in self.waves for name in wave]
         lines = [f"{name} <- {', '.join(w.up for w in self.wires(name))}".removesuffix(" <- ") for name in names[:40]]
-        more = [f"... and {len(names) - 40} more"] if len(names) > 40 else []
+        more = [f"... {and_more(len(names) - 40)}"] if len(names) > 40 else []
         return "\n  ".join([f"Dag v{self.version} {self.digest.hex()[:8]}: {self._size()}", *lines, *more])
 
     def _size(self) -> str:

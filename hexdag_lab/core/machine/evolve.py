@@ -35,7 +35,7 @@ from .execution.evolve_execution import (
 from .execution.pruning import results_pruned
 from .execution.readiness import counted_below, lacks, recounted, with_downs
 from .proposals.evolve_agents import AGENTS, seated
-from .proposals.evolve_proposals import PROPOSALS
+from .proposals.evolve_proposals import PROPOSALS, signature_used
 from .proposals.evolve_versions import version_committed
 from .reuse.evolve_reuse import made, node_kept, node_reused, results_missed, results_sought, tried
 from .state import RunState, Version
@@ -133,7 +133,7 @@ def _paused(state: RunState, e: ev.RunPaused) -> RunState:
     return state._replace(status=RunStatus.PAUSED, short=e.short)
 
 
-def _resumed(state: RunState, e: ev.RunResumed) -> RunState:
+def _resumed(state: RunState, e: ev.RunResumed | ev.RunWoken) -> RunState:
     return state._replace(status=RunStatus.RUNNING, short=None)
 
 
@@ -146,10 +146,6 @@ def _finished(state: RunState, e: ev.RunFinished) -> RunState:
     if e.status is not RunStatus.CANCELLED:
         return state._replace(status=e.status)
     return without_rest(state._replace(status=e.status), e.by)._replace(frontier=None, lanes=FrozenDict())
-
-
-def _woken(state: RunState, e: ev.RunWoken) -> RunState:
-    return state._replace(status=RunStatus.RUNNING, short=None)  # it may have been cancelled for lack of budget
 
 
 def _closed(state: RunState, e: ev.RunClosed) -> RunState:
@@ -375,8 +371,7 @@ def _asked(state: RunState, e: ev.QuestionAsked) -> RunState:
 
 
 def _answered(state: RunState, e: ev.QuestionAnswered) -> RunState:
-    if e.proof is not None:  # a signature is used once
-        state = state._replace(counters=FrozenDict({**state.counters, e.by: e.proof.counter}))
+    state = signature_used(state, e.by, e.proof)
     old = state.questions[e.question]
     return _with_question(state, replace(old, value=e.value, by=e.by, via=e.via, answered_at=e.at))
 
@@ -394,8 +389,7 @@ def _with_question(state: RunState, question: Question) -> RunState:
 
 
 def _trial_started(state: RunState, e: ev.TrialStarted) -> RunState:
-    if e.proof is not None:  # a signature is used once
-        state = state._replace(counters=FrozenDict({**state.counters, e.by: e.proof.counter}))
+    state = signature_used(state, e.by, e.proof)
     waiting = {name: Tried(NodeState.WAITING, -(e.seq * 100_000 + place)) for place, name in enumerate(e.nodes)}
     trial = Trial(e.by, e.at, e.change, e.sample, e.seq, FrozenDict(waiting))
     return state._replace(trials=FrozenDict({**state.trials, e.proposal: trial}))
@@ -430,7 +424,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.BudgetRaised: _budget_raised,
     ev.RunEnding: run_ending,
     ev.RunFinished: _finished,
-    ev.RunWoken: _woken,
+    ev.RunWoken: _resumed,  # it may have been cancelled for lack of budget
     ev.RunClosed: _closed,
     ev.PoolOffered: _pool_offered,
     ev.WorkerChanged: lambda state, e: state,

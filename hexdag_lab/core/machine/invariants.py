@@ -40,7 +40,7 @@ def _nodes(state: RunState) -> Iterator[str]:  # noqa: C901
             yield f"{name} succeeded without a result"
         if rec.reuse.origin and (rec.state is not NodeState.SUCCEEDED or rec.submitted):
             yield f"{name} has a result that was taken over, but it is {rec.state}"
-        if rec.reuse.origin and rec.result is not None and rec.result.where == "pool":
+        if rec.reuse.origin and rec.in_pool:
             yield f"{name} was given a result that is not kept"
         if rec.state is NodeState.READY and not all(up.passed for up in above):
             yield f"{name} is ready, but an upstream has not succeeded"

@@ -214,7 +214,7 @@ class RunState(NamedTuple):
         workers have."""
 
         def is_there(rec: NodeRecord) -> bool:
-            return rec.state in SETTLED and (rec.result is None or rec.result.where != "pool")
+            return rec.state in SETTLED and not rec.in_pool
 
         return [self.dag.nodes[name] for name, rec in self.nodes.items() if name in self.dag and not is_there(rec)]
 

@@ -201,7 +201,7 @@ def brought_back(dag: Dag, runs: Iterable[str], look: RecordOf, cleanups: Iterab
     above = {name: dag.above(name) for name in cleanups}
     gone = {up for ups in above.values() for up in ups if dag.entries[up].spec.effects and _has_result(look(up))}
     runs = {name for name in runs if name in dag}
-    runs |= {name for name in dag.below(*runs) if _is_blocked(look(name))}
+    runs |= {name for name in dag.below(*runs) if is_blocked(look(name))}
     again, todo = set[str](), sorted(runs)
     while todo:
         node = todo.pop()
@@ -225,5 +225,5 @@ def _has_result(rec: NodeRecord | None) -> bool:
     return rec is not None and rec.state is NodeState.SUCCEEDED and not is_set_by_hand(rec)
 
 
-def _is_blocked(rec: NodeRecord | None) -> bool:
+def is_blocked(rec: NodeRecord | None) -> bool:
     return rec is not None and rec.state is NodeState.BLOCKED

@@ -203,6 +203,11 @@ class NodeRecord(NamedTuple):
         return self.state in PASSED or self.excused
 
     @property
+    def in_pool(self) -> bool:
+        """Whether it has a result that is only in the memory of workers."""
+        return self.result is not None and self.result.where == "pool"
+
+    @property
     def void(self) -> bool:
         """Whether it has no result but does not block others: it was skipped, or is optional and failed."""
         return self.state is N.SKIPPED or self.excused

@@ -142,7 +142,7 @@ def _restorable(
 
     def fits(version: Version, name: str) -> bool:
         entry, then, rec = dag.entries[name], version.dag.entries.get(name), version.nodes.get(name)
-        if then is None or rec is None or rec.state not in PASSED or rec.stale or _in_pool(rec) or is_pruned(rec):
+        if then is None or rec is None or rec.state not in PASSED or rec.stale or rec.in_pool or is_pruned(rec):
             return False
         if (entry.spec.effects or rec.set_by or is_set_by_hand(state.nodes.get(name))) and _value(rec) != values.get(
             name
@@ -172,8 +172,4 @@ def _value(rec: NodeRecord) -> object:
     """Return something that is equal for equal results."""
     if rec.state not in PASSED and not rec.excused:
         return object()
-    return (rec.result, rec.fence) if _in_pool(rec) else rec.result
-
-
-def _in_pool(rec: NodeRecord) -> bool:
-    return rec.result is not None and rec.result.where == "pool"
+    return (rec.result, rec.fence) if rec.in_pool else rec.result

@@ -152,11 +152,7 @@ class EffectHandlers:
 
 def only_in_pool(state: RunState) -> list[tuple[str, int]]:
     """The attempts whose results exist nowhere else."""
-    return [
-        (name, rec.fence)
-        for name, rec in (*state.nodes.items(), *state.gone.items())
-        if rec.result is not None and rec.result.where == "pool"
-    ]
+    return [(name, rec.fence) for name, rec in (*state.nodes.items(), *state.gone.items()) if rec.in_pool]
 
 
 def _kept_elsewhere(rec: NodeRecord) -> bool:

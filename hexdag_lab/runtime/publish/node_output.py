@@ -19,6 +19,7 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe
+from ...core.base.wording import shortened
 from ...ports import CommitRefused, Lease, Store
 from ..journal import store_schema
 
@@ -80,7 +81,7 @@ class Log:
             left_out += parts.pop(0).count("\n") + 1
         with self._lock:
             for part in parts:
-                shown = part if len(part) <= LONGEST else part[: LONGEST - 1] + "…"
+                shown = shortened(part, LONGEST)
                 said = (
                     self.seq + 1, note.at, note.node, note.attempt, shown, note.stream, left_out, passing,
                     note.fraction, list(note.metric) or None,

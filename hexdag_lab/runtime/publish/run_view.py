@@ -438,7 +438,7 @@ class RunView:
         return NodeView(
             name, rec.state, why(self.state, name), max(1, rec.started), rec.version, rec.worker, rec.seconds,
             entry.spec.code.digest.hex() if entry else "", str(rec.failure or ""),
-            rec.failure.trace if rec.failure else "", rec.result is None or rec.result.where != "pool",
+            rec.failure.trace if rec.failure else "", not rec.in_pool,
             rec.reuse.origin or None, rec.reuse.why or None, rec.code, rec.why_stale or None, rec.set_by or None,
             files.paths if files else (), files is not None or not made, outdated,
         )  # fmt: skip

@@ -7,7 +7,7 @@ from fractions import Fraction
 from typing import Any
 
 from ...core.base.field_types import full_repr
-from ...core.base.wording import duration, first_few, first_lines, listed, span
+from ...core.base.wording import duration, first_few, first_lines, listed, shortened, span
 from ...core.dag.cells import CELLS, cells_in
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.source.text_nodes import own_params
@@ -255,7 +255,7 @@ def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES) -> tuple[s
 
 def _short(value: Any) -> str:
     text = f"{value:.4g}" if isinstance(value, float) else full_repr(value)
-    return text if len(text) <= 24 else text[:23] + "…"
+    return shortened(text, 24)
 
 
 def _effect(proposal: Proposal) -> str:

@@ -101,7 +101,7 @@ def _took(rec: NodeRecord) -> str:
 def _remarks(state: RunState, name: str) -> Iterator[str]:
     """Remarks on a node: its result would be lost with its worker, it ran older code, or it is being moved."""
     rec, spec = state.nodes[name], state.dag.entries[name].spec
-    if rec.result is not None and rec.result.where == "pool":
+    if rec.in_pool:
         yield "not kept" if spec.durable is False else "not yet kept"
     now = spec.code.digest.hex()
     if rec.code and rec.code != now and rec.state in STARTED:

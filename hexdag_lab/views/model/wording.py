@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 
 from ...core.base.safe_text import ANSI
-from ...core.base.wording import duration
+from ...core.base.wording import duration, shortened
 
 NOT_SIGNED_IN = (
     "You cannot {} because you are not signed in as a member. Open the address that `hexdag-lab serve` printed, or "
@@ -47,4 +47,4 @@ def plain(text: str) -> str:
 def printed(text: str, most: int) -> str:
     """A line of terminal output without its colour codes."""
     line = plain(ANSI.sub("", text))
-    return line if len(line) <= most else line[: most - 1] + "…"
+    return shortened(line, most)

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from html import escape
 from typing import Any
 
-from ...core.base.wording import first_few
+from ...core.base.wording import dots_more, first_few, shortened
 from ...core.dag.code.source.text_nodes import is_text, own_params
 from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff
@@ -71,7 +71,7 @@ def _bundle(title: str, svg: str, table: str) -> dict[str, str]:
 
 
 def _table(rows: list[str]) -> str:
-    more = [f"<tr><td></td><td>… {len(rows) - MOST_LINES} more</td></tr>"] if len(rows) > MOST_LINES else []
+    more = [f"<tr><td></td><td>{dots_more(len(rows) - MOST_LINES)}</td></tr>"] if len(rows) > MOST_LINES else []
     return f"<table>{''.join([*rows[:MOST_LINES], *more])}</table>" if rows else ""
 
 
@@ -270,4 +270,4 @@ def _short(value: Any) -> str:
     if value is _NONE:
         return "none"
     text = ", ".join(sorted(value)) or "nothing" if isinstance(value, frozenset) else repr(value)
-    return text if len(text) <= 24 else text[:23] + "…"
+    return shortened(text, 24)

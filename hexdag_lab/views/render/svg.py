@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from html import escape
 
+from ...core.base.wording import shortened
 from ...core.dag.dag import Dag
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
@@ -95,7 +96,7 @@ def box(
     """A node: a glyph for its state, a sign before its name, and a word at the end of the box."""
     x, y = MARGIN + place[0] * COLUMN, MARGIN + place[1] * ROW
     most = 12 if word else 18
-    label = name if len(name) <= most else name[: most - 1] + "…"
+    label = shortened(name, most)
     last = (
         f'<text x="{x + WIDTH - 6}" y="{y + 18}" fill="{ink}" font-size="9" text-anchor="end">{escape(word)}</text>'
         if word

@@ -21,7 +21,7 @@ from rich.table import Table
 from rich.text import Text
 
 from ...core.base.safe_text import UNSAFE, safe, safe_line
-from ...core.base.wording import duration
+from ...core.base.wording import dots_more, duration
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now, handover, study_terms_in
 from ...core.runs.run import NodeState
@@ -177,7 +177,7 @@ def _wave(rows: tuple[models.NodeRow, ...], most: int) -> Text:
     if len(rows) > len(shown):
         rest = [rows[i].state for i in range(len(rows)) if i not in shown]
         done = sum(state is NodeState.SUCCEEDED for state in rest)
-        lines.append(Text(f"… {len(rest)} more" + (f", {done} done" if done else ""), "dim"))
+        lines.append(Text(dots_more(len(rest)) + (f", {done} done" if done else ""), "dim"))
     return Text("\n").join(lines)
 
 

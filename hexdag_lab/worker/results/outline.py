@@ -10,6 +10,8 @@ from dataclasses import fields, is_dataclass
 from itertools import islice
 from typing import Any
 
+from ...core.base.wording import dots_more
+
 DEPTH = 3  #: levels of nested containers that are described
 ITEMS = 12  #: items that are described of each container
 NAME = 60  #: characters that are kept of a name
@@ -51,7 +53,7 @@ def _record(kind: str, items: dict[Any, Any], depth: int, named: bool) -> Outlin
         if isinstance(key, str) and key[:NAME].isprintable():  # a lone surrogate is no JSON
             name = key[:NAME] if named else [key[:NAME]]
         pieces += [*([", "] if place else []), name, ": ", *_outline(item, depth - 1, columns=False)]
-    return [*pieces, f", … {len(items) - ITEMS:,} more}}" if len(items) > ITEMS else "}"]
+    return [*pieces, f", {dots_more(len(items) - ITEMS)}}}" if len(items) > ITEMS else "}"]
 
 
 def _items(items: list[Any], depth: int) -> Outline:

@@ -331,7 +331,7 @@ def result_kept(step: Step, m: ms.ResultKept) -> None:
     rec = step.record(m.node)
     if rec is None or rec.fence != m.fence or rec.state is not NodeState.SUCCEEDED or rec.result == m.result:
         return None
-    if rec.result is not None and rec.result.where == "pool":
+    if rec.in_pool:
         step.emit(ev.NodeKept, node=m.node, version=step.state.version, result=m.result)
         index_replaced(step, before, m.node)
         index(step, [m.node, *sorted(step.state.dag.dependents(m.node))])

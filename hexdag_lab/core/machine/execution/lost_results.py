@@ -20,8 +20,7 @@ def only_in_pool(state: RunState) -> tuple[str, ...]:
 
 
 def _in_pool(rec: NodeRecord | None) -> bool:
-    there = rec is not None and rec.state is NodeState.SUCCEEDED and rec.result is not None
-    return there and rec is not None and rec.result is not None and rec.result.where == "pool"
+    return rec is not None and rec.state is NodeState.SUCCEEDED and rec.in_pool
 
 
 def lost(state: RunState) -> tuple[str, ...]:

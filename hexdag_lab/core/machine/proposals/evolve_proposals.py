@@ -17,7 +17,7 @@ from .evolve_agents import voted
 
 def proposal_made(state: RunState, e: ev.ProposalMade) -> RunState:
     proposal = e.proposal
-    state = _signed(state, proposal.by, proposal.proof)
+    state = signature_used(state, proposal.by, proposal.proof)
     return state._replace(
         proposals=state.proposals.set(proposal.id, proposal), open=tuple(sorted((*state.open, proposal.id)))
     )
@@ -62,13 +62,13 @@ def revised(state: RunState, e: ev.ProposalRevised) -> RunState:
 
 def ballot_cast(state: RunState, e: ev.BallotCast) -> RunState:
     old = state.proposals[e.proposal]
-    state = voted(_signed(state, e.ballot.voter, e.ballot.proof), e.ballot)
+    state = voted(signature_used(state, e.ballot.voter, e.ballot.proof), e.ballot)
     others = [ballot for ballot in old.ballots if ballot.voter != e.ballot.voter]
     ballots: tuple[Ballot, ...] = tuple(sorted((*others, e.ballot), key=lambda ballot: ballot.voter))
     return _with_proposal(state, e.proposal, ballots=ballots)
 
 
-def _signed(state: RunState, who: str, proof: Proof | None) -> RunState:
+def signature_used(state: RunState, who: str, proof: Proof | None) -> RunState:
     """A signature can be used once: later ones of the same signer need a higher counter."""
     return state if proof is None else state._replace(counters=FrozenDict({**state.counters, who: proof.counter}))
 

@@ -13,7 +13,7 @@ from ...dag.changeset import Changeset
 from ...dag.dag import Dag
 from ...dag.node import NodeSpec
 from ...runs.estimate import Draws, Pace, Usual, draws_for, load, makespans, spread
-from ...runs.plan import Plan
+from ...runs.plan import Plan, is_blocked
 from ...runs.run import NodeRecord, NodeState
 from ...votes.proposal import Effect, Estimate, Proposal
 from ..state import RunState
@@ -106,12 +106,8 @@ def _difference(
 def reopened(state: RunState, target: Dag, made: Plan) -> set[str]:
     """Nodes of a run that will run in the next version, though they were settled, or from their beginning."""
     again = {name for name in (*made.start, *made.restart, *made.rerun) if name in target}
-    freed = [name for name in target.below(*again) if _blocked(state.nodes.get(name))]
+    freed = [name for name in target.below(*again) if is_blocked(state.nodes.get(name))]
     return again.union(freed)
-
-
-def _blocked(rec: NodeRecord | None) -> bool:
-    return rec is not None and rec.state is NodeState.BLOCKED
 
 
 def gains(state: RunState, rebased: Changeset, made: Plan) -> tuple[list[NodeSpec], list[NodeSpec]]:

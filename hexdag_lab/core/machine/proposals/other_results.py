@@ -117,22 +117,18 @@ def unstored(state: RunState, number: int) -> bool:
     """Whether a result that a version had is still being stored."""
     nodes = state.versions[number - 1].nodes if type(number) is int and 1 <= number < state.version else Overlay({})
     waits = {item[:2] for item in state.unstored}
-    return any((name, rec.fence) in waits and _in_pool(rec) for name, rec in nodes.items())
+    return any((name, rec.fence) in waits and rec.in_pool for name, rec in nodes.items())
 
 
 def _can_be_had(rec: NodeRecord) -> bool:
     """Whether a node had come to something that can be given back to it."""
-    return rec.state in _RESTORED and not _in_pool(rec)
-
-
-def _in_pool(rec: NodeRecord) -> bool:
-    return rec.result is not None and rec.result.where == "pool"
+    return rec.state in _RESTORED and not rec.in_pool
 
 
 def _is_gone(now: NodeRecord | None, then: NodeRecord) -> bool:
     """Whether a node has something else now, and what it had then was only in the memory of workers."""
     same = now is not None and (now.fence, now.result, now.set_by) == (then.fence, then.result, then.set_by)
-    return _in_pool(then) and now is not None and not same and now.state in _HAS_RUN
+    return then.in_pool and now is not None and not same and now.state in _HAS_RUN
 
 
 def _differs(now: NodeRecord | None, then: Outcome) -> bool:

@@ -42,7 +42,7 @@ def node_kept(state: RunState, e: ev.NodeKept) -> RunState:
 
 
 def _awaits(rec: NodeRecord | None, fence: int) -> bool:
-    return rec is not None and rec.fence == fence and rec.result is not None and rec.result.where == "pool"
+    return rec is not None and rec.fence == fence and rec.in_pool
 
 
 def _with_stored(dag: Dag, nodes: Overlay[NodeRecord], e: ev.NodeKept) -> Overlay[NodeRecord]:
