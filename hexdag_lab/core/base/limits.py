@@ -16,6 +16,7 @@ MOST_PARAM = 10_000_000  #: characters, bytes or items of one parameter
 MOST_DEPTH = 64  #: levels of lists and dicts in a parameter
 MOST_REASON = 2_000_000  #: characters of a reason
 MOST_SOURCE = 20_000  #: characters of a function that is proposed as text
+MOST_NESTING = 500  #: levels of its syntax tree; Python's own readers of trees cannot go deeper
 MOST_OPEN = 2_000  #: open proposals in a run
 MOST_CHANGE = 128 * 2**20  #: bytes of a change, or of a first graph, in any store; 200,000 nodes take 75 MB
 MOST_FILE = 256 * 2**20  #: bytes of a graph's text, of a draft, and of any other text file
@@ -82,15 +83,16 @@ def _length(value: Any) -> int:
     return max(items, characters)
 
 
+TOO_DEEP = "the code is nested too deeply; split its longest expression into several statements"
+
+
 @contextmanager
 def limited_nesting() -> Iterator[None]:
     """Raise `SchemaError` if proposed code is nested deeper than Python lets its readers go. Also a decorator."""
     try:
         yield
     except RecursionError:
-        raise SchemaError(
-            "the code is nested too deeply; split its longest expression into several statements"
-        ) from None
+        raise SchemaError(TOO_DEEP) from None
 
 
 def long_reason(reason: object) -> Refused | None:

@@ -13,7 +13,7 @@ from inspect import Parameter
 from typing import Any, NamedTuple
 
 from ....base.errors import SchemaError, UnboundParameter
-from ....base.limits import MOST_SOURCE
+from ....base.limits import MOST_NESTING, MOST_SOURCE, TOO_DEEP
 from ....base.safe_text import python_lines
 from ...node import TEXT_PARAMS, NodeSpec
 from ..syntax import Function, first_line, is_node, written_defaults
@@ -49,9 +49,22 @@ def checked_tree(source: str) -> ast.Module:
         )
     try:
         compile(source, "<text>", "exec")  # finds errors that the parser accepts, such as a return outside a function
-        return ast.parse(source)
+        tree = ast.parse(source)
     except (SyntaxError, ValueError, RecursionError, MemoryError) as error:
         raise SchemaError(f"invalid Python: {str(error) or type(error).__name__}") from error
+    if _depth_of(tree) > MOST_NESTING:
+        raise SchemaError(TOO_DEEP)
+    return tree
+
+
+def _depth_of(tree: ast.AST) -> int:
+    """Return the number of levels of a syntax tree."""
+    depth = 0
+    level = [tree]
+    while level:
+        depth += 1
+        level = [child for node in level for child in ast.iter_child_nodes(node)]
+    return depth
 
 
 def without(source: str, functions: set[str]) -> str:
