@@ -1,6 +1,6 @@
 """What does `improve FILE` cost, and how often does it say "better" for another seed or for no change?
 
-    python -m tests.benchmarks.improve [STUDIES]
+    python -m tests.benchmarks.improve [STUDIES] [--write]
 
 A study without an effect proposes the best of three experiments. Each notebook has new rows and serves five studies,
 which then need no new plain run; they share its test rows, so only the notebooks are independent.
@@ -127,4 +127,4 @@ def table(studies: int) -> str:
 
 
 if __name__ == "__main__":
-    command(None, __doc__, table, 200, what="studies")
+    command("improve", __doc__, table, 200, what="studies")
