@@ -14,7 +14,7 @@ from ..core.base.wording import listed
 from ..core.dag.cells import is_notebook, place
 from ..core.dag.code.syntax import ImportStatement, lines_of
 from ..core.votes.file_plan import FoundScore
-from .labels import Array, LabelPlace, are_equal, column_of, places_of
+from .labels import Array, LabelPlace, are_equal, codes_of, column_of, places_of
 from .plain_run import PlainRun, SeenScore
 from .source import bound_by
 from .watching import TEST, TRAIN, SplitCall
@@ -167,6 +167,24 @@ def _no_score(run: PlainRun, candidates: list[ScoreCandidate], cell: int | None,
         return Refused(
             f"{name} has no {asked} that gets test labels", rule="no-score", fix=f"choose from {', '.join(choices)}"
         )
+    return _only_one_label(run) or _no_metric(run)
+
+
+def _only_one_label(run: PlainRun) -> Refused | None:
+    """Labels that are all the same cannot be recognised among the parts of a split."""
+    for seen in run.scores:
+        labels = seen.call.arguments[0]
+        is_test = any(len(split.call.rows[TEST]) == len(labels) for split in run.splits[: seen.splits])
+        if is_test and not codes_of(labels).any():
+            rows = "only one test row" if len(labels) == 1 else f"{len(labels):,} test rows with the same label"
+            text = f"{run.file.place(run.statements[seen.statement])} of {run.file.name} scores {rows}"
+            fix = "check that the data is complete, and give train_test_split a larger test_size or stratify=y"
+            return Refused(f"{text}, which cannot tell models apart", rule="no-score", fix=fix)
+    return None
+
+
+def _no_metric(run: PlainRun) -> Refused:
+    name = run.file.name
     others = sorted(used for used in run.used if not used.startswith(("load_", "fetch_", "make_")))
     seen = [f"{run.file.place(run.statements[one.statement])} calls {one.call.text}" for one in run.scores[-1:]]
     seen += [f"it uses {listed(others)}"] if others else []

@@ -214,7 +214,7 @@ def repeated_rows(train: Sequence[Any], test: Sequence[Any]) -> int:
     def hashes(parts: Sequence[Any]) -> Array:
         combined = np.zeros(length(parts[0]), np.uint64)
         for part in parts:
-            combined = mixed(combined ^ row_hashes(part))
+            combined = mixed(combined ^ row_hashes(part, with_gaps=True))
         return combined
 
     with suppress(Exception):  # the owner's objects

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import time
 import traceback
 from collections.abc import Callable
@@ -11,6 +12,7 @@ from typing import Any, NamedTuple
 
 from ..core.base.errors import Refused
 from ..core.dag.code.own_code import is_library_file
+from ..core.dag.code.syntax import ImportStatement, name_nodes
 from ..worker.failures import message_of
 from .generators import PINNED, generator_states, seed_unseeded, watch_seeding
 from .labels import length
@@ -21,6 +23,7 @@ from .source import CellStatement, PlainFile, bound_by, read_by
 from .watching import TRAIN, MetricCall, SplitCall, watcher
 
 LONGEST_ERROR = 300  #: characters
+_SUMMARIES = {"abs", "corr", "corrwith", "cov", "describe", "groupby", "mean", "median", "skew", "sort_values", "std"}
 
 
 class SeenSplit(NamedTuple):
@@ -54,6 +57,7 @@ class StatementFacts:
         files: The files that it has read.
         written: Those that it has written.
         error: What it has raised.
+        lacks: The variable that it has missed, if a failed statement above should have made it.
         is_excused: Whether the cells below can do without it.
     """
 
@@ -65,6 +69,7 @@ class StatementFacts:
     written: list[str] = field(default_factory=list)
     seconds: float = 0.0
     error: BaseException | None = None
+    lacks: set[str] = field(default_factory=set)
     is_excused: bool = False
 
 
@@ -108,7 +113,9 @@ class PlainRun:
                 facts.error = None
                 del self.statements[self._index :]
             elif facts.error is not None:
-                facts.is_excused = leniency.excuses(statement, facts.error, self._names)
+                facts.is_excused = leniency.excuses(statement, facts.error, self._names) or self._is_unused_import(
+                    statement
+                )
                 if facts.is_excused or _may_be_aside(facts):
                     continue
                 if not self._scores:
@@ -130,7 +137,17 @@ class PlainRun:
         facts.seconds = time.perf_counter() - began
         files.read, files.written = [], []
         facts.models = {name for name in bound_by(statement.node) if _is_model(names.get(name))}
+        if isinstance(facts.error, NameError):
+            unmade = (name for index in self.failures(self._index) for name in bound_by(self.statements[index].node))
+            facts.lacks = {name for name in unmade if name == facts.error.name}
         return facts
+
+    def _is_unused_import(self, statement: CellStatement) -> bool:
+        """Whether a statement imports only names that the file never uses."""
+        node = statement.node
+        if not isinstance(node, ImportStatement) or node.names[0].name == "*":
+            return False
+        return bound_by(node).isdisjoint(name.id for name in name_nodes(*(other.node for other in self.statements)))
 
     def _split(self, call: SplitCall) -> SplitCall:
         if self.splits and self.splits[-1].statement == self._index:
@@ -156,7 +173,9 @@ class PlainRun:
             facts, bound = self.facts[index], bound_by(self.statements[index].node)
             matters = not needed.isdisjoint(bound | facts.variables)  # what it reads, it may change
             if facts.error is not None:
-                facts.is_excused |= _may_be_aside(facts) and not matters
+                is_harmless = _only_looks(self.statements[index].node) and needed.isdisjoint(bound)
+                facts.is_excused |= _may_be_aside(facts) and (is_harmless or not matters)
+                needed |= set() if facts.is_excused else facts.lacks  # so that a refusal names the first failure
             elif matters:
                 needed = needed - bound | facts.variables
 
@@ -181,9 +200,16 @@ class PlainRun:
 
 def _may_be_aside(facts: StatementFacts) -> bool:
     """Whether a statement has failed at some variables, which the score may do without."""
-    return bool(facts.variables) and not isinstance(
-        facts.error, NameError | OSError | ImportError | EOFError | SystemExit
-    )
+    is_fatal = isinstance(facts.error, NameError | OSError | ImportError | EOFError | SystemExit)
+    return bool(facts.lacks) or (bool(facts.variables) and not is_fatal)
+
+
+def _only_looks(node: ast.stmt) -> bool:
+    """Whether a statement names a part or a summary of some data, as `table = df.corr()`, and so cannot change it."""
+    if not isinstance(node, ast.Assign) or not all(isinstance(target, ast.Name) for target in node.targets):
+        return False
+    calls = (part.func for part in ast.walk(node) if isinstance(part, ast.Call))
+    return "inplace" not in ast.unparse(node) and all(getattr(call, "attr", "") in _SUMMARIES for call in calls)
 
 
 def error_text(error: BaseException) -> str:

@@ -170,6 +170,9 @@ class Preparation:
         run = self._run
         if not all(run.splits[source.split].is_seeded for source in self._score.lineage):
             yield "the split has no random_state, so your own runs will have other test rows and other scores"
+        call = self._score.seen.call
+        if call.metric in ("recall_score", "precision_score") and "average" not in call.keywords:
+            yield f"{call.metric} can rise just by predicting a class more or less often; f1_score weighs both errors"
         excused = run.failures(self._range.end, excused=True)
         if excused := [index for index in excused if not isinstance(run.facts[index].error, NestedImprove)]:
             places = dict.fromkeys(self._file.place(run.statements[index]) for index in excused)
@@ -416,12 +419,24 @@ def _is_code(value: Any) -> bool:
     return isinstance(value, ModuleType | type) or type(value).__name__.endswith(("function", "function_or_method"))
 
 
+def _installed_elsewhere() -> set[Path]:
+    """The files of packages outside site-packages, as by `pip install --target`. Their text alone would not run."""
+    folders = (Path(entry).absolute() for entry in sys.path if not is_library_file(f"{entry}/"))
+    records = (record for folder in folders for record in folder.glob("*.dist-info/RECORD"))
+    return {
+        record.parents[1] / line.rsplit(",", 2)[0]
+        for record in records
+        for line in record.read_text("utf-8", "replace").splitlines()
+    }
+
+
 def _own_modules() -> dict[str, str]:
     """The text of the owner's modules that the file has imported, without her secrets."""
-    texts = {}
+    texts, installed = {}, _installed_elsewhere()
     for name, module in list(sys.modules.items()):
         file = getattr(module, "__dict__", {}).get("__file__") or ""
-        if file.endswith(".py") and not is_library_file(file) and name.partition(".")[0] not in NEVER_OWN:
+        is_own = not is_library_file(file) and name.partition(".")[0] not in NEVER_OWN
+        if file.endswith(".py") and is_own and Path(file) not in installed:
             path = name.replace(".", "/") + ("/__init__.py" if file.endswith("__init__.py") else ".py")
             texts[path] = masked_code(Path(file).read_text("utf-8", "replace"))
     return texts

@@ -95,7 +95,8 @@ class CallWatcher:
         """Wrap a function of which only the use matters."""
 
         def noted(*args: Any, **keywords: Any) -> Any:
-            self.seen.add(function.__name__)
+            if is_data_set(function.__name__) or _caller(sys._getframe(1)) is not None:  # metrics call reports too
+                self.seen.add(function.__name__)
             return function(*args, **keywords)
 
         return noted

@@ -70,7 +70,7 @@ class Tuning:
         if needs := space.restrictions():
             yield f"The tuner tries only models with {listed(needs)}, because your code uses that."
         if space.is_empty:
-            yield _nothing_to_tune(terms)
+            yield _nothing_to_tune(terms, space)
 
     def __call__(self, study: Study) -> dict[str, Any] | None:
         from .search import Attempted, next_candidate  # Optuna takes a while to load
@@ -85,7 +85,7 @@ class Tuning:
                 break
         else:
             if study.agent not in study.errors:
-                study.report_error(_nothing_to_tune(terms))
+                study.report_error(_nothing_to_tune(terms, space))
             return None
 
         def gain(experiment: Experiment) -> float | None:
@@ -113,9 +113,11 @@ class Tuning:
         return {"code": texts, "params": params, "base": base.id, "reason": reason}
 
 
-def _nothing_to_tune(terms: StudyTerms) -> str:
+def _nothing_to_tune(terms: StudyTerms, space: SearchSpace) -> str:
     estimator = "estimator of scikit-learn, LightGBM or XGBoost that it knows"
-    if terms.plan is not None:
+    if space.own and space.is_searched:
+        lack = f"your own search already sets the arguments of {space.own}"
+    elif terms.plan is not None:
         lack = f"no {estimator} is constructed in {terms.plan.changeable}"
     else:
         lack = f"there is no numeric parameter in {listed(terms.may_change)}, and no {estimator}"

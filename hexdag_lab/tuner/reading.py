@@ -116,6 +116,21 @@ def _written_dict(name: ast.expr, text: str) -> dict[str, ast.expr] | None:
     return None
 
 
+def grid_keys(texts: Iterable[str], above: Iterable[str]) -> set[str]:
+    """Return the arguments that a search in some texts may set. Its grid can be written above them."""
+    nodes = [node for text in texts for node in nodes_in(text)]
+    words = [node.value for node in nodes if isinstance(node, ast.Constant)]
+    for node in (*nodes, *(node for text in above for node in nodes_in(text))):
+        match node:
+            case ast.Dict(keys=keys):
+                words += [key.value for key in keys if isinstance(key, ast.Constant)]
+            case ast.Call(func=ast.Name(id="dict"), keywords=keywords):
+                words += [keyword.arg for keyword in keywords]
+            case ast.Subscript(slice=ast.Constant(value=key), ctx=ast.Store()):
+                words.append(key)
+    return {word.rpartition("__")[2] for word in words if isinstance(word, str)}
+
+
 def literal(expression: ast.expr | None) -> object:
     """Return the value that an expression spells out; `...` if it is computed."""
     try:

@@ -16,6 +16,7 @@ from .reading import (
     attributes_used,
     estimator_calls,
     feeding,
+    grid_keys,
     imported_names,
     literal,
     nodes_in,
@@ -81,10 +82,8 @@ class SearchSpace:
         scored = feeding(statements, code.score) if code.score else statements
         reached = {node for statement in scored for node in ast.walk(statement)}
         self._tuned = [index for index, call in enumerate(self._calls) if call.node in reached]
-        nodes = [node for text in code.texts.values() for node in nodes_in(text)]
-        words = {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}
-        self._is_searched = any("SearchCV(" in text for text in code.texts.values())
-        self._searched = {word.rpartition("__")[2] for word in words} if self._is_searched else set()
+        self.is_searched = any("SearchCV(" in text for text in code.texts.values())
+        self._searched = grid_keys(code.texts.values(), code.above) if self.is_searched else set()
         self._is_scaled = any(re.search(r"(Scaler|Tfidf\w+)\(", text) for text in (*code.above, *code.texts.values()))
         self.own, self._needs = "", frozenset[str]()
         if self._tuned:
@@ -103,7 +102,7 @@ class SearchSpace:
 
     def models(self) -> list[str]:
         """Return the classes that suit the task, the data and the code around them, the most promising first."""
-        if not self.own or self._is_searched:
+        if not self.own or self.is_searched:
             return [self.own]
         task = self._model.task
         boosting = families.BOOSTING if self._fits(families.BOOSTING) else families.CLASSIC_BOOSTING
@@ -129,7 +128,7 @@ class SearchSpace:
 
     @property
     def _allows_pipeline(self) -> bool:
-        return not (self._is_searched or self.restrictions())
+        return not (self.is_searched or self.restrictions())
 
     def steps(self, model: str) -> list[str]:
         """Return the preprocessing that a model needs besides the owner's."""

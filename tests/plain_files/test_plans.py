@@ -81,6 +81,26 @@ def test_a_script_with_cells_changes_whole_cells_and_she_can_choose_others(tmp_p
 FIT = "model = LogisticRegression().fit(X_train, y_train)"
 
 
+def test_a_package_on_pythonpath_is_no_module_of_hers(tmp_path, monkeypatch):
+    (tmp_path / "target/boost-1.dist-info").mkdir(parents=True)
+    (tmp_path / "target/boost-1.dist-info/RECORD").write_text("boost.py,,\n")
+    for name in ("boost", "hers"):
+        (tmp_path / f"target/{name}.py").write_text("")
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path / "target"))
+    monkeypatch.syspath_prepend(tmp_path / "target")
+    inputs = prepared(write_notebook(tmp_path, [LOAD, "import boost, hers", XY, SPLIT, MODEL])).inputs
+    assert list(inputs["test_rows"]["program"].modules) == ["hers.py"]
+
+
+def test_an_unused_import_and_the_steps_to_a_plot_may_fail_and_recall_gets_a_note(tmp_path):
+    heatmap = "table = df.corr(no_such=1)\nnames = table.index\ntop = df[names]"
+    score = "recall_score(y_test, model.predict(X_test))"
+    cells = [LOAD, "import not_installed as ni", heatmap, XY, SPLIT, FIT, score]
+    plan = prepared(write_notebook(tmp_path, cells)).plan
+    assert "such as a plot, fails in cell 2 and cell 3" in str(plan)
+    assert "f1_score weighs both errors" in str(plan)
+
+
 @pytest.mark.parametrize(
     ("cells", "said"),
     [
@@ -90,7 +110,10 @@ FIT = "model = LogisticRegression().fit(X_train, y_train)"
         (["print('so far')\nratio = 1 / 0", XY, SPLIT, MODEL], r"cell 2 .* fails: ZeroDivisionError.*\n.*\nso far"),
         (["name = input()"], "cell 2 of circle.ipynb asks for input"),
         (["more = pd.read_csv('no.csv')"], r"cell 2 .*no\.csv.*put the file there"),
-        (["import not_installed"], "cell 2 .*install not_installed"),
+        (["from not_installed import *"], "cell 2 .*install not_installed"),
+        (["import not_installed\nnot_installed.clean(df)", XY, SPLIT, MODEL], "cell 2 .*install not_installed"),
+        (["other = df.copy()", "ids = other['no']", "df = df[ids]", XY, SPLIT, MODEL], "cell 3 .* fails: KeyError"),
+        ([XY, SPLIT.replace("0.4", "1"), MODEL], "cell 4 of circle.ipynb scores only one test row.*test_size"),
         (["import os\nos._exit(3)"], "ended with code 3 in cell 2"),
         ([XY, SPLIT.replace("random_state=0", "shuffle=False"), MODEL], "cell 3 .*forecast"),
         ([XY + "\nsteps = (n for n in [1, 2])", SPLIT, f"next(steps)\n{MODEL}"], "cell 4 uses steps, which cannot be"),

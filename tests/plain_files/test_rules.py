@@ -13,7 +13,7 @@ from hexdag_lab.core.machine.studies.file_checks import rows_to_settle
 from hexdag_lab.core.machine.studies.seeds import only_seeds
 from hexdag_lab.lab.pull.changed_cells import merged_cells, read_cells, read_document
 from hexdag_lab.plain_files.improve import file_request
-from hexdag_lab.plain_files.labels import LabelPlace, TrueLabels, places_of, shuffled
+from hexdag_lab.plain_files.labels import LabelPlace, TrueLabels, places_of, repeated_rows, shuffled
 from hexdag_lab.plain_files.nodes import graph, leak_in
 from hexdag_lab.plain_files.running import Leniency
 from hexdag_lab.plain_files.source import PlainFile, cell_statements, read_by
@@ -228,3 +228,8 @@ def test_the_score_and_the_cells_can_be_spelled_in_several_ways(tmp_path):
     for score, cells in (("6:7", None), (-1, None), (None, "6-5"), (None, "last"), (None, [])):
         with pytest.raises(ValueError, match="must be"):
             file_request(path, score, cells)
+
+
+def test_rows_with_a_missing_value_are_duplicates_only_if_the_rest_is_equal():
+    train, test = np.array([[1, np.nan], [2, 5]]), np.array([[1, np.nan], [3, np.nan], [np.nan, 1], [2, 5]])
+    assert repeated_rows([train], [test]) == 2

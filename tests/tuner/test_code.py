@@ -140,6 +140,14 @@ def test_the_model_of_a_grid_search_stays_and_so_do_its_searched_arguments():
     assert (space.models(), set(space.knobs(FOREST))) == ([FOREST], {(0, "min_samples_leaf")})
 
 
+@pytest.mark.parametrize(
+    "grid", ["grid = {'max_features': [1, 2]}", "grid = dict(max_features=[1, 2])", "grid['rf__max_features'] = [1, 2]"]
+)
+def test_the_arguments_of_a_grid_in_an_earlier_cell_stay_too(grid):
+    space = space_of("GridSearchCV(RandomForestClassifier(), grid)", above=(grid, "print('min_samples_leaf')"))
+    assert set(space.knobs(FOREST)) == {(0, "min_samples_leaf")}
+
+
 @pytest.mark.parametrize("text", ["net = Net(3)", "from mine import Ridge\nRidge()", "%%bash\nls", "def broken("])
 def test_other_code_has_nothing_to_tune(text):
     assert space_of(text).is_empty

@@ -94,11 +94,12 @@ class FilePlan:
         where = place(self.file, self.line or self.cell)
         way = "lower" if self.best == "min" else "higher"
         rows = [("Score", f"{where}   {self.call} = {_rounded(self.value)}, {way} is better")]
-        for other in self.others[-MOST_OTHERS:]:
+        shown = self.others if len(self.others) <= MOST_OTHERS + 1 else self.others[-MOST_OTHERS:]
+        for other in shown:
             text = f"{place(self.file, other.cell)}   {other.call} = {_rounded(other.value)}"
             rows.append(("Also found", f"{text}   (--score {other.cell}:{other.metric})"))
-        if len(self.others) > MOST_OTHERS:
-            rows.append(("Also found", f"{len(self.others) - MOST_OTHERS} more, further up"))
+        if hidden := self.others[: len(self.others) - len(shown)]:
+            rows.append(("Also found", f"{len(hidden)} more, from {place(self.file, hidden[0].cell)} on"))
         rows.append(("May change", self.changeable + (", below the split" if self.fixed else "")))
         search = f"experiments use the {self.train_rows:,} training rows{', in one fold' * (self.folds == 1)}"
         rows.append(("Evidence", f"{search}; the {self.test_rows:,} test rows decide, once"))

@@ -28,12 +28,14 @@ def mixed(numbers: NDArray[Any]) -> Hashes:
     return bits ^ (bits >> np.uint64(31))
 
 
-def row_hashes(rows: Any) -> Hashes:
-    """Hash each row of a sequence, array or frame that has at least one."""
+def row_hashes(rows: Any, *, with_gaps: bool = False) -> Hashes:
+    """Hash each row of a sequence, array or frame that has at least one. `with_gaps` makes NaN a value like others."""
     array = _as_array(rows)
     cells = _cell_hashes(np.asarray(array).ravel())
     if np.ma.isMaskedArray(array):
         cells[np.ma.getmaskarray(array).ravel()] = MISSING
+    if with_gaps:
+        cells[cells == MISSING] = 1
     return _combined(cells.reshape(len(array), -1))
 
 
