@@ -184,8 +184,9 @@ class Served:
         apps = {self.tokens[agent]: server.streamable_http_app() for agent, server in servers.items()}
         import uvicorn
 
+        # Its own log_config would reconfigure the logging of the whole process, and fails without a stdout.
         config = uvicorn.Config(
-            _by_token(apps), log_level="warning", lifespan="on", ws="none", timeout_graceful_shutdown=1
+            _by_token(apps), log_config=None, log_level="warning", lifespan="on", ws="none", timeout_graceful_shutdown=1
         )
         self._server = uvicorn.Server(config)
         self._thread = threading.Thread(target=self._serve, name="hexdag-mcp", daemon=True)

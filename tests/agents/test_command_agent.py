@@ -3,6 +3,7 @@
 import json
 import sys
 import tomllib
+from contextlib import redirect_stdout
 from pathlib import Path
 
 import psutil
@@ -106,3 +107,11 @@ def test_the_settings_of_codex_are_toml_and_name_our_server():
     settings = tomllib.loads("\n".join(words[at + 1] for at, word in enumerate(words) if word == "--config"))
     server = settings["mcp_servers"]["hexdag"]
     assert (server["command"], server["args"], words[-1]) == ('/my "env"/python', ["-m", "hexdag_lab"], "task")
+
+
+@pytest.mark.slow
+def test_a_command_works_while_the_process_has_no_stdout(run, tmp_path):
+    with redirect_stdout(None):  # as while `improve FILE` opens its study
+        study = improved(run, agents=[hx.CommandAgent("mine", stand_in(tmp_path / "starts", "works"))], experiments=1)
+        study.wait(90)
+    assert (study.errors, [e.by for e in study.experiments]) == ({}, ["mine"])
