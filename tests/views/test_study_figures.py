@@ -18,7 +18,7 @@ from hexdag_lab.core.votes.study import StudyTerms
 from hexdag_lab.runtime.publish.results_shown import Receipt
 from hexdag_lab.views.model import board, run_panel
 from hexdag_lab.views.model.evidence import evidence_data, steps_data
-from hexdag_lab.views.model.figures import best_figures, figures
+from hexdag_lab.views.model.figures import best_figures, figures, score_column
 from hexdag_lab.views.render import terminal_study
 from hexdag_lab.views.render.study import study_svg
 
@@ -116,6 +116,13 @@ def test_an_experiment_has_its_noise_its_time_and_first_the_numbers_that_got_muc
     assert [shown[key] for key in ("score", "change", "noise", "time")] == ["0.87", "+0.061", "±0.008", "1.2 s"]
     assert [(one["name"], one["is_much_worse"]) for one in shown["metrics"]] == [("recall", True), ("f1", False)]
     assert shown["is_clear"]
+
+
+def test_a_column_of_scores_has_the_same_digits_and_a_repeat_those_of_its_original():
+    close, repeat = record("e2", 0.81251, noise=0.001), record("e3", E1.score, "e1", noise=0.0, same_as="e1")
+    study = study_with(E1, close, repeat)
+    assert score_column(study) == {"baseline": "0.812", "e1": "0.873", "e2": "0.813", "e3": "0.873"}
+    assert figures(study, repeat)["score"] == figures(study, E1)["score"]
 
 
 def test_once_the_code_is_known_to_be_random_all_rows_are_sent_again_with_its_spread():

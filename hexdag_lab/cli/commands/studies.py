@@ -226,7 +226,7 @@ def _experiments(options: argparse.Namespace) -> int:
             screen().print(terminal_study.experiment(study, one), soft_wrap=True)
         else:
             if not options.follow and study.state is not None:
-                screen().print(terminal_study.ledger(study))
+                screen().print(terminal_study.ledger(study, screen().width))
             screen().print(terminal_study.summary(study, status(lab, study)), soft_wrap=True)
     return 0
 

@@ -29,6 +29,13 @@ def figures(study: StudyState, record: ExperimentRecord) -> ExperimentFigures:
     }
 
 
+def score_column(study: StudyState) -> dict[str, str]:
+    """Return the score of each experiment that has one, all with the same digits, so that they can be compared."""
+    scores = {id_: record.score for id_, record in study.experiments.items() if record.score is not None}
+    margin = min(filter(None, (_margin(study, study.experiments[id_]) for id_ in scores)), default=None)
+    return {id_: rounded_score(score, margin) for id_, score in scores.items()}
+
+
 def best_figures(study: StudyState) -> BestFigures:
     """Return the baseline's score and the best one so far."""
     best, baseline = study.experiments[study.best], study.terms.baseline.mean
@@ -58,6 +65,8 @@ def plus_minus(deviation: float | None) -> str:
 
 
 def _margin(study: StudyState, record: ExperimentRecord) -> float | None:
+    if record.same_as:  # a repeat shows the digits of its original
+        record = study.experiments[record.same_as]
     return margin_of(noise_of(study, record) or spread_of(study.terms, study.control) or None)
 
 

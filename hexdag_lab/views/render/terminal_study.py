@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from rich.console import Group
+from rich.padding import Padding
 from rich.table import Table
 from rich.text import Text
 
@@ -17,45 +20,74 @@ from ...core.votes.digits import rounded
 from ...core.votes.study import better
 from ...lab import Experiment, Study
 from ..model import wording
-from ..model.figures import best_figures, figures, gain_of
+from ..model.figures import best_figures, figures, gain_of, score_column
 from ..model.study_data import ExperimentFigures, MetricFigure
 from .terminal import diff
 
 LONGEST = 200  #: characters of a reason or an error in a list
 MOST_COLUMNS = 3  #: other numbers beside a score
+ROOM_FOR_WORDS = 50  #: columns that the changes and the reason need beside the figures
 
 
-def ledger(study: Study) -> Table:
-    """A row for the baseline and for each experiment. A star marks the best."""
+def ledger(study: Study, width: int) -> Table | Group:
+    """A row for the baseline and for each experiment. A star marks the best.
+
+    If `width` leaves too little room beside the figures, the changes and the reason go below them."""
     state = study_of(study.feed.state)
-    best = best_figures(state)
+    best, scores = best_figures(state), score_column(state)
     names = [metric["name"] for metric in figures(state, state.experiments[state.best])["metrics"][:MOST_COLUMNS]]
-    table = Table(box=None, pad_edge=False)
-    table.add_column("id", no_wrap=True)
-    table.add_column("by", overflow="fold")
-    table.add_column("from", no_wrap=True)
-    for head in (f"score {best['spread']}".strip(), "gain", *names, "time"):
-        table.add_column(Text(head), no_wrap=True)
-    for head in ("changed", "reason or error"):
-        table.add_column(head, overflow="fold")
+    heads = ("id", "by", "from", f"score {best['spread']}".strip(), "gain", *names, "time")
+    rows = [_LedgerRow([Text(head) for head in heads], "changed", "reason or error", "bold")]
     for one in (study.baseline, *study.experiments):
         record = state.experiments.get(one.id) or one.record
         texts = figures(state, record)
         metrics = {metric["name"]: metric for metric in texts["metrics"]}
         gain = gain_of(state, record)
-        cells = (
+        cells = [
             Text(one.id + " *" * (one.id == state.best)),
             Text(wording.clean(one.by, 40)),
             Text(record.parent),
-            Text(_score(record, texts) if record.parent else best["before"]),
+            Text(scores.get(one.id) or _score(record, texts)),
             Text("" if gain is None else _gain(gain, texts, signed=True)),
             *(_metric(metrics.get(name)) for name in names),
             Text(texts["time"] if record.seconds else ""),
-            Text(wording.clean(", ".join(one.changed), 60)),
-            Text(wording.clean(_remark(state, record) + (one.error or one.reason), LONGEST)),
-        )
-        table.add_row(*cells, style="red" if one.error else "bold" if one.id == state.best else "")
+        ]
+        changed = wording.clean(", ".join(one.changed), 60)
+        reason = wording.clean(_remark(state, record) + (one.error or one.reason), LONGEST)
+        rows.append(_LedgerRow(cells, changed, reason, "red" if one.error else "bold" if one.id == state.best else ""))
+    widths = [max(cell.cell_len for cell in column) for column in zip(*(row.cells for row in rows), strict=True)]
+    if width - sum(widths) - 2 * len(widths) < ROOM_FOR_WORDS:
+        return _stacked(rows, widths)
+    return _side_by_side(rows)
+
+
+class _LedgerRow(NamedTuple):
+    cells: list[Text]
+    changed: str
+    reason: str
+    style: str
+
+
+def _side_by_side(rows: list[_LedgerRow]) -> Table:
+    head, *body = rows
+    table = Table(box=None, pad_edge=False)
+    for cell in head.cells:
+        table.add_column(cell, no_wrap=True)
+    for title in (head.changed, head.reason):
+        table.add_column(title, overflow="fold")
+    for row in body:
+        table.add_row(*row.cells, Text(row.changed), Text(row.reason), style=row.style)
     return table
+
+
+def _stacked(rows: list[_LedgerRow], widths: list[int]) -> Group:
+    lines: list[Text | Padding] = []
+    for row in rows:
+        cells = [cell + " " * (width - cell.cell_len) for cell, width in zip(row.cells, widths, strict=True)]
+        lines.append(Text("  ", row.style).join(cells))
+        if words := ": ".join(filter(None, (row.changed, row.reason))):
+            lines.append(Padding.indent(Text(words, row.style, overflow="fold"), 4))
+    return Group(*lines)
 
 
 def _remark(study: StudyState, record: ExperimentRecord) -> str:
