@@ -334,6 +334,13 @@ def _warn_of_unknown_price(model: str) -> None:
     _log.warning("the price of %s is unknown, so cost= does not limit it; add price=(in, out) or tokens=", model)
 
 
+def has_public_price(endpoint: Endpoint) -> bool:
+    """Return whether a model's price is publicly known, without asking the model."""
+    provider = endpoint.host if endpoint.url is None else "openai"
+    answer = ModelResponse([], model_name=endpoint.name, provider_name=provider, provider_url=endpoint.url)
+    return _public_price(answer) is not None
+
+
 def _public_price(response: ModelResponse) -> Fraction | None:
     try:
         price = response.cost().total_price if response.usage.cost is None else response.usage.cost

@@ -79,7 +79,7 @@ class _Screen:
         self._run, self._console, self._person, self._keys = run, console, person, keys
         self._asked: str | None = None
         self._seen = ""  # the effect digest of the proposal as it is on the screen
-        self._above = False  # whether its diff is printed above the screen
+        self._above = ""  # what is printed above the screen: its "diff", or its "card" with the diff
         self._said = ""
 
     def draw(self, live: Live) -> bool:
@@ -89,19 +89,25 @@ class _Screen:
         proposal = state.proposals.get(asked or "")
         seen = "" if proposal is None else proposal.seen
         if (asked, seen) != (self._asked, self._seen):
-            self._asked, self._seen, self._above, self._said = asked, seen, False, ""
+            self._asked, self._seen, self._above, self._said = asked, seen, "", ""
             if self._keys is not None:
                 self._keys.forget()  # text from before the question is not an answer
         width, height = self._console.size
         prompt = self._prompt(self._asked) if self._asked else []
         height -= len(prompt) + 1
         shown = terminal.run(state, time.time(), width, height, self._asked)
-        live.update(Group(shown, *prompt))
+        if proposal is not None and terminal.height_of(shown, width) > height:  # it would hide the question
+            live.update(Group(terminal.reminder(state, proposal), *prompt))
+            if self._above != "card":
+                terminal.print_card(self._console, state, proposal, self._person)
+                self._above = "card"
+        else:
+            live.update(Group(shown, *prompt))
         if proposal is not None and not self._above and not terminal.fits(state, proposal, width, height):
             for line in terminal.study_lines(state, proposal):
                 self._console.print(line)
             terminal.print_diff(self._console, state, proposal)
-            self._above = True
+            self._above = "diff"
         live.refresh()
         return bool(state.resting)
 

@@ -6,12 +6,13 @@ import argparse
 import shlex
 import sys
 import termios
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import ExitStack, redirect_stdout, suppress
 from pathlib import Path
 from typing import Any
 
-from ..agents import name_of
+from ..agents import Agent, name_of
+from ..command_agents.agent import CommandExperiments
 from ..core.base.errors import Refused
 from ..core.base.safe_text import safe, safe_line
 from ..core.base.wording import listed
@@ -64,12 +65,13 @@ def improve_file(
             with planned(request) as (plan, wait_for_rest):
                 agents = map(name_of, default_agents() if options.agents is None else options.agents)
                 print(safe(f"{plan}\n{'Agents':<12}{listed(list(agents)) or 'none'}"), flush=True)
+                reach = _say_what_programs_reach(options.agents or ())
                 if options.check or not (options.yes or _agrees_to_start()):
                     return 0, {"plan": plan.to_dict()}
                 lab = lab or open_lab()
                 prepared = wait_for_rest()
             study = _opened(lab, prepared, limits, options, go_unconfined)
-            _say_what_is_new(study, plan.doubts)
+            _say_what_is_new(study, (*plan.doubts, *reach))
         options.continues = f"`hexdag-lab improve {shlex.quote(options.run)}` continues the study"
         code = _follow(lab, study, request, options)
         return code, as_data(lab, study)
@@ -81,6 +83,15 @@ def _has_lab(store: str) -> bool:
     except ValueError:
         return False
     return True
+
+
+def _say_what_programs_reach(agents: Iterable[Agent | str]) -> list[str]:
+    """Print the warnings about programs outside the sandbox, and return them."""
+    functions = [agent.experiment for agent in agents if isinstance(agent, Agent)]
+    remarks = [function.remark for function in functions if isinstance(function, CommandExperiments)]
+    for remark in remarks:
+        print(f"{'Warning':<12}{safe_line(remark)}", flush=True)
+    return remarks
 
 
 def _agrees_to_start() -> bool:

@@ -5,9 +5,12 @@ from __future__ import annotations
 import argparse
 import re
 import shlex
+import shutil
+import sys
 from pathlib import Path
 
 from ..agents import Agent
+from ..agents.model_config import Endpoint, NoAnswer
 from ..command_agents.agent import CommandAgent
 from ..command_agents.programs import PROGRAMS
 
@@ -58,11 +61,13 @@ def _agent(text: str, options: argparse.Namespace, taken: list[str]) -> Agent:
         return _model(text, options, taken)
     if not (command := shlex.split(text)):
         raise ValueError("--with is empty; name tuner, claude, codex, a model or a command")
+    if re.fullmatch(r"[\w-]+", text) and not shutil.which(text):
+        fix = "use tuner, claude, codex, a model such as openai:MODEL, or a model's name with --url"
+        raise ValueError(f"--with {text} is not a program on PATH; install it, or {fix}")
     return CommandAgent(_free_name(Path(command[0]).stem, taken), command)
 
 
 def _model(text: str, options: argparse.Namespace, taken: list[str]) -> Agent:
-    from ..agents.model_config import NoAnswer
     from ..llm import LLMAgent
 
     model = text.removeprefix("openai:") if options.url else text
@@ -74,7 +79,17 @@ def _model(text: str, options: argparse.Namespace, taken: list[str]) -> Agent:
         agent.mind.endpoints[0].secret()
     except NoAnswer as error:
         raise ValueError(str(error)) from None
+    if options.cost is not None:
+        _warn_if_unpriced(agent.mind.endpoints[0])
     return agent
+
+
+def _warn_if_unpriced(endpoint: Endpoint) -> None:
+    """Warn now, because the leader's own warning goes to a log that nobody reads before the morning."""
+    from ..agents.model_requests import has_public_price
+
+    if not has_public_price(endpoint):
+        print(f"hexdag-lab: the price of {endpoint.name} is unknown, so --cost may not limit it", file=sys.stderr)
 
 
 def _free_name(text: str, taken: list[str]) -> str:

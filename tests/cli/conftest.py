@@ -76,11 +76,12 @@ class Shell:
         self._children.append(child)
         return child
 
-    def on_terminal(self, *arguments: str) -> Terminal:
+    def on_terminal(self, *arguments: str, lines: int = 40) -> Terminal:
         """A command on a terminal of its own."""
         ours, theirs = pty.openpty()
         child = subprocess.Popen(
-            [*self.command, *arguments], cwd=self.home, env={**self.environment, "TERM": "xterm", "LINES": "40"},
+            [*self.command, *arguments], cwd=self.home,
+            env={**self.environment, "TERM": "xterm", "LINES": str(lines)},
             stdin=theirs, stdout=theirs, stderr=theirs, start_new_session=True,
         )  # fmt: skip
         os.close(theirs)

@@ -9,7 +9,8 @@ from hexdag_lab.testing.endpoint import ScriptedEndpoint, ToolCall, in_turn
 from tests.agents.conftest import NEEDS_MODELS
 from tests.agents.test_command_agent import all_ended, stand_in
 from tests.cli.conftest import until
-from tests.lab.study.conftest import DAG, slope
+from tests.lab.study.conftest import DAG, improved, slope
+from tests.plain_files.samples import write_notebook
 
 pytestmark = pytest.mark.slow
 
@@ -29,6 +30,7 @@ def ready(shell, monkeypatch):
     [
         ("--with ./absent.sh", "needs the program ./absent.sh"),
         ("--with codex", "needs the program codex"),
+        ("--with tunr", "or use tuner, claude"),
         ("--cost 5", "--cost is for a model"),
         pytest.param("--with openai:some-model", "OPENAI_API_KEY", marks=NEEDS_MODELS),
         pytest.param("--with qwen --url http://127.0.0.1:9/v1 --key ABSENT_KEY", "ABSENT_KEY", marks=NEEDS_MODELS),
@@ -78,3 +80,47 @@ def test_a_study_is_extended_and_a_winner_discarded_from_the_terminal(ready):
     assert "(same as e2)" in ready("submit", "fit", "--param", "predict.slope=2.0", *inline)
     assert "discarded: a leak" in " ".join(ready("experiments", "fit", "e1").split())
     assert "e2 by" in ready("finish-study", "fit", "simplest", *inline)
+
+
+@pytest.fixture
+def proposed(ready):
+    with hx.Lab(pool="inline") as lab:
+        study = improved(lab.attach("fit"))
+        study.submit(**slope(2.0), reason="a steeper line may fit the rows better").wait(30)
+        study.submit(**slope(3.0)).wait(30)
+        study.propose()
+    return ready
+
+
+def test_the_morning_asks_its_question_on_a_screen_that_is_lower_than_the_card(proposed):
+    morning = proposed.on_terminal("attach", "fit", "--pool", "inline", lines=14)
+    morning.wait_for("approve? [y]es", timeout=40)
+    morning.wait_for("fit/s1 · OPEN")
+    morning.type("y\n")
+    assert morning.end() == 0
+
+
+def test_the_refusal_of_a_runner_up_names_a_command_that_makes_way_for_it(proposed):
+    runner_up = ("finish-study", "fit", "e1", "--pool", "inline")
+    assert "hexdag-lab vote fit/s1 reject" in proposed(*runner_up, code=2)
+    proposed("vote", "fit/s1", "reject")
+    assert "e1 by" in proposed(*runner_up)
+
+
+def test_a_narrow_ledger_puts_the_reason_below_the_figures(proposed):
+    proposed.environment["COLUMNS"] = "80"
+    assert "\n    predict: a steeper line may fit the rows better" in proposed("experiments", "fit")
+
+
+def test_what_a_command_can_reach_is_said_before_the_start(shell):
+    write_notebook(shell.home)
+    command = shlex.join(stand_in(shell.home / "starts", "works"))
+    assert "outside the sandbox" in shell("improve", "circle.ipynb", "--with", command, "--check")
+
+
+@NEEDS_MODELS
+@pytest.mark.parametrize(("model", "is_unknown"), [("homemade", True), ("gpt-4o", False)])
+def test_a_cost_limit_without_a_price_is_pointed_out_at_once(shell, model, is_unknown):
+    with ScriptedEndpoint(lambda prompt: "") as endpoint:
+        said = shell("improve", "absent.py", "--with", model, "--url", endpoint.url, "--cost", "5", code=2)
+    assert ("--cost may not limit it" in said) == is_unknown

@@ -519,7 +519,9 @@ class Study:
         if last is not None and stands and study.ended and not study.proposing:
             if experiment is None or chosen == study.proposed[-1][0]:
                 return last
-            fix = "open another study" if last.terminal else "withdraw it first: study.proposal.withdraw()"
+            fix = f"withdraw it first: study.proposal.withdraw(); or reject it: hexdag-lab vote {last.id} reject"
+            if last.terminal:
+                fix = "open another study"
             raise Refused(f"{study.proposed[-1][0]} is proposed as {last.id}", rule="proposed", fix=fix)
         chosen = study.proposing if study.proposing and experiment is None else chosen
         self._command(ms.EndStudy(time.time(), name_of(by or self._by), propose=chosen))

@@ -87,7 +87,7 @@ def run(
         below.append(card(state, shown, now, width, diff_is=elsewhere))
         height -= len(review(state, shown).diff.lines) if elsewhere and ask else 0
     below += [_waiting(state, p, now) for p in open_ if p is not shown][:3]
-    lines = sum(len(_MEASURE.render_lines(part, _MEASURE.options.update(width=width))) for part in below)
+    lines = sum(height_of(part, width) for part in below)
     rows = min(MOST_ROWS, height - lines - 4)
     graph = [_graph(state, width, rows)] if rows >= 2 else []
     return Group(header(state), history(state, width), *graph, *below)
@@ -101,8 +101,18 @@ def fits(state: RunState, proposal: Proposal, width: int, height: int) -> bool:
     lines, others = review(state, proposal).diff.lines, min(3, len(state.open) - 1)
     if not lines or len(lines) > height:
         return not lines
-    drawn = _MEASURE.render_lines(card(state, proposal, state.at, width), _MEASURE.options.update(width=width))
-    return len(drawn) + others + 2 <= height
+    return height_of(card(state, proposal, state.at, width), width) + others + 2 <= height
+
+
+def height_of(part: RenderableType, width: int) -> int:
+    """Return the number of lines that something takes at a width."""
+    return len(_MEASURE.render_lines(part, _MEASURE.options.update(width=width)))
+
+
+def reminder(state: RunState, proposal: Proposal) -> Group:
+    """A few lines in place of a card that is taller than the screen, and is printed above it."""
+    verdict = study_lines(state, proposal)[:1]
+    return Group(header(state), _waiting(state, proposal, state.at), *verdict, Text("its card is above", "bold"))
 
 
 def _waiting(state: RunState, proposal: Proposal, now: float) -> Text:
