@@ -15,7 +15,7 @@ from typing import Any
 from .. import __version__
 from ..lab import Lab
 from ..lab.connection.service import leader_of
-from ..lab.lab import DEFAULT_STORE
+from ..lab.lab import DEFAULT_STORE, connection_of
 from ..runtime.journal import store_schema
 from .output import screen as screen
 
@@ -113,6 +113,7 @@ def improving_lab(options: argparse.Namespace) -> Lab:
     if options.detach and not (asyncio.run(leader_of(options.store)) or "").endswith(store_schema.SERVICE):
         lab.close()
         raise ValueError("another program leads this lab, and a study pauses when that ends; end it, or omit --detach")
+    connection_of(lab).hands_over = options.detach
     return lab
 
 

@@ -1,6 +1,7 @@
 """`improve --with` and `--detach`, and the commands that steer a study."""
 
 import shlex
+import threading
 
 import pytest
 
@@ -56,6 +57,17 @@ def test_a_detached_study_goes_on_without_its_terminal_and_the_morning_shows_its
             morning.wait_for("Verdict: better")
         finally:
             ready.run("down")
+
+
+def test_only_the_service_starts_the_command_of_a_detached_study(ready, monkeypatch):
+    started_here = threading.Event()
+    monkeypatch.setattr("hexdag_lab.command_agents.starts.CommandStarts.run", lambda self: started_here.set())
+    try:
+        ready(*IMPROVE, "--with", shlex.join(stand_in(ready.home / "starts", "works")), "--detach")
+        ready.shows("start 1", "experiments", "fit")
+    finally:
+        ready.run("down")
+    assert not started_here.is_set()
 
 
 def test_killing_the_leader_loses_no_experiment_and_leaves_no_process(ready):

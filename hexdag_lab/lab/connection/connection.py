@@ -78,6 +78,7 @@ class Connection:
         names: The owner's functions, imports and constants, for code that is proposed as text.
         given: By run, the graph that `lab.start` got, if its code had changed by then.
         idle_agents: By study and agent, how many experiments had ended when the agent last had no idea.
+        hands_over: Whether `experiment` functions are left to the service, because this process is about to end.
     """
 
     client: LabClient
@@ -102,6 +103,7 @@ class Connection:
         self.unread = UnreadResults()
         self.given: dict[str, Dag] = {}
         self.idle_agents: dict[tuple[str, str], int] = {}
+        self.hands_over = False
         self.proposal_ids = ProposalIds()
         self.open = True
         self._functions: dict[str, Functions] = {}

@@ -43,6 +43,8 @@ def keep_experimenting(connection: Connection, *, stands_in: bool = False) -> No
     """Ask the agents that have an `experiment` function, in the present and future studies of the runs held here.
 
     `stands_in`: call stored functions although this connection does not lead, because its process does."""
+    if connection.hands_over:
+        return
     here = any(agent.experiment for agent in connection.agents.values())
     if (
         here
