@@ -60,7 +60,7 @@ def improve_file(
         if lab is not None and study is not None:
             print(safe(f"{study.plan}\n{continuing(study, request)}"))
             if absent := [name for name in map(name_of, options.agents or ()) if name not in study.terms.agents]:
-                print(safe(f"Its terms do not name {listed(absent)}. To change its agents, end it and start anew."))
+                print(safe(f"Its terms do not name {listed(absent)}. To change its agents, end it and start again."))
         else:
             with planned(request) as (plan, wait_for_rest):
                 agents = map(name_of, default_agents() if options.agents is None else options.agents)

@@ -277,5 +277,5 @@ def continuing(study: Study, request: FileRequest) -> str:
         return text
     return (
         f"{text} {request.file.name} was edited since, and the study still measures the old code. "
-        f"To start anew, end it first: hexdag-lab stop-study {study.run.id}"
+        f"To start again, end it first: hexdag-lab stop-study {study.run.id}"
     )

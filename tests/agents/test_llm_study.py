@@ -236,3 +236,23 @@ def test_a_revision_names_the_proposal_that_it_answers_and_its_reviewer_sees_the
     assert second.in_reply_to == first.id
     assert "make it strict" in reviewer.asked[1].prompt
     room.end(run)
+
+
+@pytest.mark.parametrize("own_server", [False, True])
+def test_a_conversation_asks_a_provider_for_its_cache_and_another_server_not(lab, serve, monkeypatch, own_server):
+    from pydantic_ai.models.openai import OpenAIChatModel
+
+    request, cached = OpenAIChatModel.request, []
+
+    async def watched(self, messages, settings, parameters):
+        cached.append(settings.get("cache", False))
+        return await request(self, messages, settings, parameters)
+
+    endpoint = serve(in_turn(trying(3.0), FINISH))
+    monkeypatch.setattr(OpenAIChatModel, "request", watched)
+    monkeypatch.setenv("OPENAI_BASE_URL", endpoint.url)
+    monkeypatch.setenv("OPENAI_API_KEY", "dummy")
+    provider = hx.LLMAgent("solo", model="openai-chat:gpt-4o", role="executor", votes=False)
+    study = improved(started(lab), agents=[model("solo", endpoint) if own_server else provider])
+    assert study.wait(60).evidence.after == 0
+    assert set(cached) == {not own_server}

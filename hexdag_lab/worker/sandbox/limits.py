@@ -104,7 +104,7 @@ def _share_of(process: psutil.Process, resident: int) -> tuple[int, int]:
 def _private_shared_memory(pid: int) -> int:
     """The bytes in a process's own /dev/shm, whether or not they are mapped or have names."""
     with suppress(OSError):
-        theirs = Path(f"/proc/{pid}/root/dev/shm")
+        theirs = Path(f"/proc/{pid}/root", "dev/shm")
         room = os.statvfs(theirs)
         # While a process ends, its mounts go, and the path may lead to the disk below them. Ours has a known size.
         if room.f_files == MOST_FILES and not _is_the_machines(theirs.stat()):

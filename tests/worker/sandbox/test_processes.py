@@ -141,9 +141,9 @@ def test_scikit_learn_finds_its_thread_pools_in_a_fork() -> None:
 
 def reaches(name: str) -> list[str]:
     reached = []
-    for way, path in (("name", f"/dev/shm/{name}"), ("parent", f"/proc/{os.getppid()}/root/dev/shm/{name}")):
+    for way, top in (("name", "/"), ("parent", f"/proc/{os.getppid()}/root")):
         with suppress(OSError):
-            reached += [way] * (Path(path).read_bytes() == b"dummy")
+            reached += [way] * (Path(top, "dev/shm", name).read_bytes() == b"dummy")
     return reached
 
 
