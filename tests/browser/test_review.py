@@ -13,6 +13,7 @@ import hexdag_lab as hx
 from hexdag_lab.views.model import board
 from hexdag_lab.views.render.module import workbench_module
 from tests.lab.study.conftest import DAG, improved, slope
+from tests.plain_files.samples import NEIGHBOURS, write_notebook
 
 from .conftest import PHONE, Pages, Serving
 from .test_accessible import axe, faults, settled  # noqa: F401  # a fixture
@@ -183,3 +184,20 @@ def test_components_stand_in_any_element_and_a_long_ledger_draws_only_rows_in_si
         "",
         "bye",
     ]
+
+
+def test_the_proposal_for_a_notebook_shows_her_cell_and_is_pulled_after_one_click(served, pages, tmp_path) -> None:
+    lab, address = served
+    path = write_notebook(tmp_path)
+    study = hx.improve(path, lab=lab, agents=[], sandbox=False)
+    study.submit(cells={6: NEIGHBOURS}, reason="the border is round").wait(60)
+    proposal = study.propose()
+    page = pages.open(f"{address}&page=Review&run={study.run.id}&proposal={proposal.id}")
+    expect(page.locator(".diff-line.added").last).to_contain_text("KNeighborsClassifier()", timeout=30_000)
+    shown = page.locator(".review").inner_text()
+    assert "cell 6" in shown
+    assert not [word for word in ("plain_files", "NodeSpec", "test_predictions") if word in shown]
+    page.get_by_role("button", name="Approve").click()
+    page.get_by_text("Applied by dana as v2").wait_for()
+    study.run.pull(path)
+    assert "KNeighborsClassifier()" in path.read_text()
