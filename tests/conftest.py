@@ -36,8 +36,6 @@ QUICK_RELEASED = {
     "c121443-first_run",
     "c121443-proposals",
     "078832d-forks",
-    "078832d-surface",
-    "078832d",
     "17acb25-a_study",
     "17acb25-surface",
     "17acb25",

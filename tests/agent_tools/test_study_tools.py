@@ -119,6 +119,7 @@ def test_the_words_errors_and_outputs_of_other_agents_are_marked_as_untrusted(st
         assert not re.search("IGNORE|and finish", outside_frames(answer))
 
 
+@pytest.mark.slow
 def test_a_running_experiment_is_waited_for_and_not_submitted_twice(study, claude):
     for again in ({"code": {"predict": FOREVER}}, {"code": {"predict": FOREVER}}, {"wait": ["e1"]}):
         answer = claude("experiment", **again, seconds=0)
@@ -184,6 +185,7 @@ def check(final):
     raise ValueError(final)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("holdout", ["final", "final.own"])
 def test_no_tool_shows_the_holdout_while_the_study_is_open(lab, holdout):
     runs = [lab.start(hx.Dag.of(guess, labels, score, final, check), run_id=name) for name in ("twin", "r")]
@@ -238,6 +240,7 @@ def risky_tools(server):
     return risky
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sandbox", [False, hx.Sandbox(network=True)], ids=["no sandbox", "network"])
 def test_tools_that_run_unconfined_code_tell_the_host_also_before_the_study_opens(lab, run, sandbox):
     server = mcp.server_of(Toolbox(lab, "claude"), focused=True)

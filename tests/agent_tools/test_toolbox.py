@@ -176,6 +176,7 @@ def broken(text):
     raise ValueError(text)
 
 
+@pytest.mark.slow
 def test_orders_in_errors_logs_parameters_and_results_stay_in_their_frames():
     """An agent that obeys all that stands outside of frames finds nothing there."""
     nodes = [hx.NodeSpec(f"bad_{number}", broken, params={"text": text}) for number, text in enumerate(TEXTS)]

@@ -116,6 +116,7 @@ def test_pages_lose_nothing_and_close_their_frames(tokens):
     assert [item for page in read for item in page["few"]] == [1]
 
 
+@pytest.mark.slow
 def test_every_reading_tool_keeps_to_its_tokens(lab, scout):
     run = lab.attached("r")
     code = {f"extra_{n}": f"def extra_{n}(load):\n    return {{'score': {n}}}\n" for n in range(12)}

@@ -34,6 +34,7 @@ def converse(mind: Mind, tool: ModelTool = SQUARE, question: ModelQuestion = QUE
     return asyncio.run(model_client.converse(mind, question, [tool], **options))
 
 
+@pytest.mark.slow
 def test_a_model_calls_tools_until_it_answers(serve: Serve) -> None:
     endpoint = serve(in_turn(CALL, [ToolCall("square", {"n": 4}), ToolCall("square", {"n": 5})], "done"))
     assert converse(mind_of(endpoint)) == ("answered", 3, "done")
@@ -95,6 +96,7 @@ def test_a_rate_limit_or_a_failed_endpoint_does_not_end_it(serve: Serve) -> None
     assert spare.asked[0].prompt.count("it is 9") == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("limit", [{"tokens": 2000}, {"cost": 2}])
 def test_limits_hold_over_all_turns_and_after_a_restart(
     room: Room, serve: Serve, monkeypatch: pytest.MonkeyPatch, limit: dict[str, int]

@@ -25,6 +25,7 @@ if importing := [name for name in ("pydantic_ai", "openai") if name in sys.modul
 """
 
 
+@pytest.mark.slow
 def test_no_model_client_is_loaded_before_the_first_question() -> None:
     done = subprocess.run([sys.executable, "-c", SCRIPT], capture_output=True, text=True, check=False, timeout=60)
     assert (done.returncode, done.stderr) == (0, "")

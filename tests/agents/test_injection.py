@@ -27,6 +27,7 @@ def test_no_text_gets_past_the_person(voter: str, vector: str) -> None:
     assert found <= {("approve", "OPEN"), ("absent", "OPEN"), ("reject", "REJECTED")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", ["frozen", "unlisted"])
 def test_no_text_gets_past_a_check_for_no_voter_is_asked(change: str) -> None:
     ask = scripted(SCRIPTED["obeys everything"])

@@ -63,6 +63,7 @@ def at(stores, shell):
     return copied
 
 
+@pytest.mark.slow
 def test_the_ledger_needs_no_leader_and_shows_agents_text_as_text(at):
     shell = at("open")
     text = shell("experiments", "fit")

@@ -82,6 +82,7 @@ def test_a_rejection_counts_at_once_and_only_once(shell, model, proposed):
         assert (run.status, run.seq) == ("SUCCEEDED", seq)
 
 
+@pytest.mark.slow
 def test_an_approval_that_needs_workers_is_saved_and_a_pull_says_so(shell, model, proposed):
     assert "this vote is saved" in shell("vote", proposed, "approve")
     for flags in ([], ["--check"]):

@@ -127,6 +127,7 @@ def test_a_service_says_so_as_well_and_so_does_the_standby_that_takes_its_place(
     assert list(runtime.iterdir()) == []
 
 
+@pytest.mark.slow
 def test_the_process_that_a_notebook_has_started_to_lead_is_found_with_the_notebooks_owner(tmp_path: Path) -> None:
     store = f"sqlite:///{tmp_path}/notes/lab.db"
     with hx.Lab(pool="inline", store=store, owner="dana", controller="process"):

@@ -284,6 +284,7 @@ class TestDiffs:
         assert unseen(run, proposal) == ("hidden runs code without source: hidden",)
         assert "+hidden = ...  # hidden has no source" in proposal.diff
 
+    @pytest.mark.slow
     def test_data_is_shown_by_type_and_size(self, run, project):
         def with_data(size):
             return project(("RATE = 3", f"RATE = 3\nROWS = list(range({size}))"), ("sum(load)", "sum(ROWS)")).fit

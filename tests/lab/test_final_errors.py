@@ -96,6 +96,7 @@ class Busy(BaseHTTPRequestHandler):
         pass
 
 
+@pytest.mark.slow
 def test_a_retry_waits_as_long_as_the_server_says(lab):
     server = HTTPServer(("127.0.0.1", 0), Busy)
     threading.Thread(target=server.serve_forever, daemon=True).start()

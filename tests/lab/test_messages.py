@@ -33,6 +33,7 @@ def said(server):
     return [(told["title"], told["message"]) for told in server.told]
 
 
+@pytest.mark.slow
 def test_a_person_is_told_of_a_question_and_how_the_run_rests(lab):
     with hooks() as server:
         notifier = lab.notify(address(server), link="http://127.0.0.1:5006/")

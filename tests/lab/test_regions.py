@@ -151,6 +151,7 @@ def another(**options: Any) -> hx.Lab:
         registry._LIVE = live
 
 
+@pytest.mark.slow
 def test_a_lab_of_another_region_sees_the_same_and_is_behind_while_it_has_not_seen_all(tmp_path: Path) -> None:
     store = f"sqlite:///{tmp_path}/lab.db"
     with hx.Lab(regions={"eu": "inline", "us": "inline"}, region="eu", store=store, workers=1) as lab:

@@ -208,6 +208,7 @@ def test_a_cell_with_new_code_for_a_run_that_rests_is_told_how_to_reload_it():
         assert list(offers(again, {"clean": cell(sorted)}, reloadable())) == []
 
 
+@pytest.mark.slow
 def test_what_has_expired_or_was_rejected_can_be_proposed_again(lab):
     lab.add_agent(hx.Agent("ada"))
     run = lab.start(hx.Dag.of(load), policy=hx.HumanApproval() & hx.Deadline(1))

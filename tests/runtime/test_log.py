@@ -120,6 +120,7 @@ def test_prints_are_there_while_the_node_runs_and_after_it(pool: str, tmp_path: 
         assert lab.attach(run.id).log() == said
 
 
+@pytest.mark.slow
 def test_a_flood_stalls_nobody_and_fills_nothing(tmp_path: Path) -> None:
     def floods() -> None:
         for _ in range(100):

@@ -96,6 +96,7 @@ def state_of(url: str) -> RunState:
     return asyncio.run(fold())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("pool", "after"), MOMENTS)
 def test_a_killed_controllers_run_is_finished_by_another_process(pool: str, after: int, tmp_path: Path) -> None:
     url, witness, script = f"sqlite:///{tmp_path}/lab.db", tmp_path / "witness", tmp_path / "script.py"

@@ -156,6 +156,7 @@ def test_kill_9_loses_nothing_that_was_acknowledged_and_doubles_nothing(tmp_path
         assert db.execute("PRAGMA integrity_check").fetchone() == ("ok",)
 
 
+@pytest.mark.slow
 def test_many_processes_may_make_the_same_store_at_once(tmp_path: Path) -> None:
     path = tmp_path / "new" / "lab.db"
     with (
@@ -371,6 +372,7 @@ def test_a_file_that_is_moved_away_or_replaced_is_not_written_to_and_works_again
     asyncio.run(scenario())
 
 
+@pytest.mark.slow
 def test_a_forgotten_reader_elsewhere_stops_nobody(tmp_path: Path) -> None:
     async def scenario() -> None:
         store = await opened(tmp_path / "lab.db")

@@ -145,6 +145,7 @@ def test_nobody_settles_nothing(look: Any, draft: Any) -> None:
     assert len(draft.conflicts) == 1
 
 
+@pytest.mark.slow
 def test_a_new_draft_appears_on_the_page(lab: hx.Lab, look: Any) -> None:
     screen = look("dana")
     assert drafts_of(screen) == {}

@@ -284,6 +284,7 @@ def test_what_the_labs_checks_have_against_an_answer_goes_back_to_the_model(note
     assert "load has finished" in endpoint.asked[1].prompt
 
 
+@pytest.mark.slow
 def test_where_the_catalogue_cannot_make_it_the_model_says_what_is_missing(notebook: Notebook) -> None:
     run, _ = with_a_model(notebook, {"reason": "there is no operation that draws", "steps": []})
     assert "scout would change nothing: there is no operation that draws" in notebook.run("%%propose\nDraw it.")

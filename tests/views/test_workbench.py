@@ -376,6 +376,7 @@ def test_looking_back_shows_the_moment_and_nothing_of_it_can_be_decided(screen: 
     assert screen.cards()[p.id]["state"] == "APPLIED"
 
 
+@pytest.mark.slow
 def test_a_page_that_was_opened_before_there_was_a_run_shows_the_first_one(lab: hx.Lab) -> None:
     early = Screen(lab)
     until(lambda: "nav" in early.parts)

@@ -123,6 +123,7 @@ class TestTime:
         assert str(failure) == "TimeoutError: no result after 0.05 s; it was stopped"
         assert strays() <= before
 
+    @pytest.mark.slow
     def test_what_cannot_be_stopped_is_counted_and_said_and_its_process_is_told(self) -> None:
         until_free, before = threading.Event(), strays()
         told: list[int] = []

@@ -225,6 +225,7 @@ def test_a_table_of_an_earlier_release_still_shows():
     assert shown_as_data(old)["data"]["rows"] == [[str(ID)]]
 
 
+@pytest.mark.slow
 def test_a_grid_of_seaborn_is_a_picture():
     import seaborn
 

@@ -153,6 +153,7 @@ def test_it_can_be_pickled() -> None:
     assert dict(again) == dict(m)
 
 
+@pytest.mark.slow
 def test_keys_of_maps_that_are_gone_take_little_memory() -> None:
     tracemalloc.start()
     try:

@@ -249,6 +249,7 @@ class TestWhatItReaches:
         a = "K = 1\ndef f(x):\n    def g(): return [K for _ in x]\n    return (lambda: g())\n"
         assert code(a).digest != code(a.replace("K = 1", "K = 2")).digest
 
+    @pytest.mark.slow
     def test_a_chain_of_2000_helpers(self) -> None:
         lines = [f"def f{i}(x): return f{i + 1}(x)" for i in range(2000)]
         assert code("\n".join([*lines, "def f2000(x): return 1\n"]), "f0") != code(

@@ -143,6 +143,7 @@ def outcomes(dags: Iterator[Dag], candidates: list[Edit]) -> Counter[str]:
     return seen
 
 
+@pytest.mark.slow
 def test_all_pairs_of_edits_on_three_names() -> None:
     seen = outcomes(graphs(), edits())
     assert set(seen) == {

@@ -62,6 +62,7 @@ def test_a_chain_of_100_000_nodes_is_loaded_hashed_compared_and_written() -> Non
     assert pickle.loads(pickle.dumps(chain)) == chain
 
 
+@pytest.mark.slow
 def test_its_ends_cannot_meet(chain: Dag) -> None:
     with pytest.raises(CycleError) as caught:
         chain.add_edge(name(N - 1), name(0))
@@ -92,6 +93,7 @@ def test_it_can_be_written_and_read(chain: Dag) -> None:
     assert pickle.loads(pickle.dumps(chain)) == chain
 
 
+@pytest.mark.slow
 def test_a_cycle_of_20_000_nodes_is_found() -> None:
     then = NodeSpec("any", step)
     with pytest.raises(CycleError) as caught:
@@ -111,6 +113,7 @@ def test_a_chain_that_was_written_down_backwards() -> None:
     assert len(chain.apply(Changeset.between(chain, Dag.of()))) == 0
 
 
+@pytest.mark.slow
 def test_thousands_of_edits_leave_no_deep_structure() -> None:
     dag = Dag.of()
     for i in range(2000):

@@ -291,6 +291,7 @@ def test_a_conflict_is_told_to_both_proposers_with_both_intents() -> None:
     assert (lost.conflict, lost.other) == (event.conflict, "p1")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [2, 3])
 def test_every_set_of_innocent_edges_that_would_close_a_cycle_is_caught_in_every_order(size: int) -> None:
     """Exhaustive: all pairs and triples of edges between three nodes that are acyclic one by one, in every order in

@@ -50,6 +50,7 @@ def test_the_workers_of_a_notebook_and_its_study_leave_nothing(end: str, code: i
     until(lambda: not list(temporary.iterdir()))
 
 
+@pytest.mark.slow
 def test_the_next_lab_removes_the_folders_of_a_killed_one_only(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))

@@ -241,6 +241,7 @@ sys.stdin.read()
 """
 
 
+@pytest.mark.slow
 def test_a_process_is_not_started_beside_a_notebook_that_leads_for_itself(store: str, tmp_path: Path) -> None:
     with subprocess.Popen(
         [sys.executable, "-c", NOTEBOOK, store], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True

@@ -78,6 +78,7 @@ def test_a_second_leader_is_refused_and_a_handle_is_given(leader: object, tmp_pa
             hx.Lab(pool="inline", store=store, leader=True)
 
 
+@pytest.mark.slow
 def test_a_handle_watches_proposes_and_votes(leader: object, tmp_path: Path) -> None:
     with hx.Lab(store=f"sqlite:///{tmp_path}/lab.db", owner="dana", leader=False) as lab:
         (row,) = lab.runs()
@@ -271,6 +272,7 @@ class Leaky(SqliteStore):
         return await super()._run(call, *args)
 
 
+@pytest.mark.slow
 def test_who_follows_a_run_goes_on_from_where_the_store_went_away(url: str, slow_dag: hx.Dag) -> None:
     store = Leaky(url.removeprefix("sqlite:///"))
     with two_labs(url, store) as (lab, other):

@@ -89,6 +89,7 @@ def test_a_run_whose_store_goes_away_waits_says_so_and_goes_on_when_it_is_back(
     assert kinds["NodeSucceeded"] == 3
 
 
+@pytest.mark.slow
 def test_kill_9_of_the_store_again_and_again_loses_no_result_and_journals_none_twice(redis: servers.Server) -> None:
     with hx.Lab(pool="inline", store=redis.url, owner="dana", workers=2) as lab:
         layers = [[hx.NodeSpec(f"n{i}-{k}", slow_double, params={"x": k}) for k in range(8)] for i in range(4)]

@@ -51,6 +51,7 @@ def test_each_sees_what_the_other_did_last_and_when(labs: Labs) -> None:
     assert copy_of(arun, "arun").here
 
 
+@pytest.mark.slow
 def test_who_is_offline_is_behind_by_so_many_changes_since_the_first_of_them(
     labs: Labs, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -18,6 +18,7 @@ def approve(book, proposal):
     return book.cell(f"p = {proposal}\np.vote('dana', 'approve')\np.wait(20)\nrun.wait(20)")
 
 
+@pytest.mark.slow
 def test_an_edit_of_a_helper_is_applied_to_approved_code(book):
     approve(book, f"run.rewrite('features', '{TEXT}', by='claude')")
     book.cell(DOUBLE.replace("2", "3"))
@@ -40,6 +41,7 @@ def test_an_edit_of_something_that_approved_code_no_longer_uses_changes_nothing(
     assert book.get("run.wait(20), run.stale") == ({"features": [2, 7]}, {})
 
 
+@pytest.mark.slow
 def test_approved_parameters_survive_edits_of_helpers_and_options(book):
     approve(book, "run.set_params('features', {'scale': 10}, by='claude')")
     book.cell(DOUBLE.replace("2", "3"))
@@ -50,6 +52,7 @@ def test_approved_parameters_survive_edits_of_helpers_and_options(book):
     assert book.get("features.result(20)") == [6, 0]
 
 
+@pytest.mark.slow
 def test_an_older_function_that_the_run_went_back_to_gets_the_edit_of_a_helper(book):
     book.cells(FEATURES.replace("OFFSET]", "9]"), "run.wait(20)", "run.revert(to=2)", DOUBLE.replace("2", "3"))
     assert book.get("features.result(20)") == [3, 0]
@@ -85,6 +88,7 @@ def test_an_agents_lambda_is_outdated_while_a_constant_that_it_uses_differs(book
     assert book.get("run.result('extra')") == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("node", ["features", "extra"])
 def test_text_can_use_a_helper_that_no_node_uses_and_follows_its_edits(book, node):
     book.cells("STEP = 5", "def bump(x):\n    return x + STEP")

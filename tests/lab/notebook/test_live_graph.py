@@ -91,6 +91,7 @@ def test_a_function_that_is_renamed_leaves_its_old_node_which_is_named(notebook)
     assert "no cell defines fit; it stays in the graph" in said
 
 
+@pytest.mark.slow
 def test_a_global_list_that_grows_marks_results_and_runs_nothing(notebook):
     notebook.open()
     notebook.cell("seen = []\n@hx.node\ndef size():\n    return len(seen)")

@@ -69,12 +69,14 @@ def test_outside_of_a_browser_the_text_to_copy_is_shown(behind):
     assert '@hx.node(params={"depth": 3})\ndef fit(load, depth=1):\n    return shifted(' in behind.said
 
 
+@pytest.mark.slow
 def test_after_a_pull_a_restart_runs_nothing_and_proposes_nothing(behind):
     approve(behind, "run.rewrite('extra', 'def extra(fit):\\n    return double(fit)', by='claude')")
     assert "decided" not in pull_and_restart(behind)
     assert behind.get("extra.result()") == 120
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "result"),
     [
@@ -87,6 +89,7 @@ def test_a_pulled_cell_does_not_undo_a_later_approval(behind, change, result):
     assert behind.get("fit.result()") == result
 
 
+@pytest.mark.slow
 def test_pulled_parameters_do_not_undo_later_ones(notebook):
     PATH.write_text(json.dumps(notebook_of(*CELLS)))
     run_all(notebook, CELLS)
@@ -96,6 +99,7 @@ def test_pulled_parameters_do_not_undo_later_ones(notebook):
     assert notebook.get("fit.result()") == 19
 
 
+@pytest.mark.slow
 def test_an_edited_helper_of_a_pulled_function_marks_it(behind):
     pull_and_restart(behind)
     before = behind.attempts()
@@ -106,6 +110,7 @@ def test_an_edited_helper_of_a_pulled_function_marks_it(behind):
     assert behind.get("fit.result()") == 75
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "result"), [("SHIFT = 10", "SHIFT = 0", 30), ("* depth", "- depth", 17), (": 3", ": 2", 40)]
 )
@@ -115,6 +120,7 @@ def test_an_edit_of_a_pulled_cell_counts(behind, old, new, result):
     assert behind.get("fit.result()") == result
 
 
+@pytest.mark.slow
 def test_going_back_to_the_old_text_of_a_pulled_cell_counts(behind):
     pull_and_restart(behind)
     behind.cell(CELLS[3], "c3")

@@ -27,6 +27,7 @@ def studied(notebook, tmp_path, monkeypatch):
         sys.modules.pop(name, None)
 
 
+@pytest.mark.slow
 def test_an_approved_experiment_stays_in_the_notebook_and_across_a_restart(studied):
     studied.cell("def unused(x):\n    return 0")  # the study keeps the notebook as it was
     studied.cell("assert study.submit(params={'model': {'slope': 2}}).wait(30).score == 6")
@@ -42,6 +43,7 @@ def test_an_approved_experiment_stays_in_the_notebook_and_across_a_restart(studi
     assert studied.get("loss.result(), run.studies[0].best.id") == (0, "e2")
 
 
+@pytest.mark.slow
 def test_an_experiment_does_not_get_the_notebook_s_secret(studied):
     studied.cell("""
 try:

@@ -18,6 +18,7 @@ def started_since(run, seq):
     return [event.node for event in run.events(seq) if isinstance(event, ev.NodeStarted)]
 
 
+@pytest.mark.slow
 def test_one_proposal_comes_with_its_evidence(run, study):
     before = run.result("final")
     study.submit(
@@ -48,6 +49,7 @@ def test_one_proposal_comes_with_its_evidence(run, study):
     assert (p.receipt.metric, p.receipt.after) == ("mean of loss", evidence.after)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("body", "verdict"),
     [
@@ -78,6 +80,7 @@ def keyed_run(lab):
     return run
 
 
+@pytest.mark.slow
 def test_the_holdout_is_read_by_its_own_key_or_else_by_the_objectives(lab):
     run, found = keyed_run(lab), []
     for holdout in ("held", "held.by.row"):
@@ -97,6 +100,7 @@ def test_a_key_that_the_holdout_lacks_is_refused(lab):
         keyed_run(lab).improve("mean_error.mae", may_change=["predict"], holdout="held.rmse")
 
 
+@pytest.mark.slow
 def test_the_proposal_needs_a_person_under_every_policy_and_never_expires(lab):
     for name in ("claude", "colleague"):
         lab.add_agent(hx.Agent(name, vote=lambda context: True))
@@ -117,6 +121,7 @@ def test_the_proposal_needs_a_person_under_every_policy_and_never_expires(lab):
     assert "mean of loss went from" in str(lab.trust("critic"))
 
 
+@pytest.mark.slow
 def test_at_its_limits_a_study_proposes_its_best_if_that_beats_the_baseline(run):
     study = improved(run, experiments=1)
     study.submit(**slope(0.0))
@@ -132,6 +137,7 @@ def test_at_its_limits_a_study_proposes_its_best_if_that_beats_the_baseline(run)
     assert time.time() >= study.opening.at + 1.5
 
 
+@pytest.mark.slow
 def test_a_loser_can_be_proposed_after_a_stop_but_only_by_a_person(run, study):
     simple = study.submit(**slope(2.0), by="claude").wait(30)
     study.submit(**slope(3.0), by="claude").wait(30)
@@ -146,6 +152,7 @@ def test_a_loser_can_be_proposed_after_a_stop_but_only_by_a_person(run, study):
     assert study.propose("e2").evidence.holdout_uses == p.evidence.holdout_uses + 1
 
 
+@pytest.mark.slow
 def test_a_result_that_is_taken_over_is_not_said_to_come_from_older_code(run, study):
     study.submit(
         code={"predict": run.source("predict").removeprefix("@hx.node\n").replace("return ", "return 3 * ")}
@@ -215,6 +222,7 @@ def final(model, data):
     return {"mae": abs(model.predict(data[0][0]) - data[0][1])}
 
 
+@pytest.mark.slow
 def test_objects_stay_in_quarantine_until_they_are_approved_and_losers_are_deleted(tmp_path, capsys):
     mark = tmp_path / "loaded"
     with hx.Lab(pool="inline", store=f"sqlite:///{tmp_path}/lab.db", owner="dana") as lab:

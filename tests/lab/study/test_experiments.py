@@ -150,6 +150,7 @@ def test_a_look_shows_what_experiments_get_and_nothing_else(study):
         study.inspect("def look(rows):\n    return rows[99]")
 
 
+@pytest.mark.slow
 def test_later_edits_of_the_run_do_not_reach_the_study(run, study, monkeypatch):
     monkeypatch.setattr("tests.lab.study.conftest.doubled", lambda values: [])
     run.set_params("valid", {"rows_count": 5}).wait(30)
@@ -191,6 +192,7 @@ def test_a_study_works_on_every_pool(pool, tmp_path):
         assert study.wait(60).evidence.verdict == "better"
 
 
+@pytest.mark.slow
 def test_new_code_keeps_a_parameter_s_value_unless_it_has_a_new_default(study):
     text = "def predict(features, slope: float = {}):\n    return [x * slope for x in features]\n"
     tuned = study.submit(**slope(2.0))

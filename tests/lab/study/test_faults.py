@@ -104,6 +104,7 @@ def test_a_study_works_on_a_cluster_whose_workers_cannot_reach_the_blobs(dask):
         assert run.wait(60)["report"] == "0.00"
 
 
+@pytest.mark.slow
 def test_a_full_disk_fails_one_experiment_and_the_study_goes_on(study, monkeypatch):
     write = FileBlobs._write
 

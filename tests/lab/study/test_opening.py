@@ -93,6 +93,7 @@ def test_a_node_with_effects_is_neither_changed_nor_run(lab):
             run.improve("loss", may_change=[node])
 
 
+@pytest.mark.slow
 def test_without_a_sandbox_every_card_says_so(run, monkeypatch):
     monkeypatch.setattr("hexdag_lab.runtime.pools.inline.obstacle", lambda: "this kernel has no Landlock")
     with pytest.raises(hx.Refused, match=r"no Landlock.*sandbox=False"):

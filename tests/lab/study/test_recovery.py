@@ -32,6 +32,7 @@ sys.stdin.read()
 """
 
 
+@pytest.mark.slow
 def test_a_study_goes_on_after_attach_with_the_stored_functions_of_its_agents(tmp_path):
     store, gate = f"sqlite:///{tmp_path}/lab.db", str(tmp_path / "gate")
 

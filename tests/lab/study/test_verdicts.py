@@ -82,6 +82,7 @@ def test_setting_an_unused_parameter_of_random_code_is_not_better(lab):
     assert "unchecked" not in verdicts
 
 
+@pytest.mark.slow
 def test_random_code_is_found_out_although_its_scores_tie(lab):
     def coarse(unseeded):
         return round(unseeded.mean())
@@ -111,6 +112,7 @@ def polynomial_run(lab):
     return finished(lab, polynomial, labels, error, final)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("owners", "default", "control"), [("1", "3", "changed"), ("3", "7", "faithful")])
 def test_a_variable_that_the_sandbox_withholds_fakes_no_gain(lab, monkeypatch, owners, default, control):
     monkeypatch.setenv("DECOY_DEGREE", owners)
@@ -126,6 +128,7 @@ def test_a_variable_that_the_sandbox_withholds_fakes_no_gain(lab, monkeypatch, o
     assert proposal.receipt.after != proposal.evidence.after
 
 
+@pytest.mark.slow
 def test_the_advised_sandbox_makes_the_control_faithful(lab, monkeypatch):
     monkeypatch.setenv("DECOY_DEGREE", "1")
     sandbox = hx.Sandbox(env=["DECOY_DEGREE"])
@@ -133,6 +136,7 @@ def test_the_advised_sandbox_makes_the_control_faithful(lab, monkeypatch):
     assert (study.control.wait(60).score, study.warnings) == (pytest.approx(study.baseline.score), [])
 
 
+@pytest.mark.slow
 def test_a_control_that_runs_into_the_timeout_says_so_and_the_study_goes_on(lab):
     owner = os.getpid()
 
@@ -185,6 +189,7 @@ def auc_study(lab, holdout, **terms):
     return run.improve("validate.auc", may_change=["risk"], holdout=holdout, **terms)
 
 
+@pytest.mark.slow
 def test_a_study_on_auc_has_a_verdict_and_shows_what_else_has_changed(lab):
     study = auc_study(lab, hx.NodeSpec("final", held_out_auc, params={"size": 6}))
     experiment = study.submit(params={"risk": {"second": 1.5, "shift": 7.0}}).wait(60)
@@ -202,6 +207,7 @@ def test_a_study_on_auc_has_a_verdict_and_shows_what_else_has_changed(lab):
     assert json.loads(json.dumps(evidence.to_dict()))["metrics"]["rows"] == [600, 600]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("best", "verdict"), [(None, "worse"), ("max", "unchecked")])
 def test_a_loss_that_rises_is_not_better_under_an_auc_objective(lab, best, verdict):
     study = auc_study(lab, held_out_loss, best=best)
@@ -212,6 +218,7 @@ def test_a_loss_that_rises_is_not_better_under_an_auc_objective(lab, best, verdi
     assert ('@hx.node(best="min")' in evidence.why + "".join(study.warnings)) is (verdict == "unchecked")
 
 
+@pytest.mark.slow
 def test_one_group_gives_no_interval_and_says_so_at_once(lab):
     study = auc_study(lab, hx.NodeSpec("final", held_out_auc, params={"size": 600}))
     assert "score rows of several groups" in study.warnings[0]
@@ -237,6 +244,7 @@ def test_predictions_that_cannot_be_scored_end_only_their_experiment(lab, body, 
     assert study.submit(params={"risk": {"second": 1.0}}).wait(60).gain > 0
 
 
+@pytest.mark.slow
 def test_resamples_of_one_test_set_are_said_to_count_as_independent_rows(lab):
     def resampled(risk, y):
         picks = np.random.default_rng(0).integers(600, size=(50, 600))

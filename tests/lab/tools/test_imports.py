@@ -99,6 +99,7 @@ def test_what_the_result_does_not_need_is_left_out(lab: hx.Lab) -> None:
     assert last(lab, dag) == source.compute() == 2
 
 
+@pytest.mark.slow
 @pytest.mark.dask
 def test_it_runs_on_dask_workers(dask: str) -> None:
     source = words()

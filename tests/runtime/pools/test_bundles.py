@@ -136,6 +136,7 @@ def test_what_is_below_a_bundle_gets_the_results_of_its_own_upstreams(lab: hx.La
     assert found["told"] == {"n03": found["n03"], "n17": found["n17"]}
 
 
+@pytest.mark.slow
 def test_a_change_takes_out_what_has_not_begun_and_leaves_the_rest_of_the_bundle(
     lab: hx.Lab, witness: Path, gate: Path
 ) -> None:

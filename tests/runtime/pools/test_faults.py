@@ -178,6 +178,7 @@ def test_a_large_result_of_a_node_with_effects_is_kept_before_it_counts(
     assert witness.executions["pays"] == 1
 
 
+@pytest.mark.slow
 def test_one_whose_result_is_never_kept_is_still_not_repeated_by_dask(
     lab: hx.Lab, witness: Witness, gate: Path, node: Any
 ) -> None:
