@@ -70,7 +70,8 @@ class Client:
         )
         assert self._process.stdout is not None
         assert self._process.stderr is not None
-        line = await asyncio.wait_for(self._process.stdout.readline(), START_TIMEOUT)
+        async with asyncio.timeout(START_TIMEOUT):
+            line = await self._process.stdout.readline()
         if not line:
             words = (await self._process.stderr.read()).decode("utf-8", "replace").strip().splitlines()
             raise ClientError(
@@ -90,7 +91,8 @@ class Client:
 
     async def opened(self) -> str:
         """The address of the lab's dashboard, once it is running. Raises `ClientError` if it did not start."""
-        await asyncio.wait_for(self._tried.wait(), 2 * START_TIMEOUT)
+        async with asyncio.timeout(2 * START_TIMEOUT):
+            await self._tried.wait()
         if not self.address:
             raise ClientError(503, self.problem or "the connection to the lab was closed", "try again in a moment")
         return self.address
@@ -145,7 +147,8 @@ class Client:
         if process.stdin is not None:
             process.stdin.close()
         try:
-            await asyncio.wait_for(process.wait(), 5)
+            async with asyncio.timeout(5):  # on Python 3.11, wait_for can swallow the cancellation of `watch`
+                await process.wait()
         except TimeoutError:
             process.kill()
             await process.wait()

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ctypes
 import errno
-import fcntl
 import os
 import platform
 import select
@@ -151,6 +150,8 @@ _CONTINUE = 1
 
 def decide_signal(listener: int, group: int) -> None:
     """Answer the next call that seccomp holds: it goes on only if its target is in the process group."""
+    import fcntl  # Windows has none, and must get as far as the advice to use WSL
+
     poll = select.poll()
     poll.register(listener, select.POLLIN)
     if not any(events & select.POLLIN for _, events in poll.poll(0)):  # all have ended, and receiving would block

@@ -45,7 +45,7 @@ def test_a_chain_of_20_000_nodes(chain: Dag) -> None:
     assert len(chain.below(name(0))) == N - 1
     assert len(chain.waves_after({name(0)})) == N - 1
     assert len(chain.digest) == 32
-    assert str(chain).endswith(f"and {N - 40} more")
+    assert str(chain).endswith(f"and {N - 40:,} more")
 
 
 @deep

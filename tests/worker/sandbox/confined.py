@@ -21,6 +21,7 @@ from hexdag_lab.core.runs.sandbox import Confined
 from hexdag_lab.core.runs.surroundings import Surroundings
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.pickling.ship import pack
+from hexdag_lab.worker.context import Note
 from hexdag_lab.worker.execute import Services
 from hexdag_lab.worker.process.thread_limits import ThreadLimits
 from hexdag_lab.worker.results import values
@@ -72,7 +73,8 @@ class Reported(NamedTuple):
 
     @property
     def failure(self) -> Failure:
-        assert [type(message) for message in self.said] == [ms.Started, ms.Failed], self.said
+        reports = [message for message in self.said if not isinstance(message, Note)]  # without live output
+        assert [type(message) for message in reports] == [ms.Started, ms.Failed], self.said
         return self.said[-1].failure
 
     @property
