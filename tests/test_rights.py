@@ -1,4 +1,4 @@
-"""The table of rights in docs/security.md has every action, and each role can do exactly what it says."""
+"""The tables of rights in docs/security.md have every action, and each role can do exactly what they say."""
 
 from __future__ import annotations
 
@@ -24,7 +24,8 @@ from tests.cli.conftest import Shell
 from tests.runtime.kit import until
 from tests.views.screens import Screen
 
-SURFACES = ("page", "HTTP", "MCP", "command")
+SURFACES = ("page", "MCP", "command")  #: the columns of the names; those of a page that begin with "/" are HTTP's
+WITHOUT_A_ROLE = ["work as a study's agent", "withdraw your proposal", "operate the lab"]
 ROLES = ("orchestrator", "executor", "observer")
 #: name -> the column of the table, and whether it is a person
 CALLERS = {f"{role}-{kind}": (role, kind == "person") for role in ROLES for kind in ("person", "agent")}
@@ -43,14 +44,31 @@ ACTED = (
 NO_RIGHT = re.compile(r"may not|may no longer|is not one of this study's|only a person|not signed in|token is missing")
 
 
-def table() -> list[dict[str, str]]:
+def table(head: str) -> dict[str, list[str]]:
+    """The cells of each action, in the table that begins with `head`."""
     page = (Path(__file__).parents[1] / "docs" / "security.md").read_text("utf-8")
-    lines = page[page.index("| action |") :].partition("\n\n")[0].splitlines()
-    head, _, *rows = ([cell.strip() for cell in line.split("|")[1:-1]] for line in lines)
-    return [dict(zip(head, row, strict=True)) for row in rows]
+    lines = page[page.index(head) :].partition("\n\n")[0].splitlines()[2:]
+    rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines]
+    by_action = {action: cells for action, *cells in rows}
+    assert len(by_action) == len(rows)
+    return by_action
 
 
-LISTED = [(where, name, row) for row in table() for where in SURFACES for name in re.findall("`(.+?)`", row[where])]
+RIGHTS = table("| action | orchestrator | executor | observer | others |")
+NAMES = table("| action | dashboard and [HTTP](http.md) | [MCP](mcp.md) | [command](cli.md) |")
+
+
+def listed() -> Iterator[tuple[str, str, dict[str, str]]]:
+    """Each name with its surface, its action and the right of each role."""
+    for action, cells in NAMES.items():
+        rights = ["–"] * 4 if action in WITHOUT_A_ROLE else RIGHTS[action]
+        row = dict(zip(("action", *ROLES, "others"), (action, *rights), strict=True))
+        for surface, cell in zip(SURFACES, cells, strict=True):
+            for name in re.findall("`(.+?)`", cell):
+                yield "HTTP" if surface == "page" and name.startswith("/") else surface, name, row
+
+
+LISTED = list(listed())
 
 
 def commands() -> dict[str, Any]:
@@ -78,6 +96,10 @@ def test_every_action_stands_in_the_table_once() -> None:
     for surface, names in offered().items():
         assert sorted(name for where, name, _ in LISTED if where == surface) == sorted(names), surface
     assert [arguments["verb"] for arguments in ON_A_PAGE["steer"]] == list(actions.VERBS)
+
+
+def test_both_tables_have_the_same_actions() -> None:
+    assert list(NAMES) == [*RIGHTS, *WITHOUT_A_ROLE]
 
 
 def test_the_commands_without_a_role_act_for_no_agent() -> None:
