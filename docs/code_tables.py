@@ -1,4 +1,4 @@
-"""The directives `events` and `refusals`: tables of what the lab records and of what it refuses, read from the code.
+"""The directives `events`, `refusals` and `returned`: parts of the reference that are read from the code.
 
 Events are the classes of `hexdag_lab/core/machine/events.py`. Refusals are found in the sources, wherever one is made,
 with its rule, its message and its fix; "…" stands for what is filled in.
@@ -7,16 +7,19 @@ with its rule, its message and its fix; "…" stands for what is filled in.
 from __future__ import annotations
 
 import ast
+import importlib
 import inspect
 import re
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import fields
+from functools import cache
 from operator import itemgetter
 from pathlib import Path
 from typing import NamedTuple
 
 from docutils import nodes
+from sphinx import addnodes
 from sphinx.application import Sphinx
 from sphinx.util.docutils import SphinxDirective
 
@@ -110,6 +113,43 @@ def refusal_table() -> str:
     return table(("rule", "error", "message", "fix"), rows)
 
 
+# -- classes that users get, but never import
+
+
+@cache
+def homes() -> dict[str, str]:
+    """The module of each class of the package, by its name. A protocol is never returned, and is left out."""
+    modules = {}
+    for file in PACKAGE.rglob("*.py"):
+        module = ".".join(file.relative_to(PACKAGE.parent).with_suffix("").parts)
+        names = re.findall(r"(?m)^class (\w+)\b(?!\(Protocol)", file.read_text("utf-8"))
+        modules |= dict.fromkeys(names, module)
+    return modules
+
+
+def class_named(name: str) -> type:
+    """Return the package's class of this name."""
+    kind: type = getattr(importlib.import_module(homes()[name]), name)
+    return kind
+
+
+class Returned(SphinxDirective):
+    """Classes by their bare names, with inherited members. Their modules are internal, and are not shown."""
+
+    required_arguments = 1
+    final_argument_whitespace = True
+
+    def run(self) -> list[nodes.Node]:
+        lines = ["```{eval-rst}"]
+        for name in self.arguments[0].split():
+            lines += [f".. autoclass:: {homes()[name]}.{name}", "   :inherited-members: tuple, Mapping, str", ""]
+        entries = self.parse_text_to_nodes("\n".join([*lines, "```"]))
+        for entry in entries:
+            for module in list(entry.findall(addnodes.desc_addname)):
+                module.parent.remove(module)
+        return entries
+
+
 class Events(SphinxDirective):
     """The table of events; its page is read again when one of them changes."""
 
@@ -129,4 +169,5 @@ class Refusals(SphinxDirective):
 def setup(app: Sphinx) -> dict[str, bool]:
     app.add_directive("events", Events)
     app.add_directive("refusals", Refusals)
+    app.add_directive("returned", Returned)
     return {"parallel_read_safe": True, "parallel_write_safe": True}

@@ -22,7 +22,9 @@ from hexdag_lab.core.machine import events
 
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
-PUBLIC = sorted(set(re.findall(r":: (hexdag_lab\.[\w.]+)", (DOCS / "api.md").read_text("utf-8"))))
+REFERENCE = (DOCS / "api.md").read_text("utf-8")
+PUBLIC = sorted(set(re.findall(r":: (hexdag_lab\.[\w.]+)", REFERENCE)))
+RETURNED = " ".join(re.findall(r"```\{returned\} (.+)", REFERENCE)).split()
 
 
 @pytest.fixture
@@ -72,6 +74,18 @@ def test_what_is_in_the_reference_says_what_it_is(name: str) -> None:
     assert [gap for key, value in found(name).items() for gap in silent(key, value)] == []
 
 
+def with_bases(part: Any) -> dict[str, type]:
+    """The classes that the reference shows with inherited members, and our classes that they inherit from."""
+    kinds = [hx.ProposalHandle, *map(part("code_tables").class_named, RETURNED)]
+    return {base.__name__: base for kind in kinds for base in kind.__mro__ if base.__module__.startswith("hexdag_lab")}
+
+
+def test_what_a_call_returns_says_what_it_is(part: Any) -> None:
+    kinds = with_bases(part)
+    assert {"ProposalView", "QuestionView", "NodeView", "Preview"} < kinds.keys()
+    assert [gap for name, kind in kinds.items() for gap in silent(name, kind)] == []
+
+
 def test_a_docstring_that_lacks_is_noticed() -> None:
     class Loud:
         """Says it."""
@@ -116,7 +130,7 @@ def attributes(kind: type) -> set[str]:
 def test_public_docstrings_are_in_google_style_and_describe_what_exists(part: Any) -> None:
     values = {key: value for name in PUBLIC for key, value in found(name).items()}
     del values["python_source"]  # an `Operation`, with the docstring of its class
-    values |= {kind.__name__: kind for kind in part("code_tables").kinds()}
+    values |= {kind.__name__: kind for kind in part("code_tables").kinds()} | with_bases(part)
     for owner, kind in list(values.items()):
         values |= {f"{owner}.{name}": method for name, method in methods(kind)} if inspect.isclass(kind) else {}
     assert {name: wrong for name, value in values.items() if (wrong := faults(value))} == {}
@@ -172,6 +186,11 @@ def test_every_command_argument_and_option_has_its_help() -> None:
 
 def test_the_reference_has_every_public_name() -> None:
     assert [name for name in hx.__all__ if f"hexdag_lab.{name}" not in PUBLIC] == []
+
+
+def test_the_reference_names_no_internal_path() -> None:
+    modules = set(re.findall(r"hexdag_lab\.(\w+)\.", REFERENCE))
+    assert modules == {"mcp", "ports", "testing", "widgets"}
 
 
 def test_words_before_a_colon_are_not_taken_for_a_type(part: Any) -> None:
