@@ -295,7 +295,8 @@ class RunContext:
         """Ask people or agents for a value.
 
         If there is no answer yet, this ends the attempt and frees its slot. The node's function is called again once
-        there is one. An answer counts only for a question with the same text, options, form and `to`.
+        there is one. An answer counts only for a question with the same text, options, form and `to`. Asking the same
+        question twice gets two answers, in order.
 
         Args:
             text: The question.

@@ -1,4 +1,8 @@
-"""Finds the project's modules for confined code, whose `sys.path` lacks the project. Landlock guards their files."""
+"""Finds the project's modules for confined code, whose `sys.path` lacks the project. Landlock guards their files.
+
+A module that is loaded by name is read from disk. Its classes are not the copies that came with the node's code, so
+`isinstance` may tell them apart. A new interpreter, as with "spawn", does not find it.
+"""
 
 from __future__ import annotations
 
