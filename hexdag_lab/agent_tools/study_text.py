@@ -70,7 +70,24 @@ def overview(study: Study) -> dict[str, Any]:
         rules.append(f"Sandbox: {'; '.join(terms.sandbox.allows())}.")
     if terms.holdout:
         rules.append(f"The holdout {terms.holdout_label} is hidden until the end.")
-    return found | {"left": f"{left}; {span(terms.timeout)} for each", "rules": " ".join(rules)}
+    return found | {"left": f"{left}; {span(terms.timeout)} for each", "rules": " ".join(rules)} | requests(record)
+
+
+def requests(study: StudyState) -> dict[str, Any]:
+    """Return the changes that reviewers have asked for, as part of an answer; nothing if there are none."""
+    if not study.requests:
+        return {}
+    proposed = {id_: experiment for experiment, id_ in study.proposed}
+    lines = []
+    for request in study.requests:
+        where = f", in {listed(request.nodes)}" if request.nodes else ""
+        text = framed_lines(request.text or "no reason given", request.by, WHOLE)
+        lines.append(safe_line(f"{request.by} asks for changes to {proposed[request.proposal]}{where}: ") + text)
+    task = (
+        "Meet these requests by experiments. Then pass the one that meets them best to `finish_study`, even if its "
+        "score is lower, and before your experiments are used up: at the limit only a better score is proposed."
+    )
+    return {"requests": lines, "task": task}
 
 
 def _node_rules(dag: Dag, terms: StudyTerms) -> list[str]:

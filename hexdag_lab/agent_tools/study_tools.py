@@ -53,6 +53,7 @@ def study(toolbox: Toolbox, run: str = "", study: str = "", tokens: int = STUDY_
     """Read this first to improve a score: goal, limits, rules, the best code, its inputs, and everything tried."""
     found = toolbox.study_of(run, study)
     best, tried = found.best, found.experiments
+    toolbox.requests_read[found.id] = len(found.requests)
     answer = study_text.overview(found)
     answer["code"] = experiment_text(found, best, "", connection_of(toolbox.lab).shipping)
     answer["inputs"] = study_text.inputs_text(found, best)
@@ -112,6 +113,8 @@ def experiment(
         }
         if state.control is not None and state.control.outcome != "faithful":
             said["control"] = study_text.control_text(state)
+        if not state.ended and len(state.requests) > toolbox.requests_read.get(found.id, 0):
+            said["review"] = "a reviewer has asked for changes: call `study` to read the `requests`"
         if toolbox.agent in state.finished and (why := state.errors.get(toolbox.agent)):
             return said | {"next": f"you are done: {why}"}
         if running := [one["id"] for one in told if one.get("state") == "RUNNING"]:
@@ -222,6 +225,8 @@ def finish_study(toolbox: Toolbox, experiment: str = "", run: str = "", study: s
             why = f"no experiment beats {baseline}" if found.best == BASELINE else "the study was stopped"
             return said | {"text": f"nothing is proposed: {why}"}
         said |= {"proposal": proposal.id, "state": str(proposal.state), **toolbox.study_facts(proposal.id)}
+        if proposal.answer:
+            said["text"] = "nothing new is proposed, so the earlier proposal stands"
         return said | ({} if proposal.terminal else {"next": "a person decides: report this evidence, and stop"})
 
     return Wait(found.feed.until(lambda state: state.resting), answer)

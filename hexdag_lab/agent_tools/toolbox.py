@@ -85,6 +85,7 @@ class Toolbox:
         self._told: dict[str, OutcomeText] = {}  # its proposals whose end has not been reported to it yet
         self._requests: dict[str, tuple[Ballot, ...]] = {}  # the requests for changes that it has read
         self._read: dict[tuple[str, str], int] = {}  # by run and node, the version whose code it has read last
+        self.requests_read: dict[str, int] = {}  # by study, how many of its requests for changes it has read
 
     def enter(self, *, counted: bool = True) -> None:
         """To be called before each use of a tool. Raises `Refused` for too many, and what `Guest.admit` does."""
@@ -266,7 +267,9 @@ class Toolbox:
         if receipt is not None:
             before, after = (_rounded(value) for value in (receipt.before, receipt.after))
             answer["objective"] = {"metric": receipt.metric, "before": before, "after": after}
-        if now.requests or (now.done and not now.decided):
+        if now.requests and "evidence" in answer:
+            answer["next"] = "call `study`: if it is open again, meet its `requests` by experiments"
+        elif now.requests or (now.done and not now.decided):
             answer["next"] = f"its author revises it by proposing with in_reply_to={proposal!r}, or calls `withdraw`"
         elif not now.done:
             answer["next"] = "call `outcome` again, or do other work: later answers include its `news`"

@@ -301,7 +301,10 @@ def proposal_text(
     what = f"more budget: {proposal.raises}"
     if proposal.raises is None:
         what = diff_text(hidden.change(proposal.changeset), hidden.graph(state.dag))
-    lines = [f"Proposal {proposal.id} by {proposal.by}, {proposal.kind}. The change, as the lab has computed it:", what]
+    lines = [
+        f"Proposal {proposal.id} by {proposal.proposer}, {proposal.kind}. The change, as the lab has computed it:",
+        what,
+    ]
     effect = proposal.effect
     if effect is not None:
         lines.append(f"Effect: {effect}. Cost of what it starts: {float(effect.cost):g}.")

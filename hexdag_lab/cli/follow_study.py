@@ -65,8 +65,11 @@ def follow_with_studies(lab: Lab, run: Run, console: Console, person: str | None
         waiting = [p.evidence is not None and (bool(studies) or p.at >= began) for p in state.open_proposals()]
         return not _asks(console) and not state.left and bool(waiting) and all(waiting)
 
+    def is_revised() -> bool:
+        return (lab.leads or console.is_terminal) and any(map(_revises, run.studies))
+
     while True:
-        follow(run, console, person, gone=lambda: not lab.led or left_to_vote(), after=seen)
+        follow(run, console, person, gone=lambda: not lab.led or left_to_vote() or is_revised(), after=seen)
         seen = run.seq
         studies += [study for study in run.studies if _is_active(study) and study not in studies]
         active = [study for study in studies if _is_active(study)]
@@ -93,8 +96,11 @@ def follow_to_the_end(lab: Lab, run: Run, study: Study, console: Console, *, vot
     if not _asks(console):
         print_proposal(lab, run, proposal.id, console)
     elif vote:
-        follow(run, console, lab.owner.id, gone=lambda: not lab.led)
-        console.print(f"proposal {proposal.id} is {proposal.state}")
+        follow(run, console, lab.owner.id, gone=lambda: not lab.led or _revises(study))
+        if _revises(study):
+            follow_to_the_end(lab, run, study, console)
+        else:
+            console.print(f"proposal {proposal.id} is {proposal.state}")
 
 
 def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], bool] = lambda: False) -> None:
@@ -103,6 +109,8 @@ def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], b
     bar = Progress(*columns, console=console, transient=True, redirect_stdout=False, redirect_stderr=False)
     task, running, known = bar.add_task("", total=study.terms.experiments), list[str](), 0
     told_control, told_idle = False, ""
+    if study.state is not None and study.state.was_asked:  # only the answer is news
+        known, told_control = study.state.tried_before, True
 
     def drawn() -> bool:
         nonlocal known, told_control, told_idle
@@ -182,6 +190,11 @@ def _how_to_go_on(study: Study) -> str:
 def _is_active(study: Study) -> bool:
     """Whether it is open, or computes its holdout."""
     return study.state is not None and not study.feed.state.resting
+
+
+def _revises(study: Study) -> bool:
+    """Whether it works on a request for changes."""
+    return study.state is not None and study.state.was_asked and _is_active(study)
 
 
 def _asks(console: Console) -> bool:

@@ -17,6 +17,7 @@ from ..core.base.errors import Refused
 from ..core.base.safe_text import safe, safe_line
 from ..core.base.wording import listed
 from ..core.runs.sandbox import Sandbox
+from ..core.votes.ballot import Choice
 from ..core.votes.proposal import ProposalState
 from ..core.votes.study import PAUSES
 from ..lab import Lab, ProposalHandle, Study
@@ -31,7 +32,9 @@ from ..plain_files.improve import (
     unfinished_study,
 )
 from ..plain_files.preparation import FileRequest, PreparedFile
+from ..views.model import card_model
 from ..views.render import terminal, terminal_study
+from .follow import WORDS
 from .follow_study import follow_study, say_detached
 from .parser import improving_lab, must_exist, screen
 
@@ -149,14 +152,36 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
     state = study.run.view.state
     for line in terminal.study_lines(state, state.proposals[proposal.id]):
         console.print(line, soft_wrap=True)
+    person, seen = options.by or lab.owner.id, state.proposals[proposal.id].seen
     terminal.print_diff(console, state, state.proposals[proposal.id])
-    return _decide(lab, study, proposal, state.proposals[proposal.id].seen, options)
+    for note in card_model.review_so_far(state, state.proposals[proposal.id], person):
+        print(note)
+    choice, wish = _asked_about(proposal, Path(options.run).name)
+    if choice is Choice.REQUEST_CHANGES:
+        print(proposal.vote(person, choice, wish, via="terminal", seen=seen))
+        return _follow(lab, study, request, options)
+    return _finish(lab, study, proposal, seen, options, approves=choice is Choice.APPROVE)
 
 
-def _decide(lab: Lab, study: Study, proposal: ProposalHandle, seen: str, options: argparse.Namespace) -> int:
-    """Ask a person at a terminal, and else print the commands."""
-    question = "Write" if proposal.terminal else "Approve and write"
-    if _confirms(f"{question} it into {Path(options.run).name}? [y/N] "):
+def _asked_about(proposal: ProposalHandle, file: str) -> tuple[Choice | None, str]:
+    """Ask a person at a terminal. Return her choice, and the changes that she asks for."""
+    if proposal.terminal:
+        question = f"Write it into {file}? [y/N] "
+    else:
+        question = f"To ask for changes, answer c.\nApprove and write it into {file}? [y/N] "
+    word, _, wish = _typed(question).partition(" ")
+    choice = WORDS.get(word.lower().rstrip(".,:;!"))
+    if choice is Choice.REQUEST_CHANGES and not proposal.terminal:
+        wish = wish.strip() or _typed("What should change? ")
+        return (choice if wish else None), wish
+    return (Choice.APPROVE if word.lower() in ("y", "yes") and not wish else None), ""
+
+
+def _finish(
+    lab: Lab, study: Study, proposal: ProposalHandle, seen: str, options: argparse.Namespace, *, approves: bool
+) -> int:
+    """Approve a proposal and write it into the file, or else print the commands for that."""
+    if approves:
         if not proposal.terminal:
             proposal.vote(options.by or lab.owner.id, "approve", via="terminal", seen=seen)
         if proposal.state is ProposalState.APPROVED:
@@ -168,16 +193,18 @@ def _decide(lab: Lab, study: Study, proposal: ProposalHandle, seen: str, options
         print(f"proposal {proposal.id} is {proposal.state}")
     if not proposal.terminal:
         print(f"to decide: hexdag-lab vote {proposal.id} approve|reject")
+        print(f"to ask for changes: hexdag-lab vote {proposal.id} request_changes --reason TEXT")
     print(f"to write it after an approval: hexdag-lab pull {study.run.id} {shlex.quote(options.run)}")
     return 0
 
 
-def _confirms(question: str) -> bool:
+def _typed(question: str) -> str:
+    """Return the answer of a person at a terminal; empty if there is none."""
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
-        return False
+        return ""
     with suppress(OSError, termios.error):
         termios.tcflush(sys.stdin, termios.TCIFLUSH)  # text from before the diff is no answer
     try:
-        return input(safe(question)).strip().lower() in ("y", "yes")
+        return input(safe(question)).strip()
     except EOFError:
-        return False
+        return ""

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple, TypedDict, Unpack
 from ..agents import Agent, name_of
 from ..core.base import screens
 from ..core.base.errors import Refused
+from ..core.base.safe_text import safe_line
 from ..core.dag.cells import cells_in
 from ..core.dag.changeset import Changeset
 from ..core.dag.node import NodeRef
@@ -20,7 +21,7 @@ from ..core.machine.proposals.other_results import set_in_name_of
 from ..core.machine.proposals.renewal import renewal_id
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import evidence_now
-from ..core.votes.ballot import ChoiceLike, ceiling, choice_of, which_counts
+from ..core.votes.ballot import Choice, ChoiceLike, ceiling, choice_of, which_counts
 from ..core.votes.budget import Budget
 from ..core.votes.evidence import Evidence
 from ..core.votes.proposal import Proposal, ProposalState, Request
@@ -203,7 +204,8 @@ class ProposalHandle(ProposalView):
             most_cost: For an approval, the maximum cost of the change. Above either limit, the voter is asked again.
 
         Returns:
-            None, or a remark: that this ballot replaces an earlier one, or that it is saved until the lab has a leader.
+            None, or a remark: that this ballot replaces an earlier one, that it is saved until the lab has a leader,
+            or what a study does about a request for changes.
 
         Raises:
             NotAllowed: If `by` has no vote on this proposal.
@@ -219,6 +221,10 @@ class ProposalHandle(ProposalView):
         answer = self._command(message)
         if isinstance(answer, Waits):
             return Voted(str(answer), waits=True)
+        evidence = self._proposal.evidence
+        if evidence is not None and message.choice is Choice.REQUEST_CHANGES and self.answer:
+            self._connection.read(evidence.study)  # a follower reads the two journals apart
+            return Voted(safe_line(self.answer))
         return None if old is None or not old.present else Voted(which_counts(message.by, message.choice, old))
 
     def renew(
@@ -337,7 +343,7 @@ class ProposalHandle(ProposalView):
             NotAllowed: If `by` may not withdraw it.
             AlreadyDecided: If it is decided.
         """
-        self._command(ms.Withdraw(time.time(), self._id, name_of(by or self.by)))
+        self._command(ms.Withdraw(time.time(), self._id, name_of(by or self._proposal.by)))
 
     def wait(self, timeout: float | None = None) -> ProposalState:
         """Wait until the proposal is decided. `await p` does the same.

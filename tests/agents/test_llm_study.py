@@ -87,6 +87,26 @@ def test_two_models_and_optuna_share_a_study_a_third_model_reviews_and_a_person_
     assert {(one.purpose, one.about) for one in calls(run)} >= {("experiment", study.id), ("vote", p.id)}
 
 
+def test_a_model_reads_a_request_for_changes_but_not_the_holdout_and_revises(lab, serve):
+    endpoint = serve(in_turn(trying(2.0), FINISH, READ, trying(1.5), ToolCall("finish_study", {"experiment": "e2"})))
+    study = improved(started(lab), agents=[model("solo", endpoint)])
+    first = study.wait(30)
+    first.vote("dana", "request_changes", "a gentler slope")
+    second = study.wait(30)
+    assert (first.state, second.by, second.evidence.experiment) == ("SUPERSEDED", "solo", "e2")
+    assert "a gentler slope" in endpoint.asked[3].prompt
+    assert not any("Verdict" in asked.prompt for asked in endpoint.asked)
+
+
+def test_a_request_for_changes_does_not_lift_a_models_limits(lab, serve):
+    endpoint = serve(in_turn(trying(2.0), FINISH, trying(3.0)))
+    study = improved(started(lab), agents=[model("solo", endpoint, limits=hx.Limits(calls=2))])
+    first = study.wait(30)
+    first.vote("dana", "request_changes", "more")
+    assert (study.wait(30), len(endpoint.asked), list(study.errors)) == (first, 2, ["solo"])
+    assert "has ended without a revision" in first.answer
+
+
 def test_a_model_that_a_study_does_not_name_is_not_asked(lab, serve):
     endpoint = serve(trying(3.0))
     lab.add_agent(model("idle", endpoint))

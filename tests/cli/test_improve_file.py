@@ -1,6 +1,7 @@
 """`hexdag-lab improve FILE`."""
 
 import json
+import re
 import shutil
 import signal
 
@@ -53,6 +54,25 @@ def test_a_study_survives_ctrl_c_and_one_question_approves_and_pulls(shell):
     terminal.type("y\n")
     assert terminal.end() == 0
     assert "".join(json.loads(path.read_text())["cells"][5]["source"]) == NEIGHBOURS
+
+
+def test_the_tuner_answers_a_request_for_changes_at_the_question_and_one_that_was_saved(shell):
+    write_notebook(shell.home)
+    terminal = shell.on_terminal("improve", "circle.ipynb", "--pool", "inline", "--experiments", "2", "--yes")
+    terminal.wait_for("Approve and write it into circle.ipynb? [y/N]")
+    terminal.type("c\n")
+    terminal.wait_for("What should change?")
+    terminal.type("try more models\n")
+    terminal.wait_for("requests changes: try more models")
+    terminal.child.send_signal(signal.SIGINT)
+    terminal.end()
+    assert "e12 by tuner" in terminal.shown
+
+    proposal = re.findall(r"circle/s1[.\d]*", shell("inbox"))[-1]
+    assert "reopens once a process leads" in shell("vote", proposal, "request_changes", "--reason", "and again")
+    said = shell("improve", "circle.ipynb", "--pool", "inline")
+    assert ("e22 by tuner" in said, "e2 by tuner" in said, "requests changes: and again" in said) == (True, False, True)
+    shell("audit", "circle")
 
 
 def test_ctrl_c_during_the_plain_run_leaves_no_process(shell):

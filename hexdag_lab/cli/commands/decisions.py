@@ -15,6 +15,7 @@ from ...lab.lab import connection_of
 from ...lab.proposal import Voted
 from ...lab.tools.saved_votes import count_saved_votes
 from ...text_files import read_text
+from ...views.model.card_model import revision_notes
 from ..parser import Commands, given, screen, watched
 
 VOTER = 'one or several voters: "right=0.6 count=4 name=bot trust=0.5 family=gpt together=0.8"; repeatable'
@@ -86,6 +87,10 @@ def _vote(options: argparse.Namespace) -> int:
         print(f"{proposal.id}: {proposal.state}, {proposal.tally}")
         if said and not said.waits:
             print(said)
+        elif said:
+            state = proposal.run_state
+            for note in revision_notes(state, state.proposals[proposal.id], options.by or lab.owner.id):
+                print(note)
     return 0
 
 

@@ -26,7 +26,7 @@ from .questions.questions import unanswered
 from .reuse import reuse
 from .state import RunState
 from .step import Sign, Step, unsigned
-from .studies import opening, study
+from .studies import opening, requests, study
 from .trials import trials
 
 
@@ -129,6 +129,7 @@ def _join(step: Step, m: ms.Join) -> None:
     if (step.state.seats.get(m.seat.id) != m.seat or away or m.past) and not step.state.finished:
         step.emit(ev.SeatTaken, seat=m.seat, past=m.past)
         opening.tell_studies(step, m)
+        proposals.add_reviewer(step, m.seat)
     return step.reply(m.seat.id)
 
 
@@ -240,6 +241,10 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.StopExperiment: _no_study,
     ms.DiscardExperiment: _no_study,
     ms.ExtendStudy: _no_study,
+    ms.ReviseFinding: _no_study,
+    ms.FindingDecided: _no_study,
+    ms.AnswerRequest: requests.record_answer,
+    ms.CatchUpStudy: requests.catch_up,
     ms.Withdraw: proposals.withdraw,
     ms.Judge: outcomes.judge,
     ms.VoterAbsent: proposals.voter_absent,

@@ -720,6 +720,22 @@ class BallotCast(Event):
 
 
 @record
+class VoterAdded(Event):
+    """A person who joined the run after the vote on a proposal had begun is now among its voters."""
+
+    proposal: str
+    seat: Seat
+
+
+@record
+class RequestAnswered(Event):
+    """A study has reopened for the requests for changes to its proposal, cannot do so, or has found no revision."""
+
+    proposal: str
+    answer: str
+
+
+@record
 class ProposalJudged(Event):
     """A person has said how a decided proposal turned out; this may come after the end of the run."""
 
@@ -811,11 +827,12 @@ AnyEvent = (
     | FilesMarked | NodePreviewed | StudyOpened | StudyAttached | ExperimentSubmitted | EvaluationChanged
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
+    | VoterAdded | RequestAnswered
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,
-    NodeCheckpointed, ResultsLost, AnswerMissing, SeatLeft, FilesMarked, NodePreviewed, ResultsPruned,
+    NodeCheckpointed, ResultsLost, AnswerMissing, SeatLeft, FilesMarked, NodePreviewed, ResultsPruned, VoterAdded,
 )  # fmt: skip

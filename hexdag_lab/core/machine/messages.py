@@ -31,7 +31,7 @@ from ..votes.policy import Policy
 from ..votes.question import Ask
 from ..votes.signed import Proof
 from ..votes.steer import Steer
-from ..votes.study import StudyExtension, StudyTerms
+from ..votes.study import RevisionRequest, StudyExtension, StudyTerms
 from ..votes.trust import Trust
 
 # -- commands
@@ -342,6 +342,41 @@ class ProposeFinding:
     by: str
     evidence: Evidence
     made: tuple[Evaluation, ...] = ()
+    chosen_by: str = ""
+
+
+@record
+class ReviseFinding:
+    """People ask for changes to a study's proposal."""
+
+    at: float
+    requests: tuple[RevisionRequest, ...]
+
+
+@record
+class AnswerRequest:
+    """A study says what it does about the requests for changes to its proposal."""
+
+    at: float
+    proposal: str
+    answer: str
+
+
+@record
+class FindingDecided:
+    """A study's proposal was applied, or else rejected."""
+
+    at: float
+    proposal: str
+    applied: bool
+
+
+@record
+class CatchUpStudy:
+    """The controller has loaded one of a run's studies, which may have missed messages of the run."""
+
+    at: float
+    study: str
 
 
 # -- reports
@@ -590,6 +625,7 @@ Message = (
     StartRun | Join | Propose | CastBallot | AnswerQuestion | TryOut | Judge | Withdraw | Pause | Resume | Finish | Want
     | Attach | Leave | MarkFiles | SubmitExperiment | EndStudy | ExperimenterAbsent | StartStudy | ProposeFinding
     | ExperimenterDone | Prune | StopExperiment | DiscardExperiment | ExperimenterIdle | ExtendStudy
+    | ReviseFinding | AnswerRequest | FindingDecided | CatchUpStudy
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | Called | Tick | Dispatch

@@ -15,7 +15,9 @@ from .signed import Proof
 
 @enum
 class Choice(StrEnum):
-    """The vote on a ballot. `request_changes` counts as a no and sends its reason back to the proposer."""
+    """The vote on a ballot. `request_changes` sends its reason back to the proposer.
+
+    It counts as a no, except that it leaves the proposal of a study open."""
 
     APPROVE = "approve"
     REJECT = "reject"

@@ -188,8 +188,9 @@ class Evidence:
         :meta private:"""
         if self.interval is not None and self.control is not None:
             yield f"{self._rows()} {self._fits()}"
-        if self.interval is not None and self.looks > 1:
-            yield f"This is proposal {self.looks} of its study, so the holdout was seen and the interval is stricter."
+        if self.holdout and self.looks > 1:
+            stricter = "" if self.interval is None else " and the interval is stricter"
+            yield f"This is proposal {self.looks} of its study, so the holdout was seen{stricter}."
         if self.control is not None:
             yield _CONTROL[self.control]
         if (simpler := self.simpler) is not None:
@@ -209,6 +210,20 @@ class Evidence:
         if self.much_slower:
             before, after = (span(seconds, digits=2) for seconds in self.seconds)
             yield f"Much slower: the run time went from {before} to {after}."
+
+    def loss_against(self, earlier: Evidence) -> str:
+        """Say which scores are worse than those of an earlier proposal of the study; empty if none is.
+
+        :meta private:"""
+        scores = (
+            (self.objective, self.best, earlier.after, self.after),
+            ("the holdout", self.holdout_best or self.best, earlier.holdout_after, self.holdout_after),
+        )
+        losses = []
+        for name, best, old, new in scores:
+            if old is not None and new is not None and (new > old if best == "min" else new < old):
+                losses.append(f"{name} {' -> '.join(rounded_pair(old, new, None))}")
+        return ", ".join(losses)
 
     def _scores(self) -> Iterator[str]:
         change = _change(self.before, self.after, margin_of(self.noise))

@@ -21,7 +21,7 @@ from .policies.people import opinion_of
 from .policy import Ballots, Electorate, Opinion, Policy, Verdict
 from .signed import Proof
 from .steer import End, Steer
-from .study import StudyExtension, StudyTerms
+from .study import THE_STUDY, StudyExtension, StudyTerms
 
 AS_IN = "as in "  #: begins the reason of a change that follows the cells of a notebook
 
@@ -274,6 +274,8 @@ class Proposal:
     evidence     what a study has measured;  made  the study's results, not signed before the proposal is applied
     notebook     the name of the notebook whose cells it follows;  node  the running node that made it. Each is empty
                  if there is none, and None in the journals of releases that did not record it
+    chosen_by    who has told a study to propose it; empty if the study has ended by itself
+    answer       what its study does about the requests for changes, in a sentence; empty until the study has them
     """
 
     id: str
@@ -312,6 +314,15 @@ class Proposal:
     made: tuple[Evaluation, ...] = ()
     notebook: str | None = None
     node: str | None = None
+    chosen_by: str = ""
+    answer: str = ""
+
+    @property
+    def proposer(self) -> str:
+        """The name to show. It differs from `by` for a study's proposal that people have written."""
+        if self.by != THE_STUDY or self.evidence is None or not self.evidence.steps:
+            return self.by
+        return self.chosen_by or self.evidence.steps[-1].by
 
     @property
     def follows(self) -> str:

@@ -19,6 +19,7 @@ PAUSES = (
     "The study pauses when this kernel or script ends, and resumes after lab.attach(…). "
     'With hx.Lab(controller="process") it keeps running.'
 )
+THE_STUDY = "study"  #: a proposal's `by` if people wrote all its experiments; they may then vote on it
 MEAN_OF = "mean of "  #: begins the name of a score that is the mean of a sequence
 
 
@@ -191,6 +192,17 @@ class StudyExtension:
         if self.seconds:
             amounts.append(span(self.seconds))
         return f"extend study {self.study} by {listed(amounts) if amounts else 'nothing'}"
+
+
+@record
+class RevisionRequest:
+    """A person's request for changes to a study's proposal. `at`: the time of her ballot."""
+
+    proposal: str
+    by: str
+    text: str = ""
+    nodes: tuple[str, ...] = ()
+    at: float = 0.0
 
 
 UNCONFINED = "No sandbox: the code runs with the owner's permissions, and can read their files, secrets and keys."

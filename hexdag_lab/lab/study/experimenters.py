@@ -21,9 +21,8 @@ from ...core.base.errors import HexdagError, Refused, StoreUnavailable
 from ...core.base.safe_text import safe_line
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.opening import extensions_of, opened, terms_of
+from ...core.machine.studies.opening import opened, terms_of
 from ...core.votes.agent import Seat
-from ...core.votes.proposal import ProposalState
 from ...runtime.journal import store_schema
 from ...worker.failures import message_of
 from ..connection.connection import Connection
@@ -65,7 +64,7 @@ class Experimenters:
         self._threads: dict[tuple[str, str], threading.Thread] = {}
         self._given_up: dict[tuple[str, str], Experimenter] = {}
         self._stored: dict[str, Experimenter] = {}
-        self._over: dict[str, int] = {}  # by study, the number of its extensions when it was full or ended
+        self._over: dict[str, tuple[Study, int]] = {}  # each with the number of its extensions when it was over
         threading.Thread(target=self._watch, name="hexdag-studies", daemon=True).start()
 
     def _watch(self) -> None:
@@ -79,7 +78,7 @@ class Experimenters:
     def check(self) -> None:
         """Start a thread for each agent that can be called here and has none."""
         for state in self._connection.held.states().values():
-            for id_ in [id_ for id_ in opened(state) if not self._is_over(state, id_)]:
+            for id_ in [id_ for id_ in opened(state) if not self._is_over(id_)]:
                 for name in terms_of(state, id_).agents:
                     thread = self._threads.get((id_, name))
                     if not (thread and thread.is_alive()) and self._function(id_, state.seats.get(name)) is not None:
@@ -87,10 +86,11 @@ class Experimenters:
                         self._threads[id_, name] = work
                         work.start()
 
-    def _is_over(self, run: RunState, study: str) -> bool:
-        if study not in self._over:
+    def _is_over(self, id_: str) -> bool:
+        if id_ not in self._over:
             return False
-        return self._over[study] >= sum(p.state is ProposalState.APPLIED for p in extensions_of(run, study))
+        study, extensions = self._over[id_]
+        return study.state is None or len(study.state.extensions) == extensions
 
     def _function(self, study: str, seat: Seat | None) -> Experimenter | None:
         """An agent's function, if it is to be called in this process."""
@@ -173,7 +173,7 @@ class Experimenters:
                 state = study.feed.wait(due, POLL_INTERVAL)
                 if not (study_of(state).ended or study_of(state).full):
                     return state
-                self._over[study.id] = len(study_of(state).extensions)
+                self._over[study.id] = study, len(study_of(state).extensions)
                 break
         return None
 

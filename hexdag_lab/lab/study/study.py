@@ -26,16 +26,18 @@ from ...core.machine.studies.experiments import barred, closed
 from ...core.machine.studies.finding import noise_of, simplest_of, warnings_of
 from ...core.machine.studies.idle import why_idle
 from ...core.machine.studies.opening import extended_terms, openings
+from ...core.machine.studies.requests import answer_of
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE, CONTROL
 from ...core.votes.digits import margin_of, rounded_pair
 from ...core.votes.file_plan import FilePlan
-from ...core.votes.proposal import Proposal, ProposalState
+from ...core.votes.proposal import Proposal, ProposalState, Request
 from ...core.votes.study import StudyExtension, StudyTerms, parent_of
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.journal import store_schema
 from ...runtime.publish.feed import Feed
 from ...worker.results.preview import Preview
+from .. import runs
 from ..connection.connection import Connection
 from ..plumbing import public_names
 from ..proposal import ProposalHandle, submit
@@ -206,6 +208,12 @@ class Study:
         return ProposalHandle(self._connection, self._run, id_) if id_ in feed.state.proposals else None
 
     @property
+    def requests(self) -> tuple[Request, ...]:
+        """The changes that people have asked for in the reviews of its proposals, oldest first: by, text, nodes."""
+        state = self.state
+        return () if state is None else tuple(Request(r.by, r.text, r.nodes) for r in state.requests)
+
+    @property
     def errors(self) -> dict[str, str]:
         """The last error of each agent whose `experiment` function has failed or reached a limit since its last one."""
         state = self.state
@@ -364,6 +372,7 @@ class Study:
         look: str = "",
         cells: Mapping[int, str] | None = None,
     ) -> Experiment:
+        self._count_saved_votes()
         state, who, parent = self._started(), name_of(by or self._by), self.experiment(base)
         if (refused := barred(state, who) or closed(state, bool(look))) is not None:
             raise refused
@@ -403,6 +412,7 @@ class Study:
         """
         give_up = None if timeout is None else time.monotonic() + timeout
         self.opening.wait(timeout)
+        self._count_saved_votes()
         while not self._settled():
             if give_up is not None and time.monotonic() >= give_up:
                 raise TimeoutError(f"still waiting after {timeout:g} s; study {self.id} continues")
@@ -498,6 +508,7 @@ class Study:
         The experiment runs once more. If the code is random, both sides are fitted `repeats` times afresh.
 
         The study's agents are the proposers. It needs a person's ballot under every policy, and has no deadline.
+        After a request for changes, it replaces the earlier proposal. Name the earlier experiment to go back to that.
 
         Args:
             experiment: An experiment or its id. Defaults to the best.
@@ -505,24 +516,24 @@ class Study:
             timeout: The maximum number of seconds to wait for the fits and the holdout.
 
         Returns:
-            The proposal; the same one again if that experiment was already proposed.
+            The proposal; the same one again if that experiment was already proposed, as when no revision beats it.
 
         Raises:
             Refused: If no experiment beats the baseline, the one given has no score, or another one is proposed.
         """
+        self._count_saved_votes()
         chosen, last = "best" if experiment is None else self.experiment(experiment).id, self.proposal
         study = study_of(self._started())
         stands = last is not None and (not last.terminal or last.state is ProposalState.APPLIED)
         if last is not None and stands and not study.ended and self.experiment(chosen) == study.proposed[-1][0]:
-            self.stop(by)  # the extension has found nothing better
+            self.stop(by)  # it has found nothing better since
+            if study.was_asked and (by or self._by) == self._connection.owner.id:
+                print(safe_line(answer_of(study_of(self._started()))))
             return last
         if last is not None and stands and study.ended and not study.proposing:
             if experiment is None or chosen == study.proposed[-1][0]:
                 return last
-            fix = f"withdraw it first: study.proposal.withdraw(); or reject it: hexdag-lab vote {last.id} reject"
-            if last.terminal:
-                fix = "open another study"
-            raise Refused(f"{study.proposed[-1][0]} is proposed as {last.id}", rule="proposed", fix=fix)
+            _check_replaceable(last, study.proposed[-1][0])
         chosen = study.proposing if study.proposing and experiment is None else chosen
         self._command(ms.EndStudy(time.time(), name_of(by or self._by), propose=chosen))
         wait(self.feed, lambda state: state.resting, timeout, lambda state: "")
@@ -542,6 +553,11 @@ class Study:
             fix = "open it again with run.improve(…)" if opening.terminal else f"wait for the vote on {opening.id}"
             raise Refused(text, rule="study-unopened", fix=fix)
         return state
+
+    def _count_saved_votes(self) -> None:
+        """Continue the run if nobody leads it and a proposal waits. A request for changes may reopen the study."""
+        if not self._connection.goes_on(self.id) and (last := self.proposal) is not None and not last.terminal:
+            runs.continue_study(self._connection, self.id)
 
     def _command(self, message: ms.Message) -> Any:
         return send_to_study(self._connection, self.id, message)
@@ -603,6 +619,17 @@ class Study:
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
         return screens.bundle(self, repr(self))
+
+
+def _check_replaceable(proposal: ProposalHandle, experiment: str) -> None:
+    """Refuse to propose another experiment, unless the open proposal is a revision or is to be revised."""
+    if proposal.terminal:
+        fix = "open another study"
+    elif proposal.requests or proposal.in_reply_to:
+        return
+    else:
+        fix = f"withdraw it first: study.proposal.withdraw(); or reject it: hexdag-lab vote {proposal.id} reject"
+    raise Refused(f"{experiment} is proposed as {proposal.id}", rule="proposed", fix=fix)
 
 
 def _extension(study: StudyState, experiments: object, seconds: object) -> StudyExtension:

@@ -131,7 +131,7 @@ def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, n
         "kind": proposal.kind,
         "summary": proposal.summary,
         "action": proposal.action,
-        "by": proposal.by,
+        "by": proposal.proposer,
         "reason": proposal.reason[:WORDS],
         "effect": None if proposal.effect is None else str(proposal.effect),
         "new_code": list(new_code(state, proposal)[:MOST_NAMES]),
@@ -186,7 +186,8 @@ def _study_ended(state: RunState, study: StudyState) -> Notice:
     before, after = rounded_pair(terms.baseline.mean, best.score or 0.0, margin_of(noise_of(study, best)))
     outcome = f"none beats {before}" if best.id == BASELINE else f"the best, {best.id}, has {before} -> {after}"
     reason = f"{study.ended}; {terms.label} in {study.used:,} experiments: {outcome}"[:WORDS]
-    summary, again = f"study {state.run} has ended without a proposal", "".join(f"/{id_}" for id_ in study.extensions)
+    summary = f"study {state.run} has ended without a {'revision' if study.was_asked else 'proposal'}"
+    again = "".join(f"/{id_}" for id_ in study.extensions)
     return _of_study(state, study, NoticeKind.RESTS, summary, reason, again)
 
 

@@ -13,6 +13,7 @@ import asyncio
 import json
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
+from math import isclose
 from typing import Any, NamedTuple
 
 from ...core.base.errors import Refused, SchemaError
@@ -31,6 +32,7 @@ from ...core.machine.studies.experiments import barred, closed
 from ...core.machine.studies.fits import first_fits, fits_of
 from ...core.machine.studies.holdout import verdict_of
 from ...core.machine.studies.opening import extended_terms, opened, openings
+from ...core.machine.studies.requests import requests_of_people, room_to_answer
 from ...core.machine.studies.scope import overstep
 from ...core.votes.agent import Seat
 from ...core.votes.ballot import BY_DEFAULT, Ballot, Choice
@@ -40,7 +42,7 @@ from ...core.votes.policies.people import deadline_of
 from ...core.votes.policy import Verdict
 from ...core.votes.proposal import Proposal
 from ...core.votes.signed import Proof, is_canonical, whole
-from ...core.votes.study import is_study, parent_of
+from ...core.votes.study import RevisionRequest, StudyExtension, is_study, parent_of
 from ...ports import Blobs, Row, Store
 from . import hash_chain
 from .agent_keys import good
@@ -190,6 +192,8 @@ class _Audit:
         self.summary: dict[str, Any] = {}
         self.made: dict[str, tuple[int, Proposal]] = {}  # of a run: openings and proposals of studies, with their rows
         self.sent: dict[str, ms.ProposeFinding] = {}  # of a study: the proposals that follow from its journal
+        self.requests: set[RevisionRequest] = set()  # of a run: those that may reopen a study
+        self.granted: list[StudyExtension] = []  # of a study: what such requests add to its limits
 
     @property
     def last(self) -> int:
@@ -315,6 +319,8 @@ class _Audit:
                 return Finding(row.seq, f"it has event {event.seq}: rows were removed, inserted or swapped")
             self._look(event)
             self.state = evolve(self.state, event)
+            if isinstance(event, ev.BallotCast) and event.ballot.choice is Choice.REQUEST_CHANGES:
+                self.requests.update(requests_of_people(self.state.proposals[event.proposal]))
         except SchemaError as error:
             return Finding(row.seq, str(error))
         except Exception as error:  # damaged events can cause any error
@@ -345,6 +351,8 @@ class _Audit:
                 self._experiment(event)
             case ev.ExperimentProposed():
                 self._proposed(event)
+            case ev.StudyExtended() if event.request is not None:
+                self.granted.append(room_to_answer(study_of(self.state), event.at))
             case ev.ProposalApproved():
                 self._approved(event)
             case ev.VersionCommitted():
@@ -375,7 +383,7 @@ class _Audit:
             proof = "made by the run" if asks else self._signature(seq, m, p.at)
         if p.sent is not None and _net(sent, self.state) != p.changeset.digest:
             self.wrong(seq, f"the change of {p.id} differs from the one that {p.by} has signed")
-        self.votes.append(_vote(p.id, p.by, "proposed", p.at, "", proof, p.proof))
+        self.votes.append(_vote(p.id, p.proposer, "proposed", p.at, "", proof, p.proof))
 
     def _by_study(self, seq: int, p: Proposal, study: str) -> str:
         """The proposal of a study has no signature of its own: the approved opening covers it."""
@@ -410,6 +418,12 @@ class _Audit:
         """Check this run's journal against that of one of its studies."""
         opening, found = openings(self.state)[study.run], study.state.study
         seq, terms = self.made[opening.id][0], extended_terms(self.state, study.run)
+        for extension in study.granted:
+            terms = extension.added_to(terms)
+        if found is not None and isclose(found.terms.seconds, terms.seconds):  # they were added in another order
+            terms = replace(terms, seconds=found.terms.seconds)
+        if found is not None and not self.requests.issuperset(found.requests):
+            yield Finding(seq, f"study {study.run} was reopened for a request that no person has made")
         if found is None or (found.terms, found.opening) != (terms, opening.id):
             yield Finding(seq, f"the journal of study {study.run} does not have the terms that {opening.id} approved")
         elif study.state.dag.digest not in [v.digest for v in self.state.versions if v.number == terms.version]:

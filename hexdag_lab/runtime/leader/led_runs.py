@@ -16,8 +16,8 @@ from ...core.machine import messages as ms
 from ...core.machine.messages import Message
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import extensions_of, opened
+from ...core.machine.studies.requests import proposals_of
 from ...core.runs.run import RESTING
-from ...core.votes.proposal import ProposalState
 from ...core.votes.study import parent_of
 from ...ports import Store, StoreAway
 from ..agents.agent_runner import AgentRunner
@@ -132,20 +132,26 @@ class RunLoader:
         await self._adopt(parent, by)
         for study in opened(self._runs.states[parent]):
             if study == run:
-                await self._adopt(study, by)
+                await self._adopt_study(study, by)
             elif study not in self._runs.states and await self._may_go_on(study):
                 try:
-                    await self._adopt(study, by)
+                    await self._adopt_study(study, by)
                 except (Refused, SchemaError) as error:  # the run itself is whole
                     _log.warning("study %s cannot continue: %s", study, error)
         if run not in self._runs.states:
             raise Refused(f"there is no study {run!r} in this store", rule="unknown-run", fix="see run.studies")
 
     async def _may_go_on(self, study: str) -> bool:
-        """Whether a study is unfinished, or a vote could still extend it."""
-        rests = await self._rests(study)
-        asked = extensions_of(self._runs.states[parent_of(study)], study)
-        return rests is False or (rests is True and any(p.state is not ProposalState.APPLIED for p in asked))
+        """Whether a study is unfinished, or a vote could still reopen it."""
+        rests, run = await self._rests(study), self._runs.states[parent_of(study)]
+        may_reopen = bool(extensions_of(run, study)) or any(not p.terminal for p in proposals_of(run, study))
+        return rests is False or (rests is True and may_reopen)
+
+    async def _adopt_study(self, study: str, by: str) -> None:
+        """Load a study. Saved votes have counted in its run before that, so the run repeats what follows from them."""
+        if study not in self._runs.states:
+            await self._adopt(study, by)
+            await asyncio.wrap_future(self._command(parent_of(study), ms.CatchUpStudy(time.time(), study)))
 
     async def _rests(self, run: str) -> bool | None:
         """Whether a run of the store rests; None if there is no such run."""

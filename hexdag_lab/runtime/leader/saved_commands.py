@@ -66,7 +66,9 @@ class _Decision:
             await self._decide(item)
         while batch.sent or batch.touched:
             if batch.sent:
-                await self._decide(batch.sent.pop(0))
+                item = batch.sent.pop(0)
+                if not isinstance(item.message, ms.ReviseFinding):  # the next leader repeats it, and starts the clock
+                    await self._decide(item)
             else:
                 touched = next(iter(batch.touched))
                 batch.apply(touched, ms.Dispatch(time.time()), None)

@@ -150,8 +150,8 @@ class ProposalView:
 
     @property
     def by(self) -> str:
-        """The id of the agent that proposes it."""
-        return self._proposal.by
+        """The id of the person or agent that proposes it."""
+        return self._proposal.proposer
 
     @property
     def reason(self) -> str:
@@ -252,6 +252,11 @@ class ProposalView:
     def requests(self) -> tuple[Request, ...]:
         """The changes that its voters ask for: by, text, nodes."""
         return self._proposal.requests
+
+    @property
+    def answer(self) -> str:
+        """What its study does about the requests for changes, or what has come of them; else empty."""
+        return self._proposal.answer
 
     @property
     def preview(self) -> dict[str, str]:

@@ -38,6 +38,7 @@ def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
     assert terms is not None
     proposed = run.proposals.get(study.proposed[-1][1]) if study and study.proposed else None
     stands = proposed is not None and (not proposed.terminal or proposed.state is ProposalState.APPLIED)
+    is_revised = proposed is not None and not proposed.terminal and bool(proposed.requests or proposed.in_reply_to)
     is_applied = proposed is not None and proposed.state is ProposalState.APPLIED
     may = study is not None and bool(viewer) and may_end(own, viewer) is None and not study.proposing
     is_person = viewer in own.seats and own.seats[viewer].human
@@ -73,7 +74,7 @@ def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
         "may_stop": may and is_open,
         "may_extend": may and is_person and not is_applied and not run.finished,
         "may_discard": may and is_person and not is_applied,
-        "may_propose": may and (is_open or (is_person and not stands)) and not run.finished,
+        "may_propose": may and (is_open or (is_person and (is_revised or not stands))) and not run.finished,
         "figures": best_figures(study) if study else None,
         "control": _control(study) if study else None,
         "warnings": [safe_line(text) for text in terms.weaknesses],

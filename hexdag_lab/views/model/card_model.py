@@ -101,7 +101,7 @@ def _tally(state: RunState, proposal: Proposal, opinion: Opinion, viewer: str) -
 
 def title(proposal: Proposal) -> str:
     """Who proposes what: "Explorer: add fit_10 … fit_15"."""
-    return f"{wording.clean(proposal.by, 40)}: {wording.clean(proposal.action, 120)}"
+    return f"{wording.clean(proposal.proposer, 40)}: {wording.clean(proposal.action, 120)}"
 
 
 def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str, ...]:
@@ -123,7 +123,30 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
     notes += _dropped(state, proposal)
     notes += _tried(state, proposal)
     notes += map(_request, requests_in(state, proposal, viewer))
+    notes += revision_notes(state, proposal, viewer)
     return tuple(notes)
+
+
+def review_so_far(state: RunState, proposal: Proposal, viewer: str) -> list[str]:
+    """The earlier revisions of a study's proposal, all requests for changes, and what has come of them."""
+    requests = map(_request, requests_in(state, proposal, viewer))
+    return [*_thread(state, proposal, viewer), *requests, *revision_notes(state, proposal, viewer)]
+
+
+def revision_notes(state: RunState, proposal: Proposal, viewer: str = "") -> list[str]:
+    """Notes on a study's open proposal: whether it is worse than the one before, and the answer to its requests."""
+    evidence, earlier = proposal.evidence, previous(state, proposal)
+    if evidence is None or proposal.terminal:
+        return []
+    notes = []
+    if earlier is not None and earlier.evidence is not None and (loss := evidence.loss_against(earlier.evidence)):
+        way_back = f'study.propose("{earlier.evidence.experiment}") proposes that one again'
+        notes.append(f"scores worse than {earlier.id}: {loss}; {way_back}")
+    if proposal.answer:
+        notes.append(proposal.answer)
+    elif requests_in(state, proposal, viewer):
+        notes.append(f"study {evidence.study} reopens once a process leads the run: hexdag-lab attach {state.run}")
+    return [wording.clean(note, 500) for note in notes]
 
 
 def _rivals(state: RunState, proposal: Proposal) -> list[str]:
@@ -375,7 +398,7 @@ def whole(state: RunState, proposal: Proposal, viewer: str = "", *, mark: str = 
     earlier = _earlier(state, proposal, viewer)
     texts = [(one.by, one.text, 0) for one in earlier[:-MOST_REMARKS]]
     texts += [(one.by, one.text, LONGEST_REASON) for one in earlier[-MOST_REMARKS:]]
-    texts += [(proposal.by, proposal.reason, LONGEST_REASON)]
+    texts += [(proposal.proposer, proposal.reason, LONGEST_REASON)]
     texts += [(ballot.voter, ballot.reason, LONGEST_VOTE) for ballot in proposal.seen_by(viewer, state.policy)]
     cut = [f"{by}: {text}" for by, text, most in texts if len(text) > most]
     return "\n".join(mark + wording.plain(line) for text in cut for line in text.splitlines())

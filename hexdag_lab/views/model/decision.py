@@ -12,6 +12,7 @@ from typing import Any
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.machine.explain.conversation import rivals
 from ...core.machine.proposals.apply_proposal import deciders
+from ...core.machine.proposals.electorate import may_vote
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now, handover, taken_over
 from ...core.runs.run import NodeState
@@ -29,7 +30,7 @@ LONGEST_ROUTINE = 120  #: characters of a line of the diff, if the buttons are t
 def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> dict[str, Any]:
     """Everything that a voter needs, as `viewer` may see it: a `CardData`, to which screens add their fields."""
     shown = card_model.card(state, proposal, now, viewer)
-    risk, share, electorate = tally.risk(state, proposal), tally.share(state, proposal, viewer), proposal.electorate
+    risk, share = tally.risk(state, proposal), tally.share(state, proposal, viewer)
     votes, needed = proposal.tally(state.policy, now, viewer), needed_for(state, proposal, viewer)
     evidence, open_ = evidence_now(state, proposal), not proposal.terminal
     is_narrow = all(len(line) <= LONGEST_ROUTINE for line in shown["source"] or ())
@@ -37,7 +38,7 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
         **shown,  # type: ignore[typeddict-item]  # mypy expects the optional keys here
         "run": state.run,
         "heading": heading(proposal),
-        "by": wording.clean(proposal.by, 40),
+        "by": wording.clean(proposal.proposer, 40),
         "at": proposal.at,
         "why": wording.clean(proposal.why, 300) if proposal.terminal else "",
         "risk": risk.tier,
@@ -58,7 +59,7 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
         "seen": proposal.seen or "",
         "in_reply_to": wording.clean(proposal.in_reply_to, 80),
         "rivals": [wording.clean(rival.proposal, 80) for rival in rivals(state, proposal, card_model.MOST_RIVALS)],
-        "may_vote": electorate is not None and any(seat.id == viewer for seat in electorate.seats),
+        "may_vote": may_vote(state, proposal, viewer),
         "barred": barred(state, viewer),
         "needs_you": viewer in needed.names,
         "needs": tuple(as_seen_by(needed.names, viewer)),
@@ -97,7 +98,7 @@ def barred(state: RunState, viewer: str) -> str:
     if not viewer:
         return wording.NOT_SIGNED_IN.format("vote")
     name = wording.clean(viewer, 40)
-    fix = f"Its owner can add you with lab.add_agent(hx.HumanAgent({name!r}))."
+    fix = f"Its owner can add you with lab.add_agent(hx.HumanAgent({name!r})), after lab.attach({state.run!r})."
     return f"You cannot vote, because {name} is not a member of run {state.run}. {fix}"
 
 

@@ -29,7 +29,8 @@ def versions(state: RunState) -> tuple[VersionRow, ...]:
         proposal = state.proposals.get(version.proposal) if version.proposal else None
         change = proposal.summary if proposal else f"{len(version.dag)} node{'s' * (len(version.dag) != 1)}"
         votes = _votes(proposal, state) if proposal else ""
-        rows.append(VersionRow(version.number, clean(version.by, 40), change, clean(version.reason, 80), votes))
+        by = proposal.proposer if proposal else version.by
+        rows.append(VersionRow(version.number, clean(by, 40), change, clean(version.reason, 80), votes))
     return tuple(rows)
 
 
@@ -76,7 +77,13 @@ def unapplied(state: RunState) -> tuple[UnappliedRow, ...]:
     found = sorted((p for p in state.proposals.values() if p.version is None), key=lambda p: (p.at, p.id))
     return tuple(
         UnappliedRow(
-            p.id, clean(p.by, 40), p.summary, clean(p.reason, 80), _votes(p, state), p.state.value, clean(p.why, 120)
+            p.id,
+            clean(p.proposer, 40),
+            p.summary,
+            clean(p.reason, 80),
+            _votes(p, state),
+            p.state.value,
+            clean(p.why, 120),
         )
         for p in found
     )

@@ -134,6 +134,8 @@ SENTENCES = [
         "p1 approved: 1.00 of 0.66; it waits for clean",
     ),
     (ev.ProposalJudged(1, 0.0, "p1", Judgement(False, "ida", "it was slow")), "p1: ida calls it bad: it was slow"),
+    (ev.VoterAdded(1, 0.0, "p1", Seat("ida")), "ida joins the vote on p1"),
+    (ev.RequestAnswered(1, 0.0, "r/s1", "study r~s1 has reopened"), "r/s1: study r~s1 has reopened"),
     (ev.LeasesClaimed(1, 0.0, (("fit", "gpu"),)), "fit claimed a lease"),
     (ev.LeaseHeld(1, 0.0, "fit", 1), "fit holds its lease"),
     (ev.LeaseAwaited(1, 0.0, "fit", 1, "r2/fit"), "fit waits for its lease, which r2/fit holds"),

@@ -71,7 +71,7 @@ def thread(state: RunState, proposal: Proposal, viewer: str | None = None) -> tu
     return tuple(
         remark
         for one in reversed(revisions)
-        for remark in (Remark("proposal", one.id, one.by, one.reason, one.at), *requests_in(state, one, viewer))
+        for remark in (Remark("proposal", one.id, one.proposer, one.reason, one.at), *requests_in(state, one, viewer))
     )
 
 
@@ -83,7 +83,7 @@ def rivals(state: RunState, proposal: Proposal, most: int | None = None) -> tupl
     others = {other.id: other for name in nodes for other in by_node.get(name, [])[: most and most + 1]}
     others.pop(proposal.id, None)
     first = sorted(others.values(), key=lambda other: (other.at, other.id))[:most]
-    return tuple(Rival(other.id, other.by, tuple(sorted(nodes & _nodes_of(other)))) for other in first)
+    return tuple(Rival(other.id, other.proposer, tuple(sorted(nodes & _nodes_of(other)))) for other in first)
 
 
 def _nodes_of(proposal: Proposal) -> set[str]:

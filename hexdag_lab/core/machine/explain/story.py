@@ -130,7 +130,8 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
         case ev.ExperimentDiscarded():
             return f"{event.by} discards {event.experiment}" + (f": {event.reason}" if event.reason else "")
         case ev.StudyExtended():
-            return f"{event.approval} extends the study"
+            asked = "" if event.request is None else f"the request of {event.request.by} for changes to "
+            return f"{asked}{event.approval} extends the study"
         case ev.StudyEnded():
             return f"the study ends: {event.why}"
         case ev.ExperimentChosen():
@@ -259,7 +260,7 @@ def _about_proposal(event: ev.AnyEvent) -> str:
             return f"{proposal.renews} of {proposal.by} is renewed as {proposal.id}: {proposal.summary}"
         case ev.ProposalMade():
             proposal = event.proposal
-            return f"{proposal.by} proposes {proposal.id}: {proposal.summary}"
+            return f"{proposal.proposer} proposes {proposal.id}: {proposal.summary}"
         case ev.TrialStarted():
             return f"{event.by} tries {event.proposal} out: {_names(event.nodes)}"
         case ev.BudgetRaised():
@@ -270,6 +271,10 @@ def _about_proposal(event: ev.AnyEvent) -> str:
             ballot = event.ballot
             reason = f' "{ballot.reason}"' if ballot.reason else ""
             return f"{ballot.voter} on {event.proposal}: {ballot.choice.value.replace('_', ' ')}{reason}"
+        case ev.VoterAdded():
+            return f"{event.seat.id} joins the vote on {event.proposal}"
+        case ev.RequestAnswered():
+            return f"{event.proposal}: {event.answer}"
         case ev.ProposalJudged():
             return f"{event.proposal}: {event.judged}"
         case ev.ProposalRevised():

@@ -26,6 +26,7 @@ from ..execution.suspension import resume
 from ..state import RunState
 from ..step import Step
 from ..studies.opening import extension_checks, open_study, opening_checks, take_over
+from ..studies.requests import pass_on_review
 from ..trials.trials import use_results
 from .checks import CHECKS, examine
 from .impact import busy
@@ -182,6 +183,7 @@ def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: 
     )  # fmt: skip
     step.act(ef.Publish(step.state.version, rebased))
     take_over(step, proposal)
+    pass_on_review(step, proposal.id)
     use_results(step, proposal.id)
     resume(step, proposal.id, ProposalState.APPLIED)
 

@@ -1,4 +1,4 @@
-"""The voters of a proposal, and the facts that policies use. Both are fixed when voting opens."""
+"""The voters of a proposal, and the facts that policies use. Both are fixed when voting opens, but people can join."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from fractions import Fraction
 
 from ...dag.catalog import HIGH, operation_of
 from ...dag.code.source.text_nodes import is_text
-from ...votes.agent import Role
+from ...votes.agent import Role, Seat
 from ...votes.policy import Electorate, Verdict
 from ...votes.proposal import Proposal
 from ...votes.steer import Move
@@ -40,6 +40,20 @@ def electorate_of(state: RunState, proposal: Proposal) -> Electorate:
         _risky(state, proposal), measured=proposal.evidence is not None,
     )  # fmt: skip
     return electorate if proposal.evidence is None else _with_authors(state, electorate, proposal.evidence.authors)
+
+
+def may_join(proposal: Proposal, seat: Seat) -> bool:
+    """Whether a member who is not among a proposal's voters may become one: people may, agents may not."""
+    if proposal.electorate is None or any(voter.id == seat.id for voter in proposal.electorate.seats):
+        return False
+    return seat.human and seat.role is not Role.OBSERVER and seat.id != proposal.by
+
+
+def may_vote(state: RunState, proposal: Proposal, name: str) -> bool:
+    """Whether somebody is among a proposal's voters, or would be after casting a ballot."""
+    if name in state.seats and may_join(proposal, state.seats[name]):
+        return True
+    return proposal.electorate is not None and any(voter.id == name for voter in proposal.electorate.seats)
 
 
 def _with_authors(state: RunState, electorate: Electorate, authors: tuple[str, ...]) -> Electorate:

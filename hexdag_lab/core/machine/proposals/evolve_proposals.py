@@ -7,7 +7,7 @@ from dataclasses import replace as _replace
 from typing import Any
 
 from ...base.frozen import FrozenDict
-from ...votes.ballot import Ballot
+from ...votes.ballot import Ballot, Choice
 from ...votes.proposal import TERMINAL, Proposal, ProposalState
 from ...votes.signed import Proof
 from .. import events as ev
@@ -65,7 +65,19 @@ def ballot_cast(state: RunState, e: ev.BallotCast) -> RunState:
     state = voted(signature_used(state, e.ballot.voter, e.ballot.proof), e.ballot)
     others = [ballot for ballot in old.ballots if ballot.voter != e.ballot.voter]
     ballots: tuple[Ballot, ...] = tuple(sorted((*others, e.ballot), key=lambda ballot: ballot.voter))
-    return _with_proposal(state, e.proposal, ballots=ballots)
+    answer = "" if e.ballot.choice is Choice.REQUEST_CHANGES else old.answer
+    return _with_proposal(state, e.proposal, ballots=ballots, answer=answer)
+
+
+def voter_added(state: RunState, e: ev.VoterAdded) -> RunState:
+    electorate = state.proposals[e.proposal].electorate
+    assert electorate is not None
+    seats = tuple(sorted((*electorate.seats, e.seat), key=lambda seat: seat.id))
+    return _with_proposal(state, e.proposal, electorate=_replace(electorate, seats=seats))
+
+
+def request_answered(state: RunState, e: ev.RequestAnswered) -> RunState:
+    return _with_proposal(state, e.proposal, answer=e.answer)
 
 
 def signature_used(state: RunState, who: str, proof: Proof | None) -> RunState:
@@ -99,5 +111,7 @@ PROPOSALS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.ProposalSuperseded: moved(ProposalState.SUPERSEDED),
     ev.ProposalRevised: revised,
     ev.BallotCast: ballot_cast,
+    ev.VoterAdded: voter_added,
+    ev.RequestAnswered: request_answered,
     ev.ProposalJudged: judged,
 }

@@ -25,6 +25,7 @@ from ..state import RunState
 from ..step import Step
 from ..studies.opening import opened as opened_studies
 from ..studies.opening import terms_of
+from ..studies.requests import pass_on_review, proposals_of
 from . import signatures
 from .agent_suspension import suspend
 from .apply_proposal import (
@@ -42,7 +43,7 @@ from .apply_proposal import (
     waits_of,
 )
 from .checks import CHECKS, cap_checks, examine, landing_check
-from .electorate import electorate_of
+from .electorate import electorate_of, may_join
 from .other_results import forged
 from .renewal import renewal, renewal_id, with_renewal
 
@@ -103,6 +104,7 @@ def propose_finding(step: Step, m: ms.ProposeFinding) -> None:
         uses = evidence.holdout_uses + others + state.nodes[holdout].started
         evidence = replace(evidence, holdout_uses=uses)
     reason = terms.goal or f"{'lower' if terms.best == 'min' else 'raise'} {terms.label}"
+    revised = [p.id for p in proposals_of(state, terms.id)[-1:] if p.requests or not p.terminal]
     proposal = Proposal(
         id=m.id,
         by=m.by,
@@ -116,11 +118,17 @@ def propose_finding(step: Step, m: ms.ProposeFinding) -> None:
         made=m.made,
         notebook="",
         node="",
+        in_reply_to=revised[0] if revised else "",
+        chosen_by=m.chosen_by,
     )
     _check_and_open(step, proposal, Seat(m.by, human=True), wakes=False)  # the study's limits stand in for caps
-    for older in state.open_proposals():  # from before the study was extended
-        if older.evidence is not None and older.evidence.study == evidence.study:
-            _take_place(step, older.id, m.id, m.by)
+    new = step.state.proposals[m.id]
+    for older in [p for p in proposals_of(state, terms.id) if not p.terminal]:
+        if new.state in _STANDS:
+            _take_place(step, older.id, new.id, new.proposer)
+        else:
+            answer = f"this proposal stands, because its revision {new.id} is {new.state}: {new.why}"
+            step.emit(ev.RequestAnswered, proposal=older.id, answer=answer)
 
 
 _STALE = StaleBase(
@@ -291,6 +299,8 @@ def cast_ballot(step: Step, m: ms.CastBallot) -> None:
         text = f"proposal {proposal.id} is {when}: {proposal.why}"
         expired = proposal.state is ProposalState.EXPIRED
         fix = "propose it again" + ", or renew it: p.renew(…), hexdag-lab vote --renew" * expired
+        if proposal.state is ProposalState.SUPERSEDED and proposal.other:
+            fix = f"vote on {proposal.other}"
         return step.reply(AlreadyDecided(text, rule="decided", fix=fix))
     if (refused := _invalid(step.state, m, step.at)) is not None:
         return step.reply(refused)
@@ -304,14 +314,28 @@ def cast_ballot(step: Step, m: ms.CastBallot) -> None:
 def _invalid(state: RunState, m: ms.CastBallot, at: float) -> Refused | None:
     """Why a ballot on an open proposal may not count; None if it may."""
     proposal = state.proposals[m.proposal]
-    refused = long_reason(m.reason) or _not_in(proposal, m.by) or _looked_at_another(proposal, m.seen)
+    outsider = None if may_join(proposal, state.seats[m.by]) else _not_in(proposal, m.by)
+    refused = long_reason(m.reason) or outsider or _looked_at_another(proposal, m.seen)
     return refused or signatures.refused(state, m, at)
 
 
 def _count(step: Step, m: ms.CastBallot) -> None:
     ballot = Ballot(m.choice, m.reason, m.by, step.at, m.via, m.nodes, m.proof, m.most_lost, m.most_cost)
+    if may_join(step.state.proposals[m.proposal], seat := step.state.seats[m.by]):
+        step.emit(ev.VoterAdded, proposal=m.proposal, seat=seat)
     step.emit(ev.BallotCast, proposal=m.proposal, ballot=ballot)
     settle(step, m.proposal, m.at)
+    if m.choice is Choice.REQUEST_CHANGES and not step.state.proposals[m.proposal].terminal:
+        pass_on_review(step, m.proposal)
+
+
+def add_reviewer(step: Step, seat: Seat) -> None:
+    """Make a new person a voter on the proposals of studies, which can wait for days.
+
+    Other votes do not wait for her: she joins one only by casting a ballot."""
+    for proposal in step.state.open_proposals():
+        if proposal.evidence is not None and proposal.state is ProposalState.OPEN and may_join(proposal, seat):
+            step.emit(ev.VoterAdded, proposal=proposal.id, seat=seat)
 
 
 def _is_renewed(state: RunState, m: ms.CastBallot) -> bool:
@@ -363,9 +387,8 @@ def _not_in(proposal: Proposal, who: str) -> NotAllowed | None:
     if electorate is None or all(seat.id != who for seat in electorate.seats):
         if who == proposal.by:
             return NotAllowed(f"{who} made this proposal, so may not vote on it", rule="own-proposal", fix="withdraw()")
-        return NotAllowed(
-            f"{who} joined after voting on {proposal.id} opened", rule="late-voter", fix="propose it again"
-        )
+        text = f"{who} joined after voting on {proposal.id} opened"
+        return NotAllowed(text, rule="late-voter", fix="only a person can join an open vote")
     return None
 
 
@@ -412,6 +435,7 @@ def settle(step: Step, id_: str, at: float | None = None) -> None:
         end(step, ev.ProposalExpired, id_, opinion.text, "the deadline")
     elif opinion.verdict is Verdict.NO:
         end(step, ev.ProposalRejected, id_, opinion.text, voters_for(proposal, ProposalState.REJECTED))
+        pass_on_review(step, id_)
 
 
 def _settle_late(step: Step, id_: str, at: float) -> None:

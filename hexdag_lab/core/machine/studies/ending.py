@@ -12,7 +12,7 @@ from ...dag.changeset import Handling
 from ...runs.experiment import BASELINE, CONTROL, STOPPED, Evaluation, ExperimentRecord
 from ...runs.run import Failure, NodeState, RunStatus
 from ...votes.agent import Role
-from ...votes.study import MARK, parent_of
+from ...votes.study import MARK, THE_STUDY, parent_of
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
@@ -23,8 +23,7 @@ from .experiments import barred, end_finished, take_back
 from .finding import evidence_of
 from .fits import Fits, complete_fits
 from .progress import progress
-
-THE_STUDY = "study"  #: the proposer, if people wrote all the experiments; they may then vote on it
+from .requests import answer_of, room_to_answer
 
 
 def end_study(step: Step, m: ms.EndStudy) -> None:
@@ -43,7 +42,7 @@ def end_study(step: Step, m: ms.EndStudy) -> None:
     if chosen and not study.proposing:
         if step.state.resting:
             step.emit(ev.RunWoken)
-        step.emit(ev.ExperimentChosen, experiment=chosen, by=m.by)
+        step.emit(ev.ExperimentChosen, experiment=chosen, by="" if m.if_better else m.by)
     return step.reply(True)
 
 
@@ -98,14 +97,45 @@ def watch_limits(step: Step) -> None:
 
 def extend(step: Step, m: ms.ExtendStudy) -> None:
     """Raise a study's limits, and open it again if it has ended. A verdict that is being computed is given up."""
-    study = study_of(step.state)
-    if m.proposal in study.extensions:
-        return
+    if m.proposal not in study_of(step.state).extensions:
+        _wake(step)
+        step.emit(ev.StudyExtended, approval=m.proposal, extension=m.extension)
+
+
+def revise(step: Step, m: ms.ReviseFinding) -> None:
+    """Open a study again for the requests for changes that are new to it, and say so to its run."""
+    for request in m.requests:
+        if request not in study_of(step.state).requests:
+            _wake(step)
+            room = room_to_answer(study_of(step.state), step.at)
+            step.emit(ev.StudyExtended, approval=request.proposal, extension=room, request=request)
+    _answer_requests(step)
+
+
+def _wake(step: Step) -> None:
     if step.state.resting:
         step.emit(ev.RunWoken)
-    elif study.proposing:
+    elif study_of(step.state).proposing:
         take_back(step, from_pool=True, but=CONTROL)
-    step.emit(ev.StudyExtended, approval=m.proposal, extension=m.extension)
+
+
+def _answer_requests(step: Step) -> None:
+    study = study_of(step.state)
+    if study.was_asked:
+        answer = ms.AnswerRequest(step.at, study.requests[-1].proposal, answer_of(study))
+        step.act(ef.Send(parent_of(step.state.run), answer))
+
+
+def end_after_decision(step: Step, m: ms.FindingDecided) -> None:
+    """End a reopened study if its proposal was applied, or was rejected while the study only revised it."""
+    study = study_of(step.state)
+    is_reopened = bool(study.extensions) and len(study.proposed) == study.proposed_before
+    is_latest = bool(study.proposed) and study.proposed[-1][1] == m.proposal
+    if step.state.resting or not is_reopened or not is_latest:
+        return
+    if m.applied or study.extensions[-1] == m.proposal:
+        end_finished(step)
+        _end(step, f"its proposal {m.proposal} was {'approved' if m.applied else 'rejected'}")
 
 
 def conclude(step: Step) -> None:
@@ -118,6 +148,7 @@ def conclude(step: Step) -> None:
         message = finding_for(step.state, chosen, fits, step.at)
         step.emit(ev.ExperimentProposed, experiment=chosen.id, id=message.id)
         step.act(ef.Send(parent_of(step.state.run), message))
+    _answer_requests(step)
     take_back(step, from_pool=True)
     _drop_losers(step)
     step.emit(ev.RunFinished, status=RunStatus.SUCCEEDED)
@@ -138,6 +169,7 @@ def finding_for(state: RunState, chosen: ExperimentRecord, fits: Fits, at: float
         by=authors[-1] if authors else THE_STUDY,
         evidence=evidence_of(state, chosen, fits),
         made=tuple(replace(one, measure=None, fingerprint=None) for one in adopted if one.result is not None),
+        chosen_by=study.chooser,
     )
 
 

@@ -8,7 +8,7 @@ from ...runs.experiment import NO_METRICS, Control, Evaluation, ExperimentRecord
 from ...runs.run import Failure
 from ...runs.value import Kept
 from ...votes.signed import Proof
-from ...votes.study import StudyExtension, StudyTerms
+from ...votes.study import RevisionRequest, StudyExtension, StudyTerms
 from ..event import Event
 
 
@@ -100,10 +100,13 @@ class ExperimenterPaused(Event):
 
 @record
 class StudyExtended(Event):
-    """A study has higher limits, and is open, because its run has applied the proposal `approval`."""
+    """A study has higher limits, and is open, because its run has applied the proposal `approval`.
+
+    With a `request`, the cause is that a person has asked for changes to this proposal."""
 
     approval: str
     extension: StudyExtension
+    request: RevisionRequest | None = None
 
 
 @record

@@ -153,6 +153,8 @@ def _extended(study: StudyState, e: ev.StudyExtended) -> StudyState:
         extensions=(*study.extensions, e.approval),
         dormant=study.dormant + dormant,
         proposed_before=len(study.proposed),
+        tried_before=study.tried if study.ended and not study.proposing else study.tried_before,
+        requests=study.requests if e.request is None else (*study.requests, e.request),
         ended="",
         ended_at=None,
         proposing="",
@@ -163,11 +165,11 @@ def _extended(study: StudyState, e: ev.StudyExtended) -> StudyState:
 
 
 def _ended(study: StudyState, e: ev.StudyEnded) -> StudyState:
-    return study._replace(ended=e.why, ended_at=e.at)
+    return study._replace(ended=e.why, ended_at=e.at, proposing="")
 
 
 def _chosen(study: StudyState, e: ev.ExperimentChosen) -> StudyState:
-    return study._replace(proposing=e.experiment)
+    return study._replace(proposing=e.experiment, chooser=e.by)
 
 
 def _proposed(study: StudyState, e: ev.ExperimentProposed) -> StudyState:

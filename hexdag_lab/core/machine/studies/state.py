@@ -8,7 +8,7 @@ from typing import NamedTuple
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
 from ...runs.experiment import BASELINE, Control, Evaluation, ExperimentRecord
-from ...votes.study import StudyTerms
+from ...votes.study import RevisionRequest, StudyTerms
 
 CONTROL_WAIT = 10.0  #: seconds for which `Run.improve` waits for the control
 
@@ -31,7 +31,9 @@ class StudyState(NamedTuple):
     repeated     how many experiments repeat an earlier one;  streaks  agent -> its repeats in a row
     excluded     the experiments that are discarded, repeat such a one, or are built on one
     extensions   the proposals that have raised the limits in `terms`;  dormant  the seconds between ends and these
-    proposed_before  how many proposals it had made at its last extension
+    proposed_before  how many proposals it had made at its last extension;  tried_before  experiments when it reopened
+    requests     the changes that people have asked for, oldest first; the proposal of each is also in `extensions`
+    chooser      who has chosen the experiment in `proposing`; empty if a limit has
     """
 
     terms: StudyTerms
@@ -64,6 +66,9 @@ class StudyState(NamedTuple):
     extensions: tuple[str, ...] = ()
     dormant: float = 0.0
     proposed_before: int = 0
+    tried_before: int = 0
+    requests: tuple[RevisionRequest, ...] = ()
+    chooser: str = ""
 
     @property
     def deadline(self) -> float:
@@ -86,6 +91,11 @@ class StudyState(NamedTuple):
         if self.best == BASELINE or any(id_ == self.best for id_, _ in self.proposed):
             return ""
         return self.best
+
+    @property
+    def was_asked(self) -> bool:
+        """Whether people have asked for changes to its latest proposal."""
+        return bool(self.requests) and self.requests[-1].proposal == self.proposed[-1][1]
 
     def in_order(self) -> list[ExperimentRecord]:
         """Return the experiments in the order of their submission, without the baseline and the looks."""

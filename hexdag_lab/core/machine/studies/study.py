@@ -51,8 +51,8 @@ def decide(step: Step, m: ms.Message) -> None:
             experiments.submit(step, m)
         case ms.EndStudy():
             ending.end_study(step, m)
-        case ms.ExtendStudy():
-            ending.extend(step, m)
+        case ms.ExtendStudy() | ms.ReviseFinding() | ms.FindingDecided():
+            _run_reports(step, m)
         case ms.StopExperiment():
             intervening.stop(step, m)
         case ms.DiscardExperiment():
@@ -73,6 +73,16 @@ def decide(step: Step, m: ms.Message) -> None:
             _agent_reports(step, m)
         case _ if isinstance(m, ms.COMMANDS):
             _command(step, m)
+
+
+def _run_reports(step: Step, m: ms.ExtendStudy | ms.ReviseFinding | ms.FindingDecided) -> None:
+    match m:
+        case ms.ExtendStudy():
+            ending.extend(step, m)
+        case ms.ReviseFinding():
+            ending.revise(step, m)
+        case ms.FindingDecided():
+            ending.end_after_decision(step, m)
 
 
 def _agent_reports(step: Step, m: ms.ExperimenterAbsent | ms.ExperimenterDone | ms.ExperimenterIdle) -> None:

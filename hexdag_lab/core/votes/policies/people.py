@@ -12,7 +12,7 @@ from ...base.codec import record
 from ...base.frozen import FrozenDict
 from ..agent import weight_of
 from ..ballot import Choice
-from ..policy import Ballots, Deadline, Electorate, Opinion, Policy, Verdict, joined
+from ..policy import Ballots, Both, Deadline, Electorate, Opinion, Policy, Verdict, joined
 from .weights import ORCHESTRATORS, has_vote
 
 OWNER = "owner"  #: means the lab's owner, wherever an agent can be named
@@ -101,7 +101,10 @@ class PersonForRisk(Policy):
         if not _needs_person(electorate) or opinion.verdict is Verdict.NO:
             return opinion
         authors = (electorate.proposer, *electorate.authors)
-        person = _one_of(ballots, tuple(s.id for s in electorate.seats if s.human and s.id not in authors))
+        people = tuple(s.id for s in electorate.seats if s.human and s.id not in authors)
+        if electorate.owner in people and _needs_owner(self.policy):  # nobody else's yes would do, so no other no does
+            people = (electorate.owner,)
+        person = _one_of(ballots, people)
         why = f"{', '.join(electorate.risky)}: high risk" if electorate.risky else "an agent wants to wake this run"
         risk = f"{'it comes from a study' if electorate.measured else why}, {person.text}"
         if person.verdict is Verdict.YES:
@@ -127,10 +130,17 @@ class PersonForRisk(Policy):
 
 def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
     """What a run's policy says. Without a person, an agent adds no code as text, and wakes no run that rests: else it
-    could keep it going for ever."""
-    wrapped = _needs_person(electorate) and not isinstance(policy, PersonForRisk)
-    at = electorate.opened_at if electorate.measured else now  # so no deadline passes
-    return (PersonForRisk(policy) if wrapped else policy).evaluate(ballots, electorate, at)
+    could keep it going for ever. A request for changes never rejects the proposal of a study."""
+    if _needs_person(electorate) and not isinstance(policy, PersonForRisk):
+        policy = PersonForRisk(policy)
+    if not electorate.measured:
+        return policy.evaluate(ballots, electorate, now)
+    at = electorate.opened_at  # so no deadline passes
+    opinion = policy.evaluate(ballots, electorate, at)
+    if opinion.verdict is not Verdict.NO:
+        return opinion
+    without_requests = {name: b for name, b in ballots.items() if b.choice is not Choice.REQUEST_CHANGES}
+    return policy.evaluate(without_requests, electorate, at)
 
 
 def deadline_of(policy: Policy, electorate: Electorate, after: float = -inf) -> float | None:
@@ -140,6 +150,13 @@ def deadline_of(policy: Policy, electorate: Electorate, after: float = -inf) -> 
 
 def _needs_person(electorate: Electorate) -> bool:
     return bool(electorate.wakes or electorate.risky or electorate.measured)
+
+
+def _needs_owner(policy: Policy) -> bool:
+    """Whether nothing passes without the approval of the lab's owner."""
+    if isinstance(policy, Both):
+        return any(map(_needs_owner, policy.parts))
+    return isinstance(policy, OwnerDecides)
 
 
 def _deadlines(policy: Policy) -> list[Deadline]:
