@@ -98,15 +98,6 @@ def test_a_model_reads_a_request_for_changes_but_not_the_holdout_and_revises(lab
     assert not any("Verdict" in asked.prompt for asked in endpoint.asked)
 
 
-def test_a_request_for_changes_does_not_lift_a_models_limits(lab, serve):
-    endpoint = serve(in_turn(trying(2.0), FINISH, trying(3.0)))
-    study = improved(started(lab), agents=[model("solo", endpoint, limits=hx.Limits(calls=2))])
-    first = study.wait(30)
-    first.vote("dana", "request_changes", "more")
-    assert (study.wait(30), len(endpoint.asked), list(study.errors)) == (first, 2, ["solo"])
-    assert "has ended without a revision" in first.answer
-
-
 def test_a_model_that_a_study_does_not_name_is_not_asked(lab, serve):
     endpoint = serve(trying(3.0))
     lab.add_agent(model("idle", endpoint))
@@ -140,6 +131,9 @@ def test_a_limit_counts_votes_and_experiments_together_and_is_named(lab, serve):
     assert {one.purpose for one in calls(run)} == {"vote", "experiment"}
     assert used <= 6000
     assert f"its limit of 6000 tokens for this run is reached ({used} used" in study.errors["both"]
+    asked = len(endpoint.asked)
+    study.proposal.vote("dana", "request_changes", "a request lifts no limit")
+    assert ("has ended without a revision" in study.wait(60).answer, len(endpoint.asked)) == (True, asked)
 
 
 def test_a_model_that_has_finished_is_not_asked_again_after_a_restart(tmp_path, serve):
