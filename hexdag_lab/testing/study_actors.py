@@ -86,10 +86,10 @@ class StudyActors:
             self._soon(10, 120, partial(self._open, MOST_TRIES))
 
     def look(self) -> None:
-        """React to new studies, and to their proposals."""
+        """React to new and reopened studies, and to their proposals."""
         for id_, state in self._home.states.items():
-            if state.study is not None and id_ not in self._known:
-                self._known.add(id_)
+            if state.study is not None and (round_ := f"{id_} {len(state.study.requests)}") not in self._known:
+                self._known.add(round_)
                 self._work_in(id_, state.study.terms)
         for proposal in self._home.state.open_proposals():
             if proposal.evidence is not None and proposal.id not in self._known:
@@ -219,7 +219,9 @@ class StudyActors:
             self._send(ms.Withdraw(0.0, id_, OWNER))
             return
         for voter in rng.sample((OWNER, "dan", "bea", "cal", "eve"), 3):
-            self._send(ms.CastBallot(0.0, id_, voter, rng.choice(CHOICES), "I think so", "notebook"))
+            self._send(
+                ms.CastBallot(0.0, id_, voter, rng.choice((*CHOICES, Choice.REQUEST_CHANGES)), "I think so", "notebook")
+            )
         self._soon(20, 60, partial(self._decide, id_, rounds - 1))
 
 

@@ -1,7 +1,8 @@
 """Checks the journals of a simulated run and its studies after their end, independently of the core.
 
 - A study has an opening that a person made and the run approved, and it has ended.
-- Only its agents experiment, within its limits. Every experiment ends once, and keeps its score.
+- Only its agents experiment, within its limits, which only a person's request for changes raises.
+- Every experiment ends once, and keeps its score.
 - Only code within the terms runs, and all of it is confined. Nothing of the holdout runs before the end.
 - A score is that of the experiment's own code on its own inputs, and the evidence has these scores.
 - Every proposal follows a control. A verdict needs a faithful control, or else fresh fits of random code.
@@ -17,6 +18,7 @@ from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
 from ..core.machine import events as ev
 from ..core.machine.state import RunState
+from ..core.machine.studies.opening import terms_of
 from ..core.machine.studies.progress import NEVER
 from ..core.machine.studies.state import CONTROL_WAIT
 from ..core.runs.attempt import Task
@@ -35,7 +37,7 @@ class StudyAudit:
     def __init__(self, run: RunState, state: RunState, pool: ConfinedPool, notes: ResultNotes) -> None:
         assert state.study is not None
         self._run, self._state, self._pool, self._notes = run, state, pool, notes
-        self._study, self._terms, self._dag = state.study, state.study.terms, state.dag
+        self._study, self._terms, self._dag = state.study, terms_of(run, state.run), state.dag
         self._submitted = {BASELINE: state.study.experiments[BASELINE]}
         self._end_of_time = state.study.opened_at + CONTROL_WAIT + self._terms.seconds
         self._scores: dict[str, float | None] = {}
@@ -43,6 +45,7 @@ class StudyAudit:
         self._skipped: list[Task] = []
         self._barred: set[str] = set()
         self._ended = False
+        self._ended_at = 0.0
 
     def errors(self, events: Sequence[ev.AnyEvent], run_events: Sequence[ev.AnyEvent]) -> list[str]:
         """Return the errors in the study's journal and in its run's as sentences; empty if there are none."""
@@ -74,7 +77,16 @@ class StudyAudit:
                 self._end_of_time = min(self._end_of_time, event.at + self._terms.seconds)
                 yield from self._controlled(event.control)
             case ev.StudyEnded():
-                self._ended = True
+                self._ended, self._ended_at = True, event.at
+            case ev.StudyExtended():
+                yield from self._reopened(event)
+
+    def _reopened(self, event: ev.StudyExtended) -> Iterator[str]:
+        if event.request is None or not self._run.seats[event.request.by].human or event.extension.experiments > 10:
+            yield f"{event.approval} has raised its limits beyond what a person's request allows"
+        left = max(0.0, self._end_of_time - (self._ended_at if self._ended else event.at))
+        self._end_of_time, self._ended = event.at + left + event.extension.seconds, False
+        self._terms = event.extension.added_to(self._terms)
 
     def _accepted(self, new: ExperimentRecord) -> Iterator[str]:
         terms, dag = self._terms, self._dag.apply(new.change)
@@ -165,7 +177,7 @@ class StudyAudit:
 
     def _opening(self) -> Iterator[str]:
         opening = self._run.proposals.get(self._study.opening)
-        if opening is None or opening.state is not ProposalState.APPLIED or opening.opens != self._terms:
+        if opening is None or opening.state is not ProposalState.APPLIED or self._terms != self._study.terms:
             yield "its run has not approved these terms"
         elif not self._run.seats[opening.by].human:
             yield f"{opening.by} has opened it, and is not a person"

@@ -33,7 +33,7 @@ def test_every_study_ends_and_keeps_its_promises(seed: int) -> None:
 
 def test_studies_meet_crashes_strangers_and_changes_outside_their_terms() -> None:
     total = sum((outcome(seed).counts for seed in SEEDS), Counter[str]())
-    for what in ("StudyAttached", "ExperimentProposed", "EvaluationsDropped", "NodeReused"):
+    for what in ("StudyAttached", "ExperimentProposed", "EvaluationsDropped", "NodeReused", "StudyExtended"):
         assert total[what], what
     for rule in ("person", "stranger", "may-change", "may-take", "study-over"):
         assert total[f"refused: {rule}"], rule

@@ -325,11 +325,12 @@ class StartStudy:
 
 @record
 class ExtendStudy:
-    """Raise the limits of a study, because its run has applied this proposal."""
+    """Raise the limits of a study, because its run has applied this proposal. `seats`: the run's members now."""
 
     at: float
     proposal: str
     extension: StudyExtension
+    seats: tuple[Seat, ...] = ()
 
 
 @record
@@ -347,10 +348,11 @@ class ProposeFinding:
 
 @record
 class ReviseFinding:
-    """People ask for changes to a study's proposal."""
+    """People ask for changes to a study's proposal. `seats`: the run's members now."""
 
     at: float
     requests: tuple[RevisionRequest, ...]
+    seats: tuple[Seat, ...] = ()
 
 
 @record

@@ -121,6 +121,12 @@ def test_an_agents_request_spends_nothing():
     assert review.notes(FIRST) == "only the request of a person reopens study run~s1"
 
 
+def test_an_agent_that_was_removed_while_the_study_rested_stays_out():
+    review = Review(agents=("critic",), seats=(Seat("critic"),))
+    review.run.send(ms.Leave(0.0, "critic", "dana"))
+    assert review.deliver().ask().study.submit("critic", loss=0.4).replies[-1].rule == "observer"
+
+
 def test_a_request_is_answered_once_however_often_it_is_repeated():
     review = Review(experiments=1).ask().submit(*(0.6 + number / 100 for number in range(10)))
     review.ask().ask("critic").run.send(ms.CatchUpStudy(0.0, "run~s1"))
@@ -224,8 +230,7 @@ def test_another_vote_does_not_wait_for_a_late_person_but_counts_her_ballot(vote
 
 def test_the_card_names_the_person_who_proposed_also_in_an_old_journal():
     review = Review()
-    review.ask().study.send(ms.Join(0.0, MARIE))
-    review.submit(0.4).study.send(ms.EndStudy(0.0, "marie", propose="best"))
+    review.ask().submit(0.4).study.send(ms.EndStudy(0.0, "marie", propose="best"))
     card = decision(review.deliver().run.state, review[SECOND], 0.0, "dana")
     assert (card["by"], card["title"]) == ("marie", "marie: change model")
     assert replace(review[SECOND], chosen_by="").proposer == "dana"

@@ -19,13 +19,12 @@ from ...votes.steer import Steer
 from ...votes.study import StudyExtension, StudyTerms
 from .. import effects as ef
 from .. import events as ev
-from .. import messages as ms
 from ..execution.readiness import current_wave
 from ..execution.run_control import steer, steer_checks
 from ..execution.suspension import resume
 from ..state import RunState
 from ..step import Step
-from ..studies.opening import extension_checks, open_study, opening_checks, take_over
+from ..studies.opening import extend_study, extension_checks, open_study, opening_checks, take_over
 from ..studies.requests import pass_on_review
 from ..trials.trials import use_results
 from .checks import CHECKS, examine
@@ -138,7 +137,7 @@ def _steer(step: Step, proposal: Proposal, by: str) -> None:
     if isinstance(proposal.steers, StudyTerms):
         open_study(step, proposal, proposal.steers)
     elif isinstance(proposal.steers, StudyExtension):
-        step.act(ef.Send(proposal.steers.study, ms.ExtendStudy(step.at, proposal.id, proposal.steers)))
+        extend_study(step, proposal)
     else:
         steer(step, proposal, proposal.steers)
     if not step.state.resting:

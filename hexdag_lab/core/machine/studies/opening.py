@@ -186,6 +186,13 @@ def open_study(step: Step, proposal: Proposal, terms: StudyTerms) -> None:
     step.act(ef.Send(terms.id, ms.StartStudy(step.at, run, terms, proposal.id)))
 
 
+def extend_study(step: Step, proposal: Proposal) -> None:
+    """Pass an applied extension on to its study."""
+    extension, seats = proposal.extends, tuple(step.state.seats.values())
+    assert extension is not None
+    step.act(ef.Send(extension.study, ms.ExtendStudy(step.at, proposal.id, extension, seats)))
+
+
 def tell_studies(step: Step, message: ms.Message) -> None:
     """Pass a message on to the studies of a run."""
     for study in opened(step.state):

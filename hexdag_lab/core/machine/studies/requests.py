@@ -16,7 +16,7 @@ from .. import events as ev
 from .. import messages as ms
 from ..state import RunState
 from ..step import Step
-from .opening import extension_checks, extensions_of
+from .opening import extend_study, extension_checks, extensions_of
 from .state import StudyState
 
 FEWEST_EXPERIMENTS = 10  #: that a study has left after a request
@@ -60,15 +60,14 @@ def _pass_on_requests(step: Step, proposal: Proposal, study: str) -> None:
         answer = f"only the request of a person reopens study {study}"
         step.emit(ev.RequestAnswered, proposal=proposal.id, answer=answer)
     else:
-        step.act(ef.Send(study, ms.ReviseFinding(step.at, requests)))
+        step.act(ef.Send(study, ms.ReviseFinding(step.at, requests, tuple(step.state.seats.values()))))
 
 
 def catch_up(step: Step, m: ms.CatchUpStudy) -> None:
     """Repeat what a study may have missed while no controller had loaded it. It ignores what it knows already."""
     applied = [p for p in extensions_of(step.state, m.study) if p.state is ProposalState.APPLIED]
     for proposal in applied:
-        assert proposal.extends is not None
-        step.act(ef.Send(m.study, ms.ExtendStudy(step.at, proposal.id, proposal.extends)))
+        extend_study(step, proposal)
     for proposal in proposals_of(step.state, m.study):
         was_extended_since = any(extension.approved > proposal.approved > 0 for extension in applied)
         if not was_extended_since:

@@ -79,10 +79,23 @@ def _run_reports(step: Step, m: ms.ExtendStudy | ms.ReviseFinding | ms.FindingDe
     match m:
         case ms.ExtendStudy():
             ending.extend(step, m)
+            _update_seats(step, m.seats)
         case ms.ReviseFinding():
             ending.revise(step, m)
+            _update_seats(step, m.seats)
         case ms.FindingDecided():
             ending.end_after_decision(step, m)
+
+
+def _update_seats(step: Step, seats: tuple[Seat, ...]) -> None:
+    """Give a reopened study the members of its run. It has not heard who came and left while it rested."""
+    if step.state.resting or not seats:
+        return
+    for name in sorted(step.state.seats.keys() - {seat.id for seat in seats}):
+        step.emit(ev.SeatLeft, agent=name, by=step.state.owner)
+    for seat in map(_silent, seats):
+        if step.state.seats.get(seat.id) != seat:
+            step.emit(ev.SeatTaken, seat=seat)
 
 
 def _agent_reports(step: Step, m: ms.ExperimenterAbsent | ms.ExperimenterDone | ms.ExperimenterIdle) -> None:
