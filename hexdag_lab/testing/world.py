@@ -52,7 +52,8 @@ Apply = Callable[[RunState, Any], tuple[RunState, list[Any], list[ef.Effect]]]
 RUN = "sim"  #: the id of the run
 MAX_STEPS = 20_000  #: a simulation that has not ended by then has failed
 MAX_SECONDS = 100_000.0  #: the same in simulated seconds
-_WAKING = (*ms.COMMANDS, ms.ResultKept, ms.Lost, ms.ProposeFinding)  #: what can change a run that rests
+#: what can change a run that rests
+_WAKING = (*ms.COMMANDS, ms.ResultKept, ms.Lost, ms.ProposeFinding, ms.ReviseFinding)
 
 
 class _Command:
