@@ -130,7 +130,11 @@ def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], b
             told_idle = idle
             console.print(Text(f"idle, because no agent can work: {idle}", "yellow"), soft_wrap=True)
         left = f"{len(running)} running, {span(max(0, round(state.deadline - time.time())))} left"
-        text = f"{terminal_study.scores(study)} · {'checking the holdout' if state.proposing else left}"
+        if state.proposing:
+            left = "checking the holdout"
+        elif state.ended:
+            left = "ended"
+        text = f"{terminal_study.scores(study)} · {left}"
         bar.update(task, completed=max(0, state.used - len(running)), total=state.terms.experiments, description=text)
         return over
 

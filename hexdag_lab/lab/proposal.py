@@ -11,7 +11,6 @@ from ..agents import Agent, name_of
 from ..core.base import screens
 from ..core.base.errors import Refused
 from ..core.base.safe_text import safe_line
-from ..core.dag.cells import cells_in
 from ..core.dag.changeset import Changeset
 from ..core.dag.node import NodeRef
 from ..core.dag.node import name_of as node_name
@@ -148,9 +147,18 @@ class ProposalHandle(ProposalView):
         """The results of a trial of its nodes before the vote; None if there was no trial."""
         return TrialHandle(self._connection, self._run_id, self._id) if self._id in self._state.trials else None
 
-    def _repr_mimebundle_(self, **_: Any) -> dict[str, Any] | None:
-        has_cells = any(cells_in(node.new) for node in self._proposal.changeset.nodes.values())
-        return screens.bundle(self, repr(self)) if has_cells else None
+    def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
+        return screens.bundle(self, repr(self))
+
+    def _ipython_display_(self) -> None:
+        from IPython.display import publish_display_data
+
+        try:
+            outputs = screens.show(self, "outputs")
+        except ImportError:
+            outputs = [{"text/plain": repr(self)}]
+        for output in outputs:
+            publish_display_data(output)
 
     def try_out(
         self, by: Agent | str | None = None, *, sample: bool = True, via: str = "notebook", seen: str = ""

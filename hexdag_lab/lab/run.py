@@ -1295,6 +1295,11 @@ def _has_all(state: RunState) -> bool:
     return state.resting and not lost(state)
 
 
+def run_holding(proposal: ProposalHandle) -> Run:
+    """Return the run that a proposal was made to."""
+    return Run(proposal._connection, proposal._run_id)
+
+
 def reopener(run: Run) -> Callable[[], Run]:
     """Return a function that makes another handle of a run. Unlike a handle, it does not keep the run in memory."""
     connection, id_ = run._connection, run.id

@@ -5,20 +5,29 @@ Widgets are imported when they are needed, because that takes long and a small i
 
 from __future__ import annotations
 
+import secrets
 from functools import partial
 from typing import Any
 
+from ..core.base.errors import HexdagError
 from ..core.base.screens import Screen
+from ..core.dag.cells import cells_in
 from ..lab import Lab, ProposalHandle, Run, SharedDraft, Study
 from ..lab.kernel import in_kernel
 from ..lab.lab import lab_of
 from ..lab.notebook.live_graph import LiveGraph
+from ..lab.run import run_holding
 from .model.drafts import draft_text
 from .render.pictures import pictures_of
 from .render.study import study_svg
 from .render.svg import dag_svg, run_svg
 
-PLAIN, SVG = "text/plain", "image/svg+xml"
+PLAIN, HTML, SVG = "text/plain", "text/html", "image/svg+xml"
+#: hides JupyterLab's "model not found" above the picture with a CSS class
+_WITHOUT_DEAD_WIDGET = (
+    "<style>.jp-OutputArea-child:has(+ .jp-OutputArea-child .{}):not(:has(.hexdag-workbench))"
+    " {{ display: none }}</style>"
+)
 
 
 def render(value: object, screen: Screen) -> Any:
@@ -31,9 +40,9 @@ def render(value: object, screen: Screen) -> Any:
         case "output", SharedDraft() as draft:
             return {**_draft_widget(draft), PLAIN: draft_text(draft), SVG: dag_svg(draft.dag)}
         case "output", ProposalHandle() as proposal:
-            from .notebook.version_offers import offer_of_cells
-
-            return offer_of_cells(proposal)
+            return _card_pictures(proposal, css_class="hexdag-card")
+        case "outputs", ProposalHandle() as proposal:
+            return _card_outputs(proposal)
         case "output", _:
             return pictures_of(value)
         case "dashboard", Lab() as lab:
@@ -78,6 +87,37 @@ def _board_widget(study: Study) -> dict[str, Any]:
     lab = lab_of(study)
     user = UserSession(lab, Identity(lab.owner.id, "notebook"))
     return _bundle_of(BenchWidget(partial(BoardSession, user, study), kind="StudyBoard"))
+
+
+def _card_outputs(proposal: ProposalHandle) -> list[dict[str, Any]]:
+    """Return the live card, and below it a picture that it hides.
+
+    They are two outputs, because without a kernel JupyterLab shows nothing of an output that has a widget."""
+    css_class = f"hexdag-card-{secrets.token_hex(4)}"
+    pictures = {PLAIN: repr(proposal), **_card_pictures(proposal, css_class=css_class)}
+    if not in_kernel():
+        return [pictures]
+    try:
+        from .notebook.widget import ProposalWidget
+
+        widget = ProposalWidget(run_holding(proposal), proposal.id, hides=css_class)
+    except (ImportError, HexdagError):  # there are no widgets, or the lab is gone
+        return [pictures]
+    pictures[HTML] += _WITHOUT_DEAD_WIDGET.format(css_class)
+    return [_bundle_of(widget), pictures]
+
+
+def _card_pictures(proposal: ProposalHandle, *, css_class: str) -> dict[str, str]:
+    """Return the picture of a card. That of a plain notebook's study also offers the new text of her cells."""
+    from .notebook.version_offers import offer_of_cells
+    from .render.proposal import card_pictures
+
+    state = proposal.run_state
+    pictures = card_pictures(state, state.proposals[proposal.id], css_class=css_class)
+    if not any(cells_in(node.new) for node in state.proposals[proposal.id].changeset.nodes.values()):
+        return pictures
+    offer = offer_of_cells(proposal)
+    return {PLAIN: offer[PLAIN], HTML: pictures[HTML] + offer[HTML]}
 
 
 def _draft_widget(draft: SharedDraft) -> dict[str, Any]:

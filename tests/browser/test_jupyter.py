@@ -9,6 +9,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from playwright.sync_api import expect
+
+from tests.runtime.kit import until
 
 from .conftest import JupyterLab, Pages, computed, run_cell, starting, tab
 
@@ -401,3 +404,47 @@ def test_widgets_are_live_alone_in_a_cell_and_in_a_panel_layout(open_notebook: A
     page.get_by_text("Select a node to see its result.").wait_for(timeout=60_000)
     page.get_by_role("button", name="Succeeded one").click()
     page.get_by_role("region", name="Node one").wait_for()
+
+
+STUDY = """
+import hexdag_lab as hx
+lab = hx.Lab(pool="inline", store="memory://", owner="dana")
+def predict(k=1):
+    return k
+def error(predict):
+    return abs(predict - 3)
+run = lab.start(hx.Dag.of(predict, error))
+run.wait()
+study = run.improve("error", best="min", may_change=["predict"], sandbox=False)
+study.submit(code={"predict": "def predict(k=3):\\n" + "    k += 0\\n" * 80 + "    return k"}).wait()
+proposal = study.propose()
+"""
+
+
+@pytest.mark.slow
+def test_a_proposal_shows_its_card_with_the_buttons_in_sight_and_a_picture_without_a_kernel(
+    open_notebook: Any, jupyterlab: JupyterLab, pages: Pages, tmp_path: Path
+) -> None:
+    page = open_notebook(STUDY, "proposal")
+    page.set_viewport_size({"width": 1280, "height": 800})
+    run_cell(page, 0)
+    run_cell(page, 1)
+    card, picture = page.locator("[data-widget=ProposalCard]"), page.get_by_text("as it was when the cell ran")
+    expect(card.locator(".diff-row").nth(80)).to_be_attached(timeout=60_000)
+    expect(card.get_by_role("img", name="The changed nodes")).to_contain_text("predict: changed")
+    expect(picture).to_be_hidden()
+    whole, approve = card.bounding_box(), card.get_by_role("button", name="Approve")
+    assert whole["height"] < page.locator(".jp-WindowedPanel-outer").bounding_box()["height"]
+    assert whole["y"] < approve.bounding_box()["y"] < whole["y"] + whole["height"] - approve.bounding_box()["height"]
+    approve.click()
+    card.get_by_text("Applied by dana as v2").wait_for(timeout=30_000)
+    page.locator(".jp-Cell").nth(0).click()
+    page.keyboard.press("Control+s")
+    until(lambda: "as it was when the cell ran" in (tmp_path / "live.ipynb").read_text())
+    assert (pages.errors, pages.foreign()) == ([], [])
+
+    jupyterlab.end_kernels()
+    page.reload()
+    expect(picture).to_be_visible(timeout=60_000)
+    expect(page.get_by_alt_text("The changed nodes in the graph")).to_be_visible()
+    expect(page.get_by_text("model not found")).to_be_hidden()

@@ -24,12 +24,15 @@ MARKUP = "<img src=x onerror=alert(1)>"
 LONG = "def features(rows):\n" + "".join(f"    x{n} = {n}  # {MARKUP}\n" for n in range(25)) + "    return rows\n"
 
 
-@pytest.fixture(scope="module")
-def served() -> Iterator[tuple[hx.Lab, str]]:
+def serving_a_lab() -> Iterator[tuple[hx.Lab, str]]:
     with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
         serving = Serving(lab, {"t": "dana"})
         yield lab, f"{serving.address}?token=t"
         serving.close()
+
+
+served = pytest.fixture(serving_a_lab, scope="module", name="served")
+own_lab = pytest.fixture(serving_a_lab, name="own_lab")
 
 
 def opened(lab: hx.Lab) -> tuple[hx.Run, hx.Study]:
@@ -201,3 +204,25 @@ def test_the_proposal_for_a_notebook_shows_her_cell_and_is_pulled_after_one_clic
     page.get_by_text("Applied by dana as v2").wait_for()
     study.run.pull(path)
     assert "KNeighborsClassifier()" in path.read_text()
+
+
+@pytest.mark.slow
+def test_the_first_screen_of_a_review_has_the_verdict_the_start_of_the_diff_and_the_buttons(own_lab, pages) -> None:
+    lab, address = own_lab
+    for number in range(5):  # many votes and many steps must not push the diff down
+        lab.add_agent(hx.Agent(f"adviser{number}", role="executor", vote=lambda context: True))
+    _, study = opened(lab)
+    for value in (1.5, 2.0, 2.5, 2.8, 3.0):
+        study.submit(**slope(value), reason="a steeper line, because the residuals still grow with x").wait(30)
+    study.submit(code={"features": LONG}).wait(30)
+    p = study.propose("e6")
+    page = pages.open(f"{address}&page=Review&proposal={p.id}", viewport={"width": 1280, "height": 800})
+    expect(page.locator(".vote")).to_have_count(5, timeout=30_000)
+    expect(page.locator(".steps li")).to_have_count(6)
+    buttons = page.locator(".review > footer").bounding_box()
+    for part in (page.locator(".evidence .pill"), page.locator(".diff-head").first, page.locator(".diff-row").nth(9)):
+        box = part.bounding_box()
+        assert 0 <= box["y"] < box["y"] + box["height"] <= buttons["y"]
+    for name in ("Approve", "Reject", "Ask for changes"):
+        expect(page.get_by_role("button", name=name)).to_be_in_viewport(ratio=1)
+    p.withdraw()

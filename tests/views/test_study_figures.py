@@ -137,7 +137,9 @@ def test_once_the_code_is_known_to_be_random_all_rows_are_sent_again_with_its_sp
 def test_a_row_gets_its_change_when_its_parent_ends_after_it():
     before = study_with(record("e1", None), record("e2", 0.9, "e1"), best="e2")
     after = before._replace(experiments=Overlay({**before.experiments, "e1": E1}))
-    assert [row["figures"]["change"] for row in board.changed_rows(after, before)] == ["+0.061", "+0.02688"]
+    rows = board.changed_rows(after, before)
+    assert [row["figures"]["change"] for row in rows] == ["", "+0.061", "+0.02688"]
+    assert len({len(row["figures"]["score"]) for row in rows}) == 1, "the whole column gets the new digits"
 
 
 def test_the_picture_and_the_terminal_show_the_spread_and_the_other_numbers():

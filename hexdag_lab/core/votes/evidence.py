@@ -231,9 +231,8 @@ class Evidence:
         yield f"{self.objective}: {change}, {chosen} of {self.tried}; {better(self.best)} is better"
         if self.holdout_before is not None and self.holdout_after is not None:
             change = _change(self.holdout_before, self.holdout_after, self.margin)
-            times = "once" if self.holdout_uses == 1 else f"{self.holdout_uses} times"
-            uses = f"used {times} so far, by the run and its studies"
-            yield f"Holdout {self.holdout}: {change}; {better(self.holdout_best or self.best)} is better; {uses}"
+            label = "Holdout" if self.holdout == "holdout" else f"Holdout {self.holdout}"
+            yield f"{label}: {change}; {better(self.holdout_best or self.best)} is better; {uses_text(self)}"
 
     def _verdict(self) -> str:
         if self.interval is None:
@@ -269,6 +268,13 @@ class Evidence:
 
     def __str__(self) -> str:
         return "\n".join(self.lines())
+
+
+def uses_text(evidence: Evidence) -> str:
+    """Return how worn a holdout is. A first proposal already counts three uses: the run, the baseline and itself."""
+    if evidence.holdout_uses <= 3:
+        return "used only by the run and this study"
+    return f"used {evidence.holdout_uses} times so far, by the run and its studies"
 
 
 def _change(before: float, after: float, margin: float | None) -> str:

@@ -18,10 +18,11 @@ from ...core.machine.studies.opening import evidence_now, extensions_of, opening
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE, ExperimentRecord
 from ...core.runs.run import NodeState
+from ...core.votes.digits import rounded_score
 from ...core.votes.proposal import ProposalState
 from . import wording
 from .evidence import terms_data
-from .figures import best_figures, figures
+from .figures import best_figures, column_margin, figures
 from .study_data import ControlData, ExperimentRow, OutputData, StudyHead
 
 LONGEST_CELL = 160  #: characters of a reason or an error in the ledger
@@ -107,11 +108,15 @@ def changed_rows(study: StudyState, before: StudyState | None) -> list[Experimen
         changed |= study.excluded - before.excluded
         if not changed:
             return []
-        records = (record for record in records if record.id in changed or record.parent in changed)
-    return sorted((_row(study, record) for record in records if not record.look), key=lambda row: row["number"])
+        if column_margin(before) == column_margin(study):
+            records = (record for record in records if record.id in changed or record.parent in changed)
+    margin = column_margin(study)
+    rows = (_row(study, record, margin) for record in records if not record.look)
+    return sorted(rows, key=lambda row: row["number"])
 
 
-def _row(study: StudyState, record: ExperimentRecord) -> ExperimentRow:
+def _row(study: StudyState, record: ExperimentRecord, margin: float | None) -> ExperimentRow:
+    """Return an experiment's row. `margin` gives its score the digits of the whole column."""
     running = record.state is NodeState.RUNNING
     row: ExperimentRow = {
         "id": record.id,
@@ -129,6 +134,7 @@ def _row(study: StudyState, record: ExperimentRecord) -> ExperimentRow:
     }
     if not running:
         row["figures"] = figures(study, record)
+        row["figures"]["score"] = "" if record.score is None else rounded_score(record.score, margin)
     return row
 
 

@@ -14,7 +14,7 @@ from ...core.machine.explain.conversation import rivals
 from ...core.machine.proposals.apply_proposal import deciders
 from ...core.machine.proposals.electorate import may_vote
 from ...core.machine.state import RunState
-from ...core.machine.studies.opening import evidence_now, handover, taken_over
+from ...core.machine.studies.opening import evidence_now, handover, study_terms_in, taken_over
 from ...core.runs.run import NodeState
 from ...core.votes.proposal import Effect, Proposal, ProposalState
 from . import card_model, tally, wording
@@ -33,6 +33,7 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
     risk, share = tally.risk(state, proposal), tally.share(state, proposal, viewer)
     votes, needed = proposal.tally(state.policy, now, viewer), needed_for(state, proposal, viewer)
     evidence, open_ = evidence_now(state, proposal), not proposal.terminal
+    terms = study_terms_in(state, proposal)
     is_narrow = all(len(line) <= LONGEST_ROUTINE for line in shown["source"] or ())
     data: CardData = {
         **shown,  # type: ignore[typeddict-item]  # mypy expects the optional keys here
@@ -45,7 +46,7 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
         "risk_why": risk.why,
         "evidence": None if evidence is None else evidence_data(evidence),
         "handover": handover(state, proposal),
-        "terms": None if proposal.opens is None else terms_data(proposal.opens),
+        "terms": None if terms is None else terms_data(terms),
         "facts": facts(state, proposal) if open_ else [],
         "lost": lost(state, proposal) if open_ else None,
         "routine": tally.is_routine(state, proposal) and is_narrow,

@@ -7,7 +7,7 @@ from typing import Literal
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import span
 from ...core.votes.digits import margin_of, rounded, rounded_interval, rounded_pair, rounded_share
-from ...core.votes.evidence import Evidence, Gain
+from ...core.votes.evidence import Evidence, Gain, uses_text
 from ...core.votes.study import PAUSES, UNCONFINED, StudyTerms
 from . import wording
 from .figures import MOST_METRICS, plus_minus
@@ -27,6 +27,7 @@ def evidence_data(evidence: Evidence) -> EvidenceData:
         "is_best": evidence.is_best,
         "holdout": _holdout(evidence),
         "holdout_uses": evidence.holdout_uses,
+        "uses_text": uses_text(evidence).capitalize(),
         "interval": evidence.interval,
         "verdict": evidence.verdict,
         "why": safe_line(evidence.why),

@@ -31,9 +31,15 @@ def figures(study: StudyState, record: ExperimentRecord) -> ExperimentFigures:
 
 def score_column(study: StudyState) -> dict[str, str]:
     """Return the score of each experiment that has one, all with the same digits, so that they can be compared."""
+    margin = column_margin(study)
     scores = {id_: record.score for id_, record in study.experiments.items() if record.score is not None}
-    margin = min(filter(None, (_margin(study, study.experiments[id_]) for id_ in scores)), default=None)
     return {id_: rounded_score(score, margin) for id_, score in scores.items()}
+
+
+def column_margin(study: StudyState) -> float | None:
+    """Return the margin that decides the digits of a column of scores: the smallest of any experiment."""
+    margins = (_margin(study, record) for record in study.experiments.values() if record.score is not None)
+    return min(filter(None, margins), default=None)
 
 
 def best_figures(study: StudyState) -> BestFigures:

@@ -28,7 +28,7 @@ from . import wording
 STATES = tuple(NodeState)
 _CODE = {state: number for number, state in enumerate(STATES)}
 _PROPOSED = NodeRecord()  # for proposed nodes, which the run does not have yet
-ADDED, CHANGED, PROPOSED, REMOVED = 1, 2, 3, 4  #: marks of nodes; 0 is none
+ADDED, CHANGED, PROPOSED, REMOVED, EDITED = 1, 2, 3, 4, 5  #: marks of nodes; 0 is none
 
 
 class Stream:
@@ -137,8 +137,8 @@ class Drawn:
         self.codes, self.times = [_CODE[rec.state] for rec in found], [_times(rec) for rec in found]
 
     def _propose(self, proposal: Proposal, head: Dag) -> list[tuple[str, str]]:
-        """Include the nodes that a proposal would add, mark those it would remove, and return the edges it would
-        add."""
+        """Include the nodes that a proposal would add, mark those it would change or remove, and return the
+        edges it would add."""
         rebased = proposal.changeset.rebase(head)
         if isinstance(rebased, Conflict) or rebased.target is None:
             return []
@@ -151,8 +151,9 @@ class Drawn:
                 self.notes.append(_note(spec))
                 self._functions[name] = spec.code.name
                 self.places[name] = would[name]
-        for name in rebased.removed:
-            self.marks[self.names.index(name)] = REMOVED
+        marks = dict.fromkeys(rebased.changed, EDITED) | dict.fromkeys(rebased.removed, REMOVED)
+        if marks:
+            self.marks = [marks.get(name, mark) for name, mark in zip(self.names, self.marks, strict=True)]
         return [edge for edge in rebased.edges_added if edge[0] in self.places and edge[1] in self.places]
 
     def arrays(self) -> dict[str, Any]:

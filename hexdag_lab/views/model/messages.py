@@ -329,6 +329,7 @@ class ShownParts(TypedDict, total=False):
     pane: dict[str, Any]
     waves: dict[str, Any]
     result_id: str
+    change_svg: str
     # the other pages
     decide: dict[str, Any]
     runs: RunsPage

@@ -51,6 +51,7 @@ class EvidenceData(TypedDict):
     is_best: bool
     holdout: ScoreChange | None
     holdout_uses: int
+    uses_text: str
     interval: tuple[float, float] | None
     verdict: Literal["better", "worse", "unclear", "unchecked"]
     why: str

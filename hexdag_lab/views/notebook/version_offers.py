@@ -15,7 +15,6 @@ from ...core.machine.state import RunState
 from ...lab import ProposalHandle
 from ...lab.notebook.live_graph import LiveGraph
 from ..render.module import STATIC
-from ..render.pictures import listing
 from .node_outputs import Bundle
 
 if TYPE_CHECKING:
@@ -62,7 +61,7 @@ def _bundle(name: str, edits: CellEdits) -> Bundle:
 
 
 def offer_of_cells(proposal: ProposalHandle) -> dict[str, str]:
-    """Return the output of a proposal that changes a notebook's cells: its evidence, its diff, and their new text."""
+    """Return the new text of the cells that a proposal changes; as plain text, after its evidence and its diff."""
     state = proposal.run_state
     change = state.proposals[proposal.id].changeset
     old = cells_in(state.versions[state.proposals[proposal.id].base - 1].dag.nodes[CELLS])
@@ -71,7 +70,7 @@ def offer_of_cells(proposal: ProposalHandle) -> dict[str, str]:
     offer = _offer_of(f"Proposal {proposal.id} is {proposal.state}, and has this text for your cells.", edits)
     return {
         "text/plain": "\n".join([*lines, "", offer["text/plain"]]),
-        "text/html": listing(lines, ()) + offer["text/html"],
+        "text/html": offer["text/html"],
     }
 
 

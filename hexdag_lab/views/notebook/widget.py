@@ -15,10 +15,12 @@ import traitlets
 from ...core.base.errors import HexdagError
 from ...lab import Lab, Run, SharedDraft
 from ...lab.kernel import deaf_in_cells
+from ...lab.lab import lab_of
 from ..model.drafts import SETTLED, offered
 from ..model.messages import DoChoose, HelloMessage, ToPage, ToServer
 from ..render.module import draft_module, workbench_module
 from ..session.lab_pages import draft_data
+from ..session.proposal_card import ProposalPart
 from ..session.updates import Bench, Gone
 from ..session.user_session import Identity, UserSession
 from ..session.workbench import SendToPage, Workbench
@@ -31,6 +33,7 @@ class BenchWidget(anywidget.AnyWidget):
     _esm = workbench_module()
     cell = traitlets.Bool(True).tag(sync=True)
     kind = traitlets.Unicode().tag(sync=True)  # its view in static/widgets/views.js
+    hides = traitlets.Unicode().tag(sync=True)  # the CSS class of a picture that stands for it in a saved notebook
     comm_id = traitlets.Unicode().tag(sync=True)  # for static/widgets/reopened.js
 
     def __init__(
@@ -70,6 +73,16 @@ class RunWidget(WorkbenchWidget):
 
     def __init__(self, run: Run, user: UserSession) -> None:
         super().__init__(user.lab, user.identity, only=run)
+
+
+class ProposalWidget(BenchWidget):
+    """The card of one proposal, on which the notebook's owner decides."""
+
+    def __init__(self, run: Run, proposal: str, *, hides: str) -> None:
+        lab = lab_of(run)
+        user = UserSession(lab, Identity(lab.owner.id, "notebook"))
+        warning = NEEDS_IPYKERNEL_7 if deaf_in_cells() else ""
+        super().__init__(partial(ProposalPart, user, run, proposal, warning=warning), kind="ProposalCard", hides=hides)
 
 
 # -- A draft in a notebook cell, as on the page Drafts. It is refreshed when a button is pressed or the cell runs again,

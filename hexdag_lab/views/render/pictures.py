@@ -7,7 +7,8 @@ diff of large graphs shows only the changed nodes and their neighbours.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from html import escape
 from typing import Any
 
@@ -26,6 +27,7 @@ MOST_NODES = 300  #: nodes that are drawn one by one
 MOST_NAMES = 30  #: names in one row of a table
 MOST_LINES = 100  #: rows of a table
 MOST_COMPARED = 5000  #: nodes; for larger graphs the nodes that would run are not computed
+CARD_WAVES, CARD_ROWS = 5, 4  #: the size of a graph that can be read on a card
 UNCHANGED = "#9aa0a6"
 INKS = {**FRAMES, CHANGED: "#b26a00"}  #: dark enough for text
 WORDS = {ADDED: "added", REMOVED: "removed", CHANGED: "changed"}
@@ -127,6 +129,22 @@ def _diff_svg(diff: Diff) -> str:
     old, new = diff.graphs
     everything = {*old, *new}
     return _drawn(diff, everything if len(everything) <= MOST_NODES else _about(diff))
+
+
+def change_svg(diff: Diff, *, other_results: Iterable[str]) -> str:
+    """Draw a proposed change for its card: the whole graph if that is small, else the change with its neighbours.
+
+    Nodes that get `other_results` count as changed. Empty if nothing changes, or if there is too much to draw."""
+    assert diff.graphs is not None
+    old, new = diff.graphs
+    changed = {*diff.changed, *(name for name in other_results if name in old and name in new)}
+    diff = replace(diff, changed=tuple(sorted(changed)))
+    if not diff:
+        return ""
+    if len(new.waves) <= CARD_WAVES and all(len(wave) <= CARD_ROWS for wave in new.waves):
+        return _drawn(diff, {*old, *new})
+    with_neighbours, named = _about(diff), _core(diff)
+    return _drawn(diff, with_neighbours if len(with_neighbours - named) <= CARD_WAVES * CARD_ROWS else named)
 
 
 def side_by_side(diff: Diff) -> tuple[str, str]:

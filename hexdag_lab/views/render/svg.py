@@ -8,7 +8,7 @@ from ...core.base.wording import shortened
 from ...core.dag.dag import Dag
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
-from ..model.graph import ADDED, CHANGED, PROPOSED, REMOVED, STATES, Drawn, Places, layout
+from ..model.graph import ADDED, CHANGED, EDITED, PROPOSED, REMOVED, STATES, Drawn, Places, layout
 from ..model.models import MARKS
 
 #: Okabe-Ito, safe for colour-blind eyes; the same in static/graph/theme.js
@@ -23,8 +23,8 @@ COLOURS: dict[NodeState, str] = {
     NodeState.SKIPPED: "#CC79A7",
     NodeState.BLOCKED: "#8c510a",
 }
-FRAMES = {ADDED: "#009E73", CHANGED: "#E69F00", PROPOSED: "#CC79A7", REMOVED: "#D55E00"}
-SIGNS = {ADDED: "+", CHANGED: "~", PROPOSED: "?", REMOVED: "−"}
+FRAMES = {ADDED: "#009E73", CHANGED: "#E69F00", PROPOSED: "#CC79A7", REMOVED: "#D55E00", EDITED: "#CC79A7"}
+SIGNS = {ADDED: "+", CHANGED: "~", PROPOSED: "?", REMOVED: "−", EDITED: "~"}
 PLAIN = "#56B4E9"  #: a node without a state
 COLUMN, ROW, WIDTH, HEIGHT, MARGIN = 190, 40, 150, 28, 20
 
@@ -85,7 +85,7 @@ def _node(name: str, state: NodeState | None, mark: int, column: int, row: int) 
     return box(
         name, (column, row), colour, FRAMES.get(mark, colour), MARKS[state] if state is not None else "·",
         SIGNS.get(mark, ""), state.value if state is not None else "node",
-        thick=bool(mark), dashed=mark in (PROPOSED, REMOVED),
+        thick=bool(mark), dashed=mark in (PROPOSED, REMOVED, EDITED),
     )  # fmt: skip
 
 

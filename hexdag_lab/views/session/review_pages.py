@@ -10,6 +10,7 @@ from typing import cast
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.votes.proposal import run_of
 from ...core.votes.study import parent_of
+from ...lab import Run
 from ...lab.lab import study_ids
 from ..model.messages import BoardRequest, ExperimentRequest, ToPage
 from ..model.review import no_review, review_data
@@ -44,9 +45,13 @@ class ReviewPages:
             raise
         except HexdagError as error:
             return no_review(str(error))
+        return self.review_in(run, id_)
+
+    def review_in(self, run: Run, id_: str) -> ReviewData:
+        """Return the review of a proposal of a run."""
         state = run.feed.state
         if (proposal := state.proposals.get(id_)) is None:
-            return no_review(f"The run {run_id} has no proposal {id_}.")
+            return no_review(f"The run {run.id} has no proposal {id_}.")
         renewal = next((new for new in self._renewals.of_run(state) if new.renews == id_), None)
         found = review_data(state, proposal, time.time(), self._user.viewer, renewal=renewal)
         if (card := found["card"]) is not None and card["version"]:

@@ -13,7 +13,7 @@ from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
 from ...lab import Lab, Run
 from ...lab.run import reopener
-from ..model.messages import GoMessage, ShownParts, ToServer
+from ..model.messages import DoMessage, GoMessage, ShownParts, ToServer
 from ..model.shown_diff import without_known
 from .lab_pages import LabPages
 from .run_screen import RunScreen
@@ -63,12 +63,15 @@ class RunPart(ABC):
             case "go":
                 self._asked.update(message)
             case "do":
-                self._send({"t": "done", "n": message["n"], "text": ONLY_SHOWS})
+                self._act(message)
             case "bye":
                 self._forget()
                 self.updates.follow(None)
                 self._send({"t": "there"})
         self._tell()
+
+    def _act(self, message: DoMessage) -> None:
+        self._send({"t": "done", "n": message["n"], "text": ONLY_SHOWS})
 
     def _hello(self) -> None:
         self._shown, self._diffs = {}, set()

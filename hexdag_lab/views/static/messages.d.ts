@@ -393,6 +393,7 @@ export interface ShownParts {
     [k: string]: unknown;
   };
   result_id?: string;
+  change_svg?: string;
   decide?: {
     [k: string]: unknown;
   };
@@ -661,6 +662,7 @@ export interface EvidenceData {
   is_best: boolean;
   holdout: ScoreChange | null;
   holdout_uses: number;
+  uses_text: string;
   interval: [number, number] | null;
   verdict: "better" | "worse" | "unclear" | "unchecked";
   why: string;

@@ -250,4 +250,4 @@ export class Scene {
   }
 }
 
-const MARK_WORDS = ["", "added", "changed", "proposed", "would be removed"];
+const MARK_WORDS = ["", "added", "changed", "proposed", "would be removed", "would change"];

@@ -20,6 +20,7 @@ export const MARKS = [
   { sign: "~", word: "changed", colour: "#E69F00", dash: [] },
   { sign: "?", word: "proposed", colour: "#CC79A7", dash: [5, 3] },
   { sign: "−", word: "would be removed", colour: "#D55E00", dash: [5, 3] },
+  { sign: "~", word: "would change", colour: "#CC79A7", dash: [5, 3] },
 ];
 export const PROPOSED = 3; // in MARKS
 export const FONT = "system-ui,sans-serif";

@@ -25,7 +25,6 @@ export function Verdict({ of, prefix = "" }: { of: EvidenceData["verdict"]; pref
 
 export function Evidence({ of }: { of: EvidenceData }) {
   const { holdout, objective } = of;
-  const times = of.holdout_uses === 1 ? "once" : `${of.holdout_uses} times`;
   const chosen = `${of.is_best ? "Best" : "One"} of ${of.tried.toLocaleString("en")}`;
   const why = of.why && `${of.verdict === "unclear" ? "Unclear" : "No verdict"}: ${of.why}`;
   const isolated = "Isolated: the objective got only plain data from changed code. Check the diff for leaks.";
@@ -35,15 +34,16 @@ export function Evidence({ of }: { of: EvidenceData }) {
       <div class="measures">
         <div>
           <p>
-            <Verdict of={of.verdict} /> <b>Holdout</b> {holdout && <code>{holdout.name}</code>}
+            <Verdict of={of.verdict} /> <b>Holdout</b>{" "}
+            {holdout && holdout.name !== "holdout" && <code>{holdout.name}</code>}
           </p>
           {holdout ? <Change of={holdout} /> : <p class="change dim">none</p>}
-          {holdout && <p class="dim">Used {times} so far, by the run and its studies</p>}
+          {holdout && <p class="dim">{of.uses_text}</p>}
         </div>
         <Interval of={of} />
         <div>
           <p>
-            <b>Objective</b> <code>{objective.name}</code>
+            <b>Objective</b> {objective.name !== "objective" && <code>{objective.name}</code>}
           </p>
           <Change of={objective} />
           <p class="dim">

@@ -1,5 +1,6 @@
-// The page Review: one proposal at full width. Its buttons have a row of their own below the part that scrolls.
+// One proposal at full width, as the page Review or in a cell. Its buttons have a row of their own below the part that scrolls.
 
+import type { ComponentChildren } from "preact";
 import { useRef, useState } from "preact/hooks";
 import type { CardData, EvidenceData, RemarkData, ReviewData, StepData } from "../messages.d.ts";
 import type { Acts, Go } from "../pages/actions.d.ts";
@@ -12,16 +13,17 @@ import { Changes, Checks, Facts, Objective, outcomeOf, Scores, Since, Votes, Wai
 import { useSeen } from "./hooks.ts";
 import { counted } from "./numbers.ts";
 
-/** `pages`: the only pages that the host has, if it lacks some. */
-type Props = { data: ReviewData; acts: Acts; go: Go; pages?: string[] | null };
+/** `pages`: the only pages that the host has, if it lacks some. `graph`: a picture of the changed nodes. */
+type Props = { data: ReviewData; acts: Acts; go: Go; pages?: string[] | null; graph?: ComponentChildren };
+type ProposalProps = Pick<Props, "data" | "acts" | "graph"> & { card: CardData; to: To };
 /** Returns the action of a link; undefined if the host lacks its page. */
 type To = (change: Parameters<Go>[0] & { page: string }) => (() => void) | undefined;
 
 const MOST_STEPS = 15; // until all are asked for
 
-export function Review({ data, acts, go, pages }: Props) {
+export function Review({ data, acts, go, pages, graph }: Props) {
   const to: To = (change) => (!pages || pages.includes(change.page) ? () => go(change) : undefined);
-  if (data.card) return <Proposal key={data.card.id} card={data.card} data={data} acts={acts} to={to} />;
+  if (data.card) return <Proposal key={data.card.id} card={data.card} data={data} acts={acts} to={to} graph={graph} />;
   return (
     <main class="hx-part review">
       <header class="heading">
@@ -34,11 +36,12 @@ export function Review({ data, acts, go, pages }: Props) {
   );
 }
 
-function Proposal({ card, data, acts, to }: { card: CardData; data: ReviewData; acts: Acts; to: To }) {
+function Proposal({ card, data, acts, to, graph }: ProposalProps) {
   const deciding = useDeciding(card, acts);
   const end = useRef<HTMLDivElement>(null);
   const hasSeenEnd = useSeen(end, !card.source?.length);
   const isOpen = !isDecided(card) || card.renewable;
+  const toDecide = to({ page: "Decide" });
   const review = (proposal: string) => to({ page: "Review", proposal });
   return (
     <main class="hx-part review" data-proposal={card.id} tabIndex={-1}>
@@ -49,46 +52,54 @@ function Proposal({ card, data, acts, to }: { card: CardData; data: ReviewData; 
           {card.terms && <Terms of={card.terms} title="What an approval allows" />}
           <Doubts texts={card.standing} />
           <div class="columns">
-            <section class="panel">
-              {card.evidence ? (
-                <Steps steps={data.steps} evidence={card.evidence} to={to} />
-              ) : (
-                <>
+            <div class="stack">
+              {graph}
+              {!card.evidence && (
+                <section class="panel">
                   <h3>Reason</h3>
                   {card.reason ? <blockquote>{card.reason}</blockquote> : <p class="dim">None was given.</p>}
-                </>
+                  <Objective card={card} />
+                  {isOpen && <Facts card={card} />}
+                  <Limit card={card} deciding={deciding} />
+                </section>
               )}
-              <Objective card={card} />
-              {isOpen && !card.evidence && <Facts card={card} />}
-              <Limit card={card} deciding={deciding} />
-            </section>
-            <section class="panel">
-              <h3>Votes</h3>
-              <Votes card={card} />
-              {isOpen && card.evidence && <Facts card={card} />}
-              <Checks card={card} />
-              {card.rivals.length > 0 && (
-                <p>Competes with {card.rivals.map((id, k) => [k > 0 && ", ", <Link act={review(id)}>{id}</Link>])}</p>
-              )}
-            </section>
-          </div>
-          {data.thread.length > 0 && (
-            <section class="panel">
-              <h3>Earlier revisions</h3>
-              {data.thread.map((remark) => (
-                <Remark of={remark} open={review(remark.proposal)} />
-              ))}
               <Since card={card} />
-            </section>
-          )}
-          {card.editable && Boolean(card.added?.columns.length || (card.added?.rows.length ?? 0) > 1) && card.added && (
-            <section class="panel">
-              <Parameters card={card} deciding={deciding} table={card.added} />
-            </section>
-          )}
-          {card.source?.length === 0 && <Changes lines={card.changes} />}
-          <Diff of={card} />
-          <div class="end" ref={end} />
+              {card.source?.length === 0 && <Changes lines={card.changes} />}
+              <Diff of={card} />
+              <div class="end" ref={end} />
+              {card.editable &&
+                Boolean(card.added?.columns.length || (card.added?.rows.length ?? 0) > 1) &&
+                card.added && (
+                  <section class="panel">
+                    <Parameters card={card} deciding={deciding} table={card.added} />
+                  </section>
+                )}
+            </div>
+            <div class="stack beside">
+              <section class="panel">
+                <h3>Votes</h3>
+                <Votes card={card} />
+                {isOpen && card.evidence && <Facts card={card} />}
+                <Checks card={card} />
+                {card.rivals.length > 0 && (
+                  <p>Competes with {card.rivals.map((id, k) => [k > 0 && ", ", <Link act={review(id)}>{id}</Link>])}</p>
+                )}
+              </section>
+              {data.thread.length > 0 && (
+                <section class="panel">
+                  <h3>Earlier revisions</h3>
+                  {data.thread.map((remark) => (
+                    <Remark of={remark} open={review(remark.proposal)} />
+                  ))}
+                </section>
+              )}
+              {card.evidence && (
+                <section class="panel">
+                  <Steps steps={data.steps} evidence={card.evidence} to={to} />
+                </section>
+              )}
+            </div>
+          </div>
         </div>
       </div>
       <footer>
@@ -109,9 +120,11 @@ function Proposal({ card, data, acts, to }: { card: CardData; data: ReviewData; 
               <Outcome card={card} /> {data.next && ["Continued in ", <Link act={review(data.next)}>{data.next}</Link>]}
             </p>
             {mayProposeAgain(card) && !data.next && <ProposeAgain card={card} deciding={deciding} />}
-            <button type="button" onClick={to({ page: "Decide" })}>
-              Back to Decide
-            </button>
+            {toDecide && (
+              <button type="button" onClick={toDecide}>
+                Back to Decide
+              </button>
+            )}
             <Said text={deciding.said} />
           </>
         )}
@@ -126,6 +139,7 @@ function readOn(end: Element | null) {
 }
 
 function Heading({ card, base, to }: { card: CardData; base: number; to: To }) {
+  const toDecide = to({ page: "Decide" });
   const study = card.evidence?.study ?? (card.state === "APPLIED" ? card.terms?.study : "");
   return (
     <header class="heading">
@@ -137,7 +151,7 @@ function Heading({ card, base, to }: { card: CardData; base: number; to: To }) {
           <Badge tone={card.state === "APPLIED" ? "ok" : ""}>{outcomeOf(card)}</Badge>
         )}
         {!isDecided(card) && card.risk === "high" && !card.evidence && <Badge tone="bad">{card.risk_why}</Badge>}
-        <Link act={to({ page: "Decide" })}>All decisions</Link>
+        {toDecide && <Link act={toDecide}>All decisions</Link>}
       </div>
       <p class="dim">
         <b>{card.by}</b> proposed this {ago(card.at)} for{" "}
@@ -179,9 +193,9 @@ function Steps({ steps, evidence, to }: { steps: StepData[]; evidence: EvidenceD
     <>
       <div class="title-row">
         <h3>How it got there</h3>
-        <span class="dim">{counted(steps.length, "step")}, each with its change of the objective</span>
         {toStudy && <Link act={toStudy}>All experiments</Link>}
       </div>
+      <p class="dim">{counted(steps.length, "step")}, with the objective's change</p>
       <ol class="steps">
         {steps.slice(0, all ? undefined : MOST_STEPS).map(({ experiment, by, reason, gain, change, noise }) => (
           <li key={experiment}>

@@ -31,7 +31,22 @@ function draw(model, el) {
     el.shadowRoot?.querySelector(".wb")?.setAttribute("data-widget", kind);
     el.shadowRoot?.append(Object.assign(document.createElement("style"), { textContent: STYLE }));
   }
+  if (model.get("hides")) hideWhenLive(model, el);
   return remove;
+}
+
+/**
+ * Hides the picture that stands for the widget in a saved notebook, as soon as Python answers.
+ * @param {Model} model
+ * @param {HTMLElement} el
+ */
+function hideWhenLive(model, el) {
+  const hide = () => {
+    const rule = `.${CSS.escape(String(model.get("hides")))} { display: none }`;
+    el.append(Object.assign(document.createElement("style"), { textContent: rule }));
+    model.off("msg:custom", hide);
+  };
+  model.on("msg:custom", hide);
 }
 
 /** @type {WeakMap<object, () => void>} */

@@ -3,6 +3,8 @@
 import { html } from "htm/preact";
 import { useEffect, useState } from "preact/hooks";
 import { Compare } from "../pages/compare.js";
+import { GraphPicture } from "../pages/versions.js";
+import { Review } from "../review/review.tsx";
 import { WaveList } from "../run/waves.js";
 import { Board } from "../study/board.tsx";
 import { NodePanel } from "../node/panel.tsx";
@@ -11,7 +13,7 @@ import { Graph, Header } from "../workbench/workbench.js";
 
 /**
  * @typedef {import("../messages.js").GoMessage} GoMessage
- * @typedef {{ go: (change: Omit<GoMessage, "t">) => void }} Bench
+ * @typedef {{ go: (change: Omit<GoMessage, "t">) => void, acts: import("../pages/actions.d.ts").Acts }} Bench
  * @typedef {{ bench: Bench, parts: import("../messages.js").ShownParts }} Props
  */
 
@@ -64,5 +66,20 @@ function StudyBoard({ bench, parts }) {
   return html`<${Board} channel=${bench} shown=${parts.place?.experiment} selects=${selects} follows=${follows} />`;
 }
 
+/** @param {Props} props */
+function ProposalCard({ bench, parts }) {
+  if (!parts.review) return null;
+  const graph =
+    parts.change_svg && html`<${GraphPicture} svg=${parts.change_svg} label="The changed nodes in the graph" />`;
+  const acts = bench.acts.bind(bench);
+  return html`<${Review}
+    data=${parts.review}
+    acts=${acts}
+    go=${bench.go.bind(bench)}
+    pages=${["Review"]}
+    graph=${graph}
+  />`;
+}
+
 /** @type {Record<string, (props: Props) => unknown>} */
-export const VIEWS = { Waves, NodeResult, VersionDiff, StudyBoard };
+export const VIEWS = { Waves, NodeResult, VersionDiff, StudyBoard, ProposalCard };

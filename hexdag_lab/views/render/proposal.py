@@ -1,0 +1,59 @@
+"""A proposal as a picture, which a saved notebook shows in place of the live card."""
+
+from __future__ import annotations
+
+from base64 import b64encode
+from html import escape
+
+from ...core.base.safe_text import safe_line
+from ...core.dag.cells import cells_in
+from ...core.dag.changeset import Changeset
+from ...core.dag.diff import diff
+from ...core.machine.state import RunState
+from ...core.votes.proposal import Proposal
+from ..model import card_model
+from .pictures import HTML, SVG, change_svg, listing
+from .terminal import study_lines
+
+SAVED = "This is the card as it was when the cell ran. Run the cell again for its buttons."
+
+
+def graph_svg(state: RunState, proposal: Proposal) -> str:
+    """Draw what a proposal does to the version that it was made on. Empty if it changes no node of a user's graph."""
+    old = state.versions[proposal.base - 1].dag
+    change = (proposal.first or proposal.changeset).rebase(old)
+    if not isinstance(change, Changeset) or change.target is None:
+        return ""
+    if any(cells_in(node.new) for node in change.nodes.values()):  # the graph of a plain file is ours, not hers
+        return ""
+    return change_svg(diff(old, change.target), other_results=proposal.changeset.results.keys())
+
+
+def card_pictures(state: RunState, proposal: Proposal, *, css_class: str) -> dict[str, str]:
+    """Return the card by media type. Anybody may read it, so it has no sealed ballot and no unmasked parameter.
+
+    The live card hides the element with `css_class`."""
+    card = card_model.card(state, proposal, state.at)
+    svg = graph_svg(state, proposal)
+    notes = [line.plain for line in study_lines(state, proposal)]
+    notes += [f"“{card['reason']}”"] if card["reason"] else []
+    notes += [card["objective"]["text"]] if card["objective"] else []
+    notes += card["standing"]
+    notes += [safe_line(proposal.why)] if proposal.terminal and proposal.why else []
+    parts = [
+        f"<p><b>{escape(card['title'])}</b> · {escape(card['id'])} · {card['state']}</p>",
+        *(f"<div>{escape(note)}</div>" for note in notes),
+        _image(svg) if svg else "",
+        listing(card["source"] or (), card["unseen"]),
+        *(f"<div>{escape(vote)}</div>" for vote in card["votes"]),
+        f"<p><i>{SAVED}</i></p>",
+    ]
+    style = "font:13px/1.45 system-ui,sans-serif;border:1px solid #8886;border-radius:8px;padding:8px 14px"
+    html = f'<div class="{css_class}" style="{style}">{"".join(parts)}</div>'
+    return {HTML: html, SVG: svg} if svg else {HTML: html}
+
+
+def _image(svg: str) -> str:
+    """Return an SVG as an image, because forges and untrusted notebooks remove the element <svg>."""
+    address = f"data:image/svg+xml;base64,{b64encode(svg.encode()).decode()}"
+    return f'<img src="{address}" alt="The changed nodes in the graph" style="max-width:100%;background:#fff">'
