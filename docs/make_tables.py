@@ -8,7 +8,6 @@ A test holds the pages to what is printed here. Tables that only the built site 
 
 from __future__ import annotations
 
-import argparse
 import inspect
 import re
 import sys
@@ -18,6 +17,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from hexdag_lab.cli.main import parser
+from hexdag_lab.cli.overview import TASKS
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.runs.run import NODE_TRANSITIONS, PASSED, RUN_TRANSITIONS, SETTLED, STARTED
 from hexdag_lab.core.votes.proposal import MEANING, TRANSITIONS
@@ -103,10 +103,12 @@ def routes() -> str:
 
 
 def commands() -> str:
-    """The commands, as `hexdag-lab --help` lists them."""
-    (found,) = (action for action in parser()._actions if isinstance(action, argparse._SubParsersAction))
-    rows = (_row((f"`{name}`", command.description)) for name, command in found.choices.items())
-    return "\n".join([_row(("command", "does")), _row(["---"] * 2), *rows])
+    """The commands, as `hexdag-lab --help --all` lists them."""
+    summaries, rows = parser().summaries, [_row(("task", "command", "does")), _row(["---"] * 3)]
+    for task, names in TASKS.items():
+        for number, name in enumerate(names.split()):
+            rows.append(_row(("" if number else task, f"`{name}`", summaries[name])))
+    return "\n".join(rows)
 
 
 #: the pages that have tables between marks

@@ -30,7 +30,7 @@ from .commands import (
     worker,
 )
 from .output import safe_output
-from .parser import Commands
+from .parser import Commands, MainParser
 
 MODULES = (
     new,
@@ -54,7 +54,7 @@ MODULES = (
 LEFT_OUT = {"libcst": "libcst", "nbformat": "nbformat", "panel": "panel", "sklearn": "scikit-learn"}
 
 
-def parser() -> argparse.ArgumentParser:
+def parser() -> MainParser:
     """The parser with all commands."""
     return Commands.of(*MODULES).parser
 

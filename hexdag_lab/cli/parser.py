@@ -7,10 +7,11 @@ import asyncio
 import contextlib
 import json
 import os
+import sys
 from collections.abc import Callable
 from pathlib import Path
 from types import ModuleType
-from typing import Any
+from typing import Any, NoReturn
 
 from .. import __version__
 from ..lab import Lab
@@ -18,6 +19,7 @@ from ..lab.connection.service import leader_of
 from ..lab.lab import DEFAULT_STORE, connection_of
 from ..runtime.journal import store_schema
 from .output import screen as screen
+from .overview import DESCRIPTION, USAGE, overview
 
 STORE = f"the lab's store; default: the environment variable HEXDAG_STORE, else {DEFAULT_STORE}"
 POOL: dict[str, Any] = {"default": "dask", "help": '"dask" (own workers), "inline" or a scheduler address'}
@@ -48,14 +50,38 @@ class CommandParser(argparse.ArgumentParser):
         return super().parse_known_args(*args, **kwargs)
 
 
+class MainParser(argparse.ArgumentParser):
+    """The parser of `hexdag-lab` itself, whose help groups the commands by task."""
+
+    def __init__(self) -> None:
+        super().__init__(prog="hexdag-lab", usage=USAGE, description=DESCRIPTION)
+        self.summaries: dict[str, str] = {}
+        self._lists_all = False
+
+    def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
+        words = list(sys.argv[1:] if args is None else args)
+        self._lists_all = "--all" in words  # argparse prints the help before it has read what follows
+        return super().parse_known_args(["--help"] if words in ([], ["--all"], ["help"]) else words, namespace)
+
+    def format_help(self) -> str:
+        return overview(self.summaries, everything=self._lists_all)
+
+    def error(self, message: str) -> NoReturn:
+        problem, has_choices, _ = message.partition(" (choose from ")
+        super().error(f"{problem}; `hexdag-lab --help --all` lists the commands" if has_choices else message)
+
+
 class Commands:
     """Builds the parser. `--store` can come before or after each command."""
 
     def __init__(self) -> None:
-        self.parser = argparse.ArgumentParser(prog="hexdag-lab", description="Pull requests for a running graph.")
+        self.parser = MainParser()
+        self.parser.add_argument("--all", action="store_true", help="with --help: list every command")
         self.parser.add_argument("--version", action="version", version=f"hexdag-lab {__version__}")
         self.parser.add_argument("--store", default=os.environ.get("HEXDAG_STORE", DEFAULT_STORE), help=STORE)
-        self._commands = self.parser.add_subparsers(required=True, metavar="COMMAND", parser_class=CommandParser)
+        self._commands = self.parser.add_subparsers(
+            prog="hexdag-lab", required=True, metavar="COMMAND", parser_class=CommandParser
+        )
 
     @classmethod
     def of(cls, *modules: ModuleType) -> Commands:
@@ -69,6 +95,7 @@ class Commands:
         """Add a command with the positional arguments `words`, which `WORDS` explains. `function` gets the options and
         returns the exit code."""
         command = self._commands.add_parser(name, help=text, description=text)
+        self.parser.summaries[name] = text
         for word in words:
             command.add_argument(word, help=WORDS[word])
         command.add_argument("--store", default=argparse.SUPPRESS, help=STORE)

@@ -239,13 +239,13 @@ def test_unknown_names_and_the_store_before_or_after_the_command(pipeline: Shell
 
 
 def test_usage(shell: Shell) -> None:
-    text = shell("--help")
+    text = shell("--help", "--all")
     for command in ("demo", "run", "runs", "attach", "inbox", "vote", "diff", "replay", "story"):
         assert command in text
     assert "HEXDAG_STORE" in text
     assert "HEXDAG_STORE" in shell("runs", "--help")
     assert shell("--version") == f"hexdag-lab {hx.__version__}\n"
-    assert "usage: hexdag-lab" in shell(code=2)
+    assert "usage: hexdag-lab" in shell("--store", "memory://", code=2)
     assert "invalid choice" in shell("nope", code=2)
     assert list(shell.home.iterdir()) == []
 

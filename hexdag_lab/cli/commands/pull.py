@@ -15,7 +15,7 @@ from ..parser import Commands, watched
 
 def add(commands: Commands) -> None:
     """Add it to the parser."""
-    text = "write a run's approved changes into a file, and print the diff and a commit message"
+    text = "write a run's approved changes into a file, and print the diff"
     pull = commands.add("pull", _pull, text, "run")
     pull.add_argument("file", help="a Python file, a notebook, or the folder of a project")
     pull.add_argument("--check", action="store_true", help="write nothing, and exit with 1 if the file is behind")

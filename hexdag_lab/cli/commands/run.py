@@ -25,6 +25,7 @@ from ...lab.run_index import GOING_ON
 from ...runtime.stores import where
 from ...worker.results import values
 from ..loading import load
+from ..one_line import one_line
 from ..parser import POOL, Commands, must_exist, pair, screen, watched
 
 INPUT = "an input of the graph; repeatable; parsed by the parameter's annotation, or else as JSON or text"
@@ -69,8 +70,9 @@ def _run(options: argparse.Namespace) -> int:
             return 0
         console.print(terminal.versions(run.view.state, console.width, VersionScores().of(run.view)))
         _traces(run)
-        for name, value in run.wait().items():
-            console.print(f"{name} = {value!r}"[:200], soft_wrap=True)
+        results = run.wait()
+        for name in sorted(results, key=run.dag.level):  # the score is at the end of a graph
+            console.print(f"{name} = {one_line(results[name])}", soft_wrap=True)
     return 0
 
 

@@ -26,9 +26,7 @@ SANDBOX_FLAGS = ("read", "env", "network", "gpu", "memory", "shared_memory")
 
 def add(commands: Commands) -> None:
     """Add them to the parser."""
-    improve = commands.add(
-        "improve", _improve, "open a study of a notebook, a script or a run, in which agents try changes"
-    )
+    improve = commands.add("improve", _improve, "let agents improve the score of a notebook, a script or a run")
     improve.add_argument("run", metavar="FILE|RUN", help="a .ipynb or .py file; or the id of a run, with an objective")
     improve.set_defaults(usage_error=improve.error)
     _add_file_options(improve)

@@ -1,0 +1,35 @@
+"""`hexdag-lab`, `--help` and `--help --all`."""
+
+import re
+
+from hexdag_lab.cli.main import parser
+
+
+def listed(text):
+    return re.findall(r"(?m)^  ([a-z][a-z-]*)  ", text)
+
+
+def test_the_help_shows_a_few_commands_by_task_and_improve_first(shell):
+    text = shell("--help")
+    assert text == shell() == shell("-h")
+    assert listed(text)[0] == "improve"
+    assert len(listed(text)) <= 10
+    assert "Review and decide:\n  serve" in text
+    assert "--help --all" in text
+    assert max(map(len, text.splitlines())) <= 100
+
+
+def test_with_all_it_lists_every_command_once(shell):
+    text = shell("--help", "--all")
+    assert text == shell("--all", "--help") == shell("--all")
+    assert sorted(listed(text)) == sorted(parser().summaries), "give each command a task in cli/overview.py"
+
+
+def test_a_command_has_its_own_help(shell):
+    assert shell("gc", "--help").startswith("usage: hexdag-lab gc [-h]")
+
+
+def test_an_unknown_command_does_not_list_all_others(shell):
+    text = shell("imporve", code=2)
+    assert "invalid choice: 'imporve'; `hexdag-lab --help --all` lists the commands" in text
+    assert "standby" not in text
