@@ -28,7 +28,7 @@ install: ## .venv with the locked packages and this checkout
 node-modules: install
 	@sh .ci/node-modules
 
-demo: install ## agents improve a pipeline in a study, and you review their change
+demo: install ## the tuner improves a notebook, reviewers vote, and you decide
 	$(BIN)/hexdag-lab demo
 
 # $(call beside,TARGETS,PROCESSES,MARKS): tests often wait for a process or a server. The targets use that time,

@@ -90,7 +90,7 @@ def shoot(page: Any, address: str) -> None:
     page.get_by_role("button", name="Approve").click()
     turn(page, "Run")
     page.get_by_text("Succeeded", exact=True).first.wait_for(timeout=120_000)
-    page.get_by_role("searchbox").fill("predict")
+    page.get_by_role("searchbox").fill("cells")
     page.get_by_role("searchbox").press("Enter")
     page.get_by_role("searchbox").press("Escape")
     page.get_by_role("button", name="Fit", exact=True).click()

@@ -6,10 +6,12 @@ import argparse
 import shlex
 import sys
 import termios
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack, redirect_stdout, suppress
 from pathlib import Path
 from typing import Any
+
+from rich.console import Console
 
 from ..agents import Agent, name_of
 from ..command_agents.agent import CommandExperiments
@@ -18,6 +20,7 @@ from ..core.base.safe_text import safe, safe_line
 from ..core.base.wording import listed
 from ..core.runs.sandbox import Sandbox
 from ..core.votes.ballot import Choice
+from ..core.votes.file_plan import FilePlan
 from ..core.votes.proposal import ProposalState
 from ..core.votes.study import PAUSES
 from ..lab import Lab, ProposalHandle, Study
@@ -32,6 +35,7 @@ from ..plain_files.improve import (
     unfinished_study,
 )
 from ..plain_files.preparation import FileRequest, PreparedFile
+from ..tuner.agent import Tuning
 from ..views.model import card_model
 from ..views.render import terminal, terminal_study
 from .follow import WORDS
@@ -66,15 +70,13 @@ def improve_file(
                 print(safe(f"Its terms do not name {listed(absent)}. To change its agents, end it and start again."))
         else:
             with planned(request) as (plan, wait_for_rest):
-                agents = map(name_of, default_agents() if options.agents is None else options.agents)
-                print(safe(f"{plan}\n{'Agents':<12}{listed(list(agents)) or 'none'}"), flush=True)
-                reach = _say_what_programs_reach(options.agents or ())
+                warned = print_plan(plan, request, default_agents() if options.agents is None else options.agents)
                 if options.check or not (options.yes or _agrees_to_start()):
                     return 0, {"plan": plan.to_dict()}
                 lab = lab or open_lab()
                 prepared = wait_for_rest()
             study = _opened(lab, prepared, limits, options, go_unconfined)
-            _say_what_is_new(study, (*plan.doubts, *reach))
+            say_what_is_new(study, warned)
         options.continues = f"`hexdag-lab improve {shlex.quote(options.run)}` continues the study"
         code = _follow(lab, study, request, options)
         return code, as_data(lab, study)
@@ -88,13 +90,18 @@ def _has_lab(store: str) -> bool:
     return True
 
 
-def _say_what_programs_reach(agents: Iterable[Agent | str]) -> list[str]:
-    """Print the warnings about programs outside the sandbox, and return them."""
-    functions = [agent.experiment for agent in agents if isinstance(agent, Agent)]
-    remarks = [function.remark for function in functions if isinstance(function, CommandExperiments)]
+def print_plan(plan: FilePlan, request: FileRequest, agents: Sequence[Agent | str]) -> list[str]:
+    """Print a plan with its agents, and what is known against them. Return all its warnings."""
+    print(safe(f"{plan}\n{'Agents':<12}{listed([name_of(agent) for agent in agents]) or 'none'}"), flush=True)
+    remarks: list[str] = []
+    for function in (agent.experiment for agent in agents if isinstance(agent, Agent)):
+        if isinstance(function, CommandExperiments):
+            remarks.append(function.remark)
+        elif isinstance(function, Tuning):
+            remarks += function.warnings_for_file(plan, request.file.between(*plan.may_change))
     for remark in remarks:
         print(f"{'Warning':<12}{safe_line(remark)}", flush=True)
-    return remarks
+    return [*plan.doubts, *remarks]
 
 
 def _agrees_to_start() -> bool:
@@ -122,7 +129,8 @@ def _opened(
     return _opened(lab, prepared, limits._replace(sandbox=None), options, go_unconfined)
 
 
-def _say_what_is_new(study: Study, said: tuple[str, ...]) -> None:
+def say_what_is_new(study: Study, said: Sequence[str]) -> None:
+    """Print the warnings of a new study that its plan did not have."""
     terms = study.terms
     for warning in dict.fromkeys((*terms.weaknesses, *terms.warnings)):
         if warning not in (*said, PAUSES):
@@ -146,14 +154,10 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
     follow_study(lab, study, console)
     proposal = study.proposal
     if proposal is None:
-        console.print(terminal_study.summary(study, study.status), soft_wrap=True)
-        console.print(f"nothing is proposed, and {request.file.name} stays as it is")
+        say_nothing_is_proposed(study, request.file.name, console)
         return 1 if study.state is None else 0
-    state = study.run.view.state
-    for line in terminal.study_lines(state, state.proposals[proposal.id]):
-        console.print(line, soft_wrap=True)
-    person, seen = options.by or lab.owner.id, state.proposals[proposal.id].seen
-    terminal.print_diff(console, state, state.proposals[proposal.id])
+    person, state = options.by or lab.owner.id, study.run.view.state
+    seen = print_evidence(study, proposal, console)
     for note in card_model.review_so_far(state, state.proposals[proposal.id], person):
         print(note)
     choice, wish = _asked_about(proposal, Path(options.run).name)
@@ -163,16 +167,31 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
     return _finish(lab, study, proposal, seen, options, approves=choice is Choice.APPROVE)
 
 
+def say_nothing_is_proposed(study: Study, file: str, console: Console) -> None:
+    """Print how a study without a proposal has ended."""
+    console.print(terminal_study.summary(study, study.status), soft_wrap=True)
+    console.print(f"nothing is proposed, and {file} stays as it is")
+
+
+def print_evidence(study: Study, proposal: ProposalHandle, console: Console) -> str:
+    """Print a proposal's evidence and diff. Return what a ballot on it passes as `seen`."""
+    state = study.run.view.state
+    for line in terminal.study_lines(state, state.proposals[proposal.id]):
+        console.print(line, soft_wrap=True)
+    terminal.print_diff(console, state, state.proposals[proposal.id])
+    return str(state.proposals[proposal.id].seen)
+
+
 def _asked_about(proposal: ProposalHandle, file: str) -> tuple[Choice | None, str]:
     """Ask a person at a terminal. Return her choice, and the changes that she asks for."""
     if proposal.terminal:
         question = f"Write it into {file}? [y/N] "
     else:
         question = f"To ask for changes, answer c.\nApprove and write it into {file}? [y/N] "
-    word, _, wish = _typed(question).partition(" ")
+    word, _, wish = typed_answer(question).partition(" ")
     choice = WORDS.get(word.lower().rstrip(".,:;!"))
     if choice is Choice.REQUEST_CHANGES and not proposal.terminal:
-        wish = wish.strip() or _typed("What should change? ")
+        wish = wish.strip() or typed_answer("What should change? ")
         return (choice if wish else None), wish
     return (Choice.APPROVE if word.lower() in ("y", "yes") and not wish else None), ""
 
@@ -198,7 +217,7 @@ def _finish(
     return 0
 
 
-def _typed(question: str) -> str:
+def typed_answer(question: str) -> str:
     """Return the answer of a person at a terminal; empty if there is none."""
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         return ""

@@ -1,1 +1,1 @@
-"""The demo: two agents improve a small pipeline in a study, and a person reviews their change and pulls it."""
+"""What the demo brings to an ordinary study: a notebook, and three reviewers."""

@@ -1,56 +1,60 @@
-"""The demo's three reviewers: plain rules that vote on a study's proposal, each with its trust."""
+"""The demo's three reviewers: plain rules that vote on a study's evidence, each with its trust."""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from functools import partial
 
 from ..agents import Agent
 from ..core.votes.ballot import Ballot
+from ..core.votes.digits import rounded_interval
 from ..core.votes.evidence import Evidence
+from ..core.votes.policies.weights import Supermajority
 from ..runtime.agents.agent_runner import Context
 
-#: The labels ship with scikit-learn, which the sandbox lets code read. This finds the obvious ways; a person the rest.
-_LOADS_DATA = re.compile(r"datasets|load_digits|\bopen\(|loadtxt|genfromtxt|read_(csv|text|bytes)")
+POLICY = Supermajority()  #: with two thirds, the statistician and the auditor can each stop a change; the engineer not
 
 
-def statistician(evidence: Evidence, diff: str) -> Ballot:
-    """Approve what the holdout confirms."""
-    if evidence.verdict == "better":
-        return Ballot("approve", "The holdout confirms the gain")
-    return Ballot("reject", f"The holdout's verdict is {evidence.verdict}")
+def statistician(evidence: Evidence) -> Ballot:
+    """Approve only a gain that the test rows confirm."""
+    if evidence.verdict != "better" or evidence.interval is None:
+        return Ballot("reject", f"The verdict on the test rows is {evidence.verdict}")
+    low, high = rounded_interval(*evidence.interval)
+    return Ballot("approve", f"{evidence.rows:,} test rows confirm the gain: {low} to {high}")
 
 
-def auditor(evidence: Evidence, diff: str) -> Ballot:
-    """Reject new code that loads data by itself."""
-    if found := _LOADS_DATA.search("\n".join(_lines(diff, "+"))):
-        return Ballot("reject", f"The new code may load the labels: {found.group()}")
-    return Ballot("approve", "I see no new code that loads data")
+def auditor(evidence: Evidence) -> Ballot:
+    """Reject a measurement that cannot be trusted, whatever its result."""
+    if evidence.verdict == "unchecked":
+        return Ballot("reject", f"The result is unchecked. {evidence.why}".strip())
+    if evidence.control not in ("faithful", "random"):
+        return Ballot("reject", "The unchanged code did not give its results again")
+    if evidence.cuts or not evidence.isolated:
+        return Ballot("reject", "The new code could reach the score or its labels")
+    if evidence.outdated:
+        return Ballot("reject", f"The evidence is outdated: {evidence.outdated}")
+    return Ballot("approve", "The control holds, and no check found a leak")
 
 
-def minimalist(evidence: Evidence, diff: str) -> Ballot:
-    """Reject whatever makes the code longer."""
-    more = len(_lines(diff, "+")) - len(_lines(diff, "-"))
-    if more > 0:
-        return Ballot("reject", f"{more} more line{'s' * (more > 1)} to maintain")
-    return Ballot("approve", "The code is no longer than before")
+def engineer(evidence: Evidence) -> Ballot:
+    """Reject a change that is much slower, harms another metric, or is longer than it needs to be."""
+    if setback := next(evidence.setbacks(), ""):
+        return Ballot("reject", setback.removesuffix("."))
+    if (simpler := evidence.simpler) is not None:
+        fewer, proposed = simpler.lines
+        return Ballot("reject", f"{simpler.experiment} does as well with {fewer} changed lines instead of {proposed}")
+    return Ballot("approve", "It is not much slower, and no shorter change does as well")
 
 
 def reviewers() -> list[Agent]:
     """Return the reviewers, the most trusted first."""
-    trusts = {statistician: 0.9, auditor: 0.7, minimalist: 0.4}
+    trusts = {statistician: 0.9, auditor: 0.7, engineer: 0.4}
     return [Agent(rule.__name__.title(), trust=trust, vote=partial(_vote, rule)) for rule, trust in trusts.items()]
 
 
-def _vote(rule: Callable[[Evidence, str], Ballot], context: Context) -> Ballot:
+def _vote(rule: Callable[[Evidence], Ballot], context: Context) -> Ballot:
     assert context.proposal is not None
     evidence = context.run.state.proposals[context.proposal.id].evidence
     if evidence is None:
-        return Ballot("approve", "I only review the proposals of studies")
-    return rule(evidence, context.proposal.diff)
-
-
-def _lines(diff: str, sign: str) -> list[str]:
-    """The added or removed lines of a diff, without blank ones."""
-    return [line for line in diff.splitlines() if line[:1] == sign and line[:3] != 3 * sign and line[1:].strip()]
+        return Ballot("approve", "I only review the evidence of studies")
+    return rule(evidence)

@@ -20,7 +20,7 @@ from ..core.dag.cells import CELLS, is_notebook
 from ..core.runs.sandbox import Sandbox
 from ..core.votes.file_plan import FilePlan
 from ..core.votes.proposal import ProposalState
-from ..lab import Lab, Study
+from ..lab import Lab, Run, Study
 from ..lab.kernel import current_shell, in_kernel
 from ..lab.lab import connection_of
 from ..lab.notebook.follower import notebook_name
@@ -195,21 +195,38 @@ def _received(process: CellProcess, title: str) -> Any:
         return process.receive(show)
 
 
-def open_file_study(
-    lab: Lab, prepared: PreparedFile, terms: StudyRequest, agents: Iterable[Agent | str] | None, by: Agent | str | None
-) -> Study:
-    """Start the run of a prepared file, and open its study with the limits of `terms`."""
-    plan, connection = prepared.plan, connection_of(lab)
-    earlier = sum(study.proposal is not None for study in _studies_of(lab, plan.path))
-    taken = {row.id for row in lab.runs()}
-    name = run_name(plan.file).lstrip("-_.") or "notebook"
-    names = itertools.chain([name], (f"{name}-{number}" for number in itertools.count(2)))
-    run = lab.start(graph(plan.file, prepared.texts), prepared.inputs, next(one for one in names if one not in taken))
+def start_file_run(lab: Lab, prepared: PreparedFile, run_id: str | None) -> Run:
+    """Start the run of a prepared file, and wait for its baseline."""
+    run = lab.start(graph(prepared.plan.file, prepared.texts), prepared.inputs, run_id)
     try:
         run.wait()
     except RunFailed as error:
-        text = f"{plan.call} cannot be computed on folds of the training rows: {error}"
+        text = f"{prepared.plan.call} cannot be computed on folds of the training rows: {error}"
         raise Refused(text, rule="baseline", fix="choose another score, or use more rows") from None
+    return run
+
+
+def _free_run_id(lab: Lab, file: str) -> str:
+    taken = {row.id for row in lab.runs()}
+    name = run_name(file).lstrip("-_.") or "notebook"
+    names = itertools.chain([name], (f"{name}-{number}" for number in itertools.count(2)))
+    return next(candidate for candidate in names if candidate not in taken)
+
+
+def open_file_study(
+    lab: Lab,
+    prepared: PreparedFile,
+    terms: StudyRequest,
+    agents: Iterable[Agent | str] | None,
+    by: Agent | str | None,
+    *,
+    run: Run | None = None,
+) -> Study:
+    """Open the study of a prepared file with the limits of `terms`; by default in a new run with the file's name."""
+    plan, connection = prepared.plan, connection_of(lab)
+    earlier = sum(study.proposal is not None for study in _studies_of(lab, plan.path))
+    if run is None:
+        run = start_file_run(lab, prepared, _free_run_id(lab, plan.file))
     if terms.sandbox is not None and plan.directory != str(Path.cwd()):
         paths = tuple(os.path.abspath(os.path.expanduser(path)) for path in terms.sandbox.read)  # noqa: PTH100, PTH111
         terms = terms._replace(sandbox=replace(terms.sandbox, read=paths))

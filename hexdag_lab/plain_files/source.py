@@ -82,6 +82,12 @@ class PlainFile(NamedTuple):
             return self._replace(texts={key: masked_code(text) for key, text in self.texts.items() if key < cell})
         return self._replace(texts={1: "".join(lines_of(masked_code(self.texts[1]))[: cell - 1])})
 
+    def between(self, first: int, last: int) -> dict[int, str]:
+        """Return the text of some cells by number; in a script, that of some lines as one cell."""
+        if is_notebook(self.name):
+            return {number: text for number, text in self.texts.items() if first <= number <= last}
+        return {first: re.sub(r"\r\n?", "\n", "".join(lines_of(self.texts[1])[first - 1 : last]))}
+
     def text(self) -> str:
         """Return the code as one text. A comment names each cell of a notebook."""
         return cells_text(self.name, self.texts)

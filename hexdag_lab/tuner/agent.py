@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from textwrap import dedent
@@ -66,11 +66,11 @@ class Tuning:
 
     def warnings(self, dag: Dag, terms: StudyTerms, shipping: Shipping) -> Iterator[str]:
         """Say before a study opens that it has nothing to tune, or why it has few models to try."""
-        space = SearchSpace(_code_of(dag, terms, shipping), DataTraits())
-        if needs := space.restrictions():
-            yield f"The tuner tries only models with {listed(needs)}, because your code uses that."
-        if space.is_empty:
-            yield _nothing_to_tune(terms, space)
+        return _warnings(_code_of(dag, terms, shipping), terms.plan, terms.may_change)
+
+    def warnings_for_file(self, plan: FilePlan, cells: Mapping[int, str]) -> Iterator[str]:
+        """Say the same as soon as a file has its plan."""
+        return _warnings(_code_of_file(plan, dict(cells.items())), plan, ())
 
     def __call__(self, study: Study) -> dict[str, Any] | None:
         from .search import Attempted, next_candidate  # Optuna takes a while to load
@@ -84,8 +84,9 @@ class Tuning:
             if not space.is_empty:
                 break
         else:
-            if study.agent not in study.errors:
-                study.report_error(_nothing_to_tune(terms, space))
+            why = _nothing_to_tune(space, terms.plan, terms.may_change)
+            if why not in terms.warnings and study.agent not in study.errors:  # it has joined after the opening
+                study.report_error(why)
             return None
 
         def gain(experiment: Experiment) -> float | None:
@@ -113,14 +114,22 @@ class Tuning:
         return {"code": texts, "params": params, "base": base.id, "reason": reason}
 
 
-def _nothing_to_tune(terms: StudyTerms, space: SearchSpace) -> str:
+def _warnings(code: TunedCode, plan: FilePlan | None, nodes: Sequence[str]) -> Iterator[str]:
+    space = SearchSpace(code, DataTraits())
+    if needs := space.restrictions():
+        yield f"The tuner tries only models with {listed(needs)}, because your code uses that."
+    if space.is_empty:
+        yield _nothing_to_tune(space, plan, nodes)
+
+
+def _nothing_to_tune(space: SearchSpace, plan: FilePlan | None, nodes: Sequence[str]) -> str:
     estimator = "estimator of scikit-learn, LightGBM or XGBoost that it knows"
     if space.own and space.is_searched:
         lack = f"your own search already sets the arguments of {space.own}"
-    elif terms.plan is not None:
-        lack = f"no {estimator} is constructed in {terms.plan.changeable}"
+    elif plan is not None:
+        lack = f"no {estimator} is constructed in {plan.changeable}"
     else:
-        lack = f"there is no numeric parameter in {listed(terms.may_change)}, and no {estimator}"
+        lack = f"there is no numeric parameter in {listed(nodes)}, and no {estimator}"
     return f"The tuner finds nothing to tune: {lack}. Let other code change, or add an agent that writes code."
 
 
@@ -145,9 +154,8 @@ def _traits(plan: FilePlan | None, code: TunedCode, errors: list[str]) -> DataTr
 
 def _code_of(dag: Dag, terms: StudyTerms, shipping: Shipping) -> TunedCode:
     texts, params = _changeable(dag, terms, shipping)
-    if (plan := terms.plan) is not None:
-        above, below = _cells_around(plan)
-        return TunedCode(texts, params, above, below, plan.call, plan.metric, plan.train_rows)
+    if terms.plan is not None:
+        return _code_of_file(terms.plan, texts)
     sources = [source for node in params if (source := dag.nodes[node].source)]
     definitions = [part for source in sources for part in source.definitions]
     modules = {source.module for source in sources}
@@ -156,6 +164,11 @@ def _code_of(dag: Dag, terms: StudyTerms, shipping: Shipping) -> TunedCode:
     later = [node for node in dag if node not in params and dag.above(node) & params.keys()]
     below = tuple(_text_of(dag.nodes[node], shipping) for node in sorted(later, key=dag.level))
     return TunedCode(texts, params, imports, below, metric=terms.label)
+
+
+def _code_of_file(plan: FilePlan, texts: dict[TextKey, str]) -> TunedCode:
+    above, below = _cells_around(plan)
+    return TunedCode(texts, {}, above, below, plan.call, plan.metric, plan.train_rows)
 
 
 def _changeable(

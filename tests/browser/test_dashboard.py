@@ -149,7 +149,7 @@ def test_the_person_in_the_demo_decides_on_the_address_that_it_prints(start: Sta
     assert match
     page = pages.open(match.group())
     page.locator(".review .diff-row").first.wait_for(timeout=60_000)
-    page.get_by_text("The holdout confirms the gain").wait_for()
+    page.get_by_text("test rows confirm the gain").wait_for()
     page.locator(".review .diff-row").last.scroll_into_view_if_needed()
     approve_button(page).click()
     demo.line("The dashboard stays open", timeout=90)

@@ -84,3 +84,25 @@ def test_ctrl_c_during_the_plain_run_leaves_no_process(shell):
     assert "circle.ipynb is unchanged" in child.communicate(timeout=100)[0]
     assert child.returncode == 130
     assert not psutil.pid_exists(int(file.read_text()))
+
+
+@pytest.mark.parametrize("file", ["guess.ipynb", "guess.py"])
+def test_the_tuner_says_once_and_before_the_start_that_it_has_nothing_to_tune(shell, file):
+    split = (
+        "import numpy as np\nfrom sklearn.metrics import accuracy_score\n"
+        "from sklearn.model_selection import train_test_split\n"
+        "X = np.random.default_rng(0).normal(size=(200, 2))\n"
+        "X_train, X_test, y_train, y_test = train_test_split(X, X.sum(axis=1) > 0, random_state=0)\n"
+    )
+    rule = "print(accuracy_score(y_test, X_test[:, 0] > 0))\n"
+    if file.endswith(".py"):
+        (shell.home / file).write_text(split + rule)
+    else:
+        write_notebook(shell.home, [split, rule]).rename(shell.home / file)
+    terminal = shell.on_terminal("improve", file, "--pool", "inline")
+    terminal.wait_for("Start? [Y/n]")
+    assert "The tuner finds nothing to tune" in terminal.shown
+    terminal.type("\n")
+    assert terminal.end() == 0
+    assert terminal.shown.count("nothing to tune") == 1
+    assert "failed" not in terminal.shown

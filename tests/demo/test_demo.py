@@ -12,14 +12,17 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab import demo
-from hexdag_lab.demo.project import new_pipeline
+from hexdag_lab.demo.project import new_notebook
+from hexdag_lab.lab.pull.changed_cells import read_cells
 from hexdag_lab.worker.sandbox.confine import obstacle
-from tests.cli.conftest import Shell, shell
+from tests.cli.conftest import Shell, shell, until
 
 __all__ = ["shell"]  # the fixture
 ME = getpass.getuser()
-FIRST = Path(demo.__file__).with_name("pipeline.py").read_text("utf-8")
-FILE = "hexdag-demo/pipeline.py"
+FIRST = Path(demo.__file__).with_name("digits.ipynb").read_text("utf-8")
+FILE = "hexdag-demo/digits.ipynb"
+MODEL_CELL = 5
+QUESTION = "Approve and write it into digits.ipynb? [y/n]"
 INLINE = ("demo", "--pool", "inline")
 pytestmark = pytest.mark.timeout(300)
 
@@ -39,46 +42,58 @@ def without_a_sandbox(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.slow
 @pytest.mark.dask
-def test_without_a_terminal_the_demo_tells_the_whole_story_and_leaves_git_clean(shell: Shell) -> None:
+def test_without_a_terminal_the_demo_is_a_whole_study_and_leaves_git_clean(shell: Shell) -> None:
     subprocess.run(["git", "init", "-q"], cwd=shell.home, check=True)
     text = shell("demo", "--seed", "4")
-    assert re.findall(r"^\d\.", text, re.M) == ["1.", "2.", "3.", "4.", "5.", "6."]
+    assert re.findall(r"^(\d\.) ", text, re.M) == ["1.", "2.", "3.", "4.", "5.", "6."]
     for said in (
-        "A pipeline runs on Dask",
-        "replayed from a recording",
-        "Engineer Train on the validation labels too refused Not run: examples may not take valid_labels",
-        "Control: the unchanged code gives the run's results again",
-        "Verdict better",
-        "Statistician 0.9 approve",
-        "Minimalist 0.4 reject",
-        "1.6 of 2.0 is a majority",
-        "the demo approves its own recording for you",
+        "Score cell 5 accuracy_score(y_test, predictions) = 0.",
+        "e1 by tuner:",
+        "Verdict: better",
+        "Statistician 0.9 approve 899 test rows confirm the gain",
+        "Auditor 0.7 approve",
+        "the demo approves for you",
+        "hexdag-lab serve",
     ):
         assert said in words(text)
-    assert "+    model = SVC(C=C, gamma=0.3)" in text.partition("6. ")[2]
-    assert "model = SVC(C=C, gamma=0.3)" in (shell.home / FILE).read_text()
+    cells = read_cells(shell.home / FILE)
+    assert "SEED = 4" in cells[3]
+    assert "LogisticRegression(" not in cells[MODEL_CELL]
+    assert words(cells[MODEL_CELL]) in words(text.partition("\n6. ")[2])
     assert "has all changes" in shell("pull", "run-1", FILE, "--check")
+    names: dict[str, object] = {}
+    exec("\n".join(cells.values()), names)
     with reader(shell) as lab:
         run = lab.attached("run-1")
-        (study,) = run.studies
-        evidence = study.proposal.evidence
-        assert {one.by for one in study.experiments if one.score is not None} == {"Modeller", "Engineer"}
-        assert evidence.confined == (not obstacle())
-        assert f"Holdout {evidence.holdout_before:.1f} % → {run.result('test_error'):.1f} %" in words(text)
+        evidence = run.studies[0].proposal.evidence
+        assert len(run.results()) >= 10
+        assert (evidence.authors, evidence.confined) == (("tuner",), not obstacle())
+        assert evidence.holdout_after == pytest.approx(eval("accuracy_score(y_test, predictions)", names))
     status = subprocess.run(["git", "status", "--porcelain"], cwd=shell.home, capture_output=True, check=True)
     assert status.stdout == b""
 
 
 @pytest.mark.slow
 @pytest.mark.process
-def test_a_no_on_the_terminal_leaves_run_and_file_as_they_are(shell: Shell) -> None:
-    terminal = shell.on_terminal(*INLINE, "--no-serve")
+def test_a_no_leaves_run_and_file_as_they_are_and_the_dashboard_is_offered(shell: Shell) -> None:
+    browser, opened = shell.home / "browser", shell.home / "opened"
+    browser.write_text('#!/bin/sh\n{ echo "$1"; cat "${1#file://}"; } >page && mv page opened\n')
+    browser.chmod(0o755)
+    shell.environment["BROWSER"] = str(browser)
+    terminal = shell.on_terminal(*INLINE)
     terminal.type("y\n")  # before the diff was shown
-    terminal.wait_for("Approve?")
-    assert "+    model = SVC(C=C, gamma=0.3)" in terminal.shown
+    terminal.wait_for(QUESTION, 200)
+    assert "-model = LogisticRegression()" in terminal.shown
     terminal.type("perhaps\n")
-    terminal.wait_for("perhaps\r\n   Approve?")
+    terminal.wait_for(f"perhaps\r\n{QUESTION}")
     terminal.type("no too clever\n")
+    terminal.wait_for("Open the dashboard")
+    terminal.type("y\n")
+    until(opened.exists)
+    argument, page = opened.read_text().splitlines()
+    assert "token" not in argument
+    assert re.search(r"url=http://127\.0\.0\.1:\d+/\?token=", page)
+    terminal.type("\n")
     assert terminal.end() == 0
     assert "Not approved" in terminal.shown
     assert (shell.home / FILE).read_text() == FIRST
@@ -92,31 +107,18 @@ def test_a_no_on_the_terminal_leaves_run_and_file_as_they_are(shell: Shell) -> N
 @pytest.mark.process
 def test_ctrl_c_leaves_no_study_open_and_the_next_demo_starts_afresh(shell: Shell) -> None:
     first = shell.on_terminal(*INLINE, "--no-serve")
-    first.wait_for("Modeller")
+    first.wait_for("2. The tuner")
     first.child.send_signal(signal.SIGINT)
     assert first.end() == 130
     assert "Traceback" not in first.shown
     assert "is open" not in shell("runs")
+    assert "run-1" in shell(*INLINE, "--run-id", "run-1", code=2)
     second = shell.on_terminal(*INLINE, "--no-serve")
-    second.wait_for("Approve?")
+    second.wait_for(QUESTION, 200)
     second.type("y\n")
     assert second.end() == 0
     assert (shell.home / FILE).read_text() == FIRST
-    assert "SVC" in (shell.home / "hexdag-demo-2/pipeline.py").read_text()
-
-
-@pytest.mark.slow
-@pytest.mark.process
-def test_without_a_sandbox_the_recording_runs_and_the_demo_says_so(
-    shell: Shell, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    without_a_sandbox(monkeypatch)
-    text = words(shell(*INLINE))
-    assert "No sandbox: no Landlock here. The recording is part of this package" in text
-    assert "in a sandbox" not in text
-    assert "SVC" in (shell.home / FILE).read_text()
-    assert "run-1" in shell(*INLINE, "--run-id", "run-1", code=2)
-    assert not (shell.home / "hexdag-demo-2").exists()
+    assert "LogisticRegression(" not in (shell.home / "hexdag-demo-2/digits.ipynb").read_text()
 
 
 @pytest.mark.slow  # it imports scikit-learn
@@ -124,6 +126,7 @@ def test_without_a_sandbox_the_recording_runs_and_the_demo_says_so(
     ("arguments", "error"),
     [
         (("--seed", "-1"), "--seed must be 0 or more"),
+        (("--seed", str(2**32)), "below 4294967296"),
         (("--model", "llama"), "--model needs a provider"),
         (("--llm", "127.0.0.1:1"), "url must point to an OpenAI-compatible server"),
     ],
@@ -133,11 +136,18 @@ def test_a_bad_option_is_named_before_anything_starts(shell: Shell, arguments: t
     assert list(shell.home.iterdir()) == []
 
 
-def test_the_pipeline_never_goes_into_a_folder_that_exists(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_notebook_is_an_ordinary_one() -> None:
+    import nbformat
+
+    nbformat.validate(nbformat.reads(FIRST, 4))
+    assert "hexdag" not in FIRST
+
+
+def test_the_notebook_never_goes_into_a_folder_that_exists(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     Path("hexdag-demo").mkdir()
     Path(FILE).write_text("mine")
     Path("hexdag-demo-2").write_text("mine too")
-    assert new_pipeline() == Path("hexdag-demo-3/pipeline.py")
-    assert Path("hexdag-demo-3/pipeline.py").read_text() == FIRST
+    assert new_notebook() == Path("hexdag-demo-3/digits.ipynb")
+    assert Path("hexdag-demo-3/digits.ipynb").read_text() == FIRST
     assert [file.read_text() for file in Path("hexdag-demo").iterdir()] == ["mine"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 import pytest
@@ -11,24 +12,31 @@ from hexdag_lab.worker.sandbox.confine import obstacle
 from tests.agents import local_model
 from tests.agents.conftest import NEEDS_MODELS
 from tests.cli.conftest import Shell, shell
-from tests.demo.test_demo import FILE, FIRST, INLINE, reader, without_a_sandbox, words
+from tests.demo.test_demo import FILE, FIRST, INLINE, MODEL_CELL, reader, without_a_sandbox, words
 
 __all__ = ["shell"]  # the fixture
 pytestmark = [NEEDS_MODELS, pytest.mark.process, pytest.mark.slow, pytest.mark.timeout(300)]
 confines = pytest.mark.skipif(bool(obstacle()), reason="this machine cannot confine")
 KERNEL = """from sklearn.svm import SVC
 
-def predict(examples, images):
-    return SVC(C=7).fit(examples[0].reshape(-1, 64), examples[1]).predict(images.reshape(-1, 64))
+predictions = SVC(C=7).fit(X_train, y_train).predict(X_test)
+accuracy_score(y_test, predictions)
+"""
+LEAK = """from sklearn.datasets import load_digits
+from sklearn.neighbors import KNeighborsClassifier
+
+images, digits = load_digits(return_X_y=True)
+predictions = KNeighborsClassifier(1).fit(images / 16, digits % 2).predict(X_test)
+accuracy_score(y_test, predictions)
 """
 
 
-def one_experiment() -> ScriptedEndpoint:
-    """A model that makes one experiment as the Modeller, and has no other idea."""
-    ideas = [ToolCall("experiment", {"code": {"predict": KERNEL}, "reason": "a kernel"})]
+def one_experiment(cell: str = KERNEL) -> ScriptedEndpoint:
+    """A model that makes one experiment, and has no other idea."""
+    ideas = [ToolCall("experiment", {"cells": {str(MODEL_CELL): cell}, "reason": "my idea"})]
 
     def script(prompt: str) -> Any:
-        return ideas.pop() if ideas and "You are Modeller" in prompt else "I have no more ideas."
+        return ideas.pop() if ideas else ToolCall("finish_study", {})
 
     return ScriptedEndpoint(script)
 
@@ -37,31 +45,42 @@ def one_experiment() -> ScriptedEndpoint:
 def test_yes_does_not_approve_a_models_code_and_the_printed_commands_do(shell: Shell) -> None:
     with one_experiment() as endpoint:
         text = shell(*INLINE, "--yes", "--llm", endpoint.url, "--model", "scripted")
-    assert "recording" not in text
-    assert "Modeller a kernel" in words(text)
-    assert "+    return SVC(C=7)" in text
+    assert "e1 by modeller" in text
+    assert "+predictions = SVC(C=7)" in text
     assert (shell.home / FILE).read_text() == FIRST
-    commands = [line.split()[1:] for line in text.splitlines() if line.startswith("     hexdag-lab ")]
+    commands = [line.split()[1:] for line in text.splitlines() if line.startswith("  hexdag-lab ")]
     for command in commands:
         shell(*command, *(INLINE[1:] if command[0] == "attach" else ()))
     assert "SVC(C=7)" in (shell.home / FILE).read_text()
 
 
 @confines
+def test_the_reviewers_reject_a_perfect_score_that_is_a_leak(shell: Shell) -> None:
+    with one_experiment(LEAK) as endpoint:
+        text = words(shell(*INLINE, "--llm", endpoint.url, "--model", "scripted"))
+    assert "Verdict: unchecked" in text
+    assert re.search("(Statistician 0.9|Auditor 0.7) reject", text)  # either one ends the vote
+    assert "Not approved" in text
+    assert "You decide" not in text
+    assert (shell.home / FILE).read_text() == FIRST
+
+
+@confines
 def test_a_model_that_refuses_the_key_is_named_and_nothing_changes(shell: Shell) -> None:
     with ScriptedEndpoint(lambda prompt: Misbehaviour(status=401)) as endpoint:
         text = words(shell(*INLINE, "--llm", endpoint.url, "--llm-model", "scripted"))
-    assert "Modeller has stopped: " in text
-    assert "No experiment did better" in text
+    assert "modeller has failed: " in text
+    assert "nothing is proposed" in text
 
 
-def test_without_a_sandbox_a_model_is_not_asked(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_a_sandbox_the_tuner_works_in_place_of_a_model(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
     without_a_sandbox(monkeypatch)
     with one_experiment() as endpoint:
         text = words(shell(*INLINE, "--llm", endpoint.url, "--model", "scripted"))
         assert not endpoint.asked
     assert "scripted is not asked, because its code could not be confined here" in text
-    assert "replayed from a recording" in text
+    assert "No sandbox, because no Landlock here" in text
+    assert "The change is pulled into your file" in text
 
 
 @confines

@@ -3,26 +3,48 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Any
 
 import pytest
 
-from hexdag_lab.core.votes.evidence import Evidence
-from hexdag_lab.demo.reviewers import auditor, minimalist, statistician
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.votes.evidence import Evidence, SimplerExperiment
+from hexdag_lab.demo.reviewers import POLICY, auditor, engineer, reviewers, statistician
 
-BETTER = Evidence("run-1~s1", "e1", "error", "min", before=5, after=1, tried=1, verdict="better")
-HEAD = "--- a/predict\n+++ b/predict\n"
-
-
-@pytest.mark.parametrize("verdict", ["better", "worse", "unclear", "unchecked"])
-def test_the_statistician_approves_only_what_the_holdout_confirms(verdict: str) -> None:
-    assert (statistician(replace(BETTER, verdict=verdict), "").choice == "approve") == (verdict == "better")
+GOOD = replace(
+    Evidence("run-1~s1", "e1", "accuracy", "max", before=0.8, after=0.9, tried=1),
+    verdict="better", interval=(0.07, 0.13), rows=899, control="faithful", isolated=True, seconds=(1.0, 1.5),
+)  # fmt: skip
 
 
-def test_the_auditor_rejects_only_new_lines_that_load_data() -> None:
-    assert auditor(BETTER, f"{HEAD}+    return load_digits().target").choice == "reject"
-    assert auditor(BETTER, f"{HEAD}-    x = load_digits()\n     y = load_digits()\n+    x = 1").choice == "approve"
+def rejecting(evidence: Evidence) -> set[str]:
+    return {rule.__name__ for rule in (statistician, auditor, engineer) if rule(evidence).choice == "reject"}
 
 
-def test_the_minimalist_counts_lines_of_code() -> None:
-    assert minimalist(BETTER, f"{HEAD}-a\n+b\n+\n").choice == "approve"
-    assert minimalist(BETTER, f"{HEAD}-a\n+b\n+c\n").reason == "1 more line to maintain"
+def test_all_approve_good_evidence_and_quote_it() -> None:
+    assert rejecting(GOOD) == set()
+    assert statistician(GOOD).reason == "899 test rows confirm the gain: +0.07 to +0.13"
+
+
+@pytest.mark.parametrize(
+    ("flaw", "against", "passes"),
+    [
+        ({"verdict": "worse"}, {"statistician"}, False),
+        ({"verdict": "unclear"}, {"statistician"}, False),
+        ({"verdict": "unchecked", "interval": None}, {"statistician", "auditor"}, False),
+        ({"control": "changed"}, {"auditor"}, False),
+        ({"isolated": False}, {"auditor"}, False),
+        ({"cuts": ("Changed code can read labels.csv",)}, {"auditor"}, False),
+        ({"outdated": "the split has changed"}, {"auditor"}, False),
+        ({"seconds": (1.0, 3.5)}, {"engineer"}, True),
+        ({"much_worse": ("recall",), "metrics": FrozenDict({"recall": (0.9, 0.5)})}, {"engineer"}, True),
+        ({"simpler": SimplerExperiment("e2", 0.89, (4, 6), 1.0)}, {"engineer"}, True),
+    ],
+)
+def test_bad_evidence_loses_the_vote_and_a_cost_alone_is_outvoted(
+    flaw: dict[str, Any], against: set[str], passes: bool
+) -> None:
+    assert rejecting(replace(GOOD, **flaw)) == against
+    trusts = {reviewer.id.lower(): reviewer.trust for reviewer in reviewers()}
+    share = sum(trust for name, trust in trusts.items() if name not in against) / sum(trusts.values())
+    assert (share >= POLICY.q) == passes

@@ -101,7 +101,7 @@ def test_it_says_at_once_that_there_is_nothing_to_tune(run, capsys):
     study = run.improve("loss", may_change=["features"], agents=[hx.Tuner()])
     assert "The tuner finds nothing to tune: there is no numeric parameter in features" in capsys.readouterr().out
     assert (study.wait(100), study.experiments) == (None, [])
-    assert "nothing to tune" in study.errors["tuner"]
+    assert study.errors == {}
 
 
 @hx.node
