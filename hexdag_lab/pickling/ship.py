@@ -18,7 +18,6 @@ from collections.abc import Callable, Iterable, Mapping
 from contextvars import ContextVar
 from functools import lru_cache, singledispatch
 from hashlib import sha256
-from operator import is_
 from pickle import PicklingError
 from textwrap import dedent
 from types import CodeType, FunctionType, MappingProxyType, ModuleType
@@ -398,8 +397,9 @@ def is_own(name: str, module: Any) -> bool:
 def own_modules() -> Mapping[str, ModuleType]:
     """Return the imported modules that are the user's own, by name. Quick unless `sys.modules` has changed."""
     global _last_look
-    now, (before, own) = sys.modules.copy(), _last_look
-    if [*now] != [*before] or not all(map(is_, now.values(), before.values())):
+    before, own = _last_look
+    if sys.modules != before:
+        now = sys.modules.copy()
         own = {name: module for name, module in now.items() if is_own(name, module)}
         _last_look = now, own
     return own

@@ -155,3 +155,31 @@ def test_a_node_that_keeps_the_mapped_input_that_it_returns_cannot_change_its_re
     made = attempt(keeps_its_input, ups={"table": kept}, recent=results)
     sys.kept += 1
     assert (made.value == 7).all()
+
+
+@linux
+def test_a_part_of_a_mapped_input_that_a_node_passes_on_is_mapped_and_each_reader_has_its_own():
+    held = original(np.arange(3 * COUNT)).sealed()
+    result = original(held.copy()[1001:])
+    first = result.copy()
+    assert memory._block_of(first) is not None
+    first += 1
+    assert np.array_equal(result.copy(), np.arange(1001, 3 * COUNT))
+
+
+@linux
+@pytest.mark.parametrize("place", [0, -1])
+def test_a_mapped_input_that_a_node_has_changed_is_passed_on_with_the_change(place):
+    held = original(full(7)).sealed()
+    table = held.copy()
+    table[place] = 8
+    assert np.array_equal(original(table).copy(), table)
+    assert (held.copy() == 7).all()
+
+
+@linux
+def test_a_mapped_input_is_copied_once_its_file_is_closed():
+    table = original(full(7)).sealed().copy()
+    copy = original(table).copy()
+    assert memory._block_of(copy) is None
+    assert (copy == 7).all()

@@ -134,9 +134,13 @@ def _is_same(old: list[tuple[str, object]], new: list[tuple[str, object]]) -> bo
 def _is_offered(name: str, value: object) -> bool:
     if name.startswith("__") or name in _OF_THE_SHELL or isinstance(value, Node | NodeSpec):
         return False  # the graph has the text of its nodes
-    if isinstance(value, ModuleType | type) or inspect.isroutine(value) or _is_named_callable(value):
+    if type(value) is not str and _is_code(value):  # most values are strings, as IPython keeps the text of each cell
         return True
     return (name[0] != "_" or name.isupper()) and _is_constant(name, value)  # IPython keeps inputs and outputs as _1
+
+
+def _is_code(value: object) -> bool:
+    return isinstance(value, ModuleType | type) or inspect.isroutine(value) or _is_named_callable(value)
 
 
 def _is_named_callable(value: object) -> bool:

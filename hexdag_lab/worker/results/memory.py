@@ -2,7 +2,8 @@
 
 A `Sealed` buffer is a file in memory that nobody can change or cut (Linux only). Its copies are private mappings, which
 cost nothing until they are used, and hold no file descriptor. Blobs themselves are never mapped: a changed file would
-change its readers' data, and a cut one would kill them. All other buffers are copied.
+change its readers' data, and a cut one would kill them. A mapping that still equals its file is mapped again, as when a
+node adds a column to its input. All other buffers are copied.
 """
 
 from __future__ import annotations
@@ -12,8 +13,8 @@ import mmap
 import os
 import sys
 import weakref
-from collections.abc import Callable, Sequence
-from functools import cache, partial
+from collections.abc import Sequence
+from functools import cache
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -26,11 +27,13 @@ MOST_MAPPINGS = 20_000  #: Linux allows a process 65,530 of all kinds
 
 
 class Block:
-    """The memory of one private copy. `release` is called when the last array that uses it is gone."""
+    """The memory of one private copy. It is unmapped when the last array that uses it is gone."""
 
-    def __init__(self, address: int, size: int, release: Callable[[], object]) -> None:
+    def __init__(self, address: int, origin: Sealed) -> None:
+        file, self.offset, size = origin
+        self.address, self.file = address, weakref.ref(file)  # a mapping does not keep its file open
         self.__array_interface__ = {"version": 3, "typestr": "|u1", "shape": (size,), "data": (address, False)}
-        weakref.finalize(self, release).atexit = False
+        weakref.finalize(self, _libc().munmap, address, size).atexit = False
 
 
 class _Descriptor:
@@ -58,7 +61,33 @@ def copied(buffer: Any) -> Bytes:
     """Return a private, writable copy of a buffer, which may be `Sealed`."""
     if isinstance(buffer, Sealed):
         return _mapped(buffer)
-    return bytes_of(buffer).copy()  # unlike `bytearray`, numpy releases the GIL during the copy
+    source = bytes_of(buffer)
+    again = _mapped_again(source, _block_of(buffer))
+    if again is not None and _is_equal(source, again):
+        return again
+    return source.copy()  # unlike `bytearray`, numpy releases the GIL during the copy
+
+
+def _block_of(buffer: Any) -> Block | None:
+    """Return the mapping that a buffer is a part of, if it is."""
+    owner: Any = memoryview(buffer).obj
+    while isinstance(owner, np.ndarray):
+        owner = owner.base
+    return owner if isinstance(owner, Block) else None
+
+
+def _mapped_again(source: Bytes, block: Block | None) -> Bytes | None:
+    """Return what a part of a mapping held before any change; None if it is small, or its file is closed."""
+    if block is None or source.nbytes < MAPPED or (file := block.file()) is None:
+        return None
+    start = block.offset + source.ctypes.data - block.address
+    padding = start % mmap.PAGESIZE  # a mapping begins with a page
+    return _mapped(Sealed(file, start - padding, padding + source.nbytes))[padding:]
+
+
+def _is_equal(first: Bytes, second: Bytes) -> bool:
+    """Unlike numpy, `memcmp` needs no memory, and stops at the first difference."""
+    return bool(_libc().memcmp(first.ctypes.data, second.ctypes.data, first.nbytes) == 0)
 
 
 def sealed(buffers: Sequence[Any]) -> tuple[Any, ...]:
@@ -96,7 +125,7 @@ def _mapped(buffer: Sealed) -> Bytes:
         libc = _libc()
         address = libc.mmap(None, size, mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_PRIVATE, file.number, offset)
         if address != ctypes.c_void_p(-1).value:
-            block = Block(address, size, partial(libc.munmap, address, size))
+            block = Block(address, buffer)
             _mappings.add(block)
             return np.asarray(block)
     copy, done = np.empty(size, np.uint8), 0
@@ -110,5 +139,5 @@ def _libc() -> ctypes.CDLL:
     """Before Python 3.13, each `mmap.mmap` keeps a descriptor open."""
     libc, pointer, size, number = ctypes.CDLL(None), ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int
     libc.mmap.argtypes, libc.mmap.restype = (pointer, size, number, number, number, ctypes.c_long), pointer
-    libc.munmap.argtypes = (pointer, size)
+    libc.munmap.argtypes, libc.memcmp.argtypes = (pointer, size), (pointer, pointer, size)
     return libc
