@@ -105,6 +105,8 @@ pythons: install ## only the tests on the other Pythons
 
 bench: install ## the published figures: overhead over Dask, the graph, import, drawing, proposals, votes, stores
 	@sh .ci/bench
+	$(BIN)/python -m tests.benchmarks.studies
+	$(BIN)/python -m tests.benchmarks.real_data
 	$(BIN)/python -m tests.benchmarks.since
 	$(BIN)/python -m tests.benchmarks.sync
 	$(BIN)/python -m tests.benchmarks.makespan

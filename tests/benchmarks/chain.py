@@ -1,8 +1,8 @@
-"""A chain of large arrays, or frames, that stay in a worker's memory, beside raw Dask. `real_data` publishes the rows.
+"""A chain of large frames that stay in a worker's memory, beside raw Dask. `real_data` publishes the row.
 
 Each node makes a new one of the one before, and the node in the middle fails once, after its work. Ours is
 `durable=False`; raw Dask is one graph with every node a future, since a run can be asked for each of its results. One
-worker, so that nothing is copied between processes; a cluster for each chain, all kinds in turns, medians. Memory is
+worker, so that nothing is copied between processes; a cluster for each chain, both sides in turns, medians. Memory is
 the most that the worker's process had over what it has when idle.
 """
 
@@ -14,7 +14,6 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable
-from itertools import product
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -27,10 +26,6 @@ import hexdag_lab as hx
 from tests.benchmarks.cores import Row
 
 COLUMNS = 8
-
-
-def array(size: int) -> Any:
-    return np.ones(size // 8)
 
 
 def frame(size: int) -> Any:
@@ -124,15 +119,13 @@ def measured(way: Callable[..., float], first: Callable[[int], Any], size: int, 
             return found
 
 
-def rows(rounds: int, size: int = 2**30, count: int = 6) -> list[Row]:
-    """Measure a row for arrays and one for frames."""
-    found: dict[Any, list[tuple[float, int]]] = {way: [] for way in product((array, frame), (raw, ours))}
+def row(rounds: int, size: int = 2**29, count: int = 6) -> Row:
+    """Measure both sides."""
+    samples: dict[Callable[..., float], list[tuple[float, int]]] = {raw: [], ours: []}
     for number in range(rounds):
-        for first, way in [*found][:: 1 if number % 2 else -1]:
-            found[first, way].append(measured(way, first, size, count))
-    made = []
-    for first in (array, frame):
-        theirs, mine = ([*map(statistics.median, zip(*found[first, way], strict=True))] for way in (raw, ours))
-        what = f"chain of {count} {first.__name__}s of {size / 2**30:g} GiB against raw Dask"
-        made.append(Row(f"{what}, in {mine[1] / theirs[1]:.2f}x its memory", theirs[0], mine[0], goal=1.25))
-    return made
+        for way in (raw, ours) if number % 2 else (ours, raw):
+            samples[way].append(measured(way, frame, size, count))
+    raw_seconds, raw_memory = map(statistics.median, zip(*samples[raw], strict=True))
+    seconds, memory = map(statistics.median, zip(*samples[ours], strict=True))
+    what = f"chain of {count} frames of {size / 2**30:g} GiB against raw Dask, in {memory / raw_memory:.2f}x its memory"
+    return Row(what, raw_seconds, seconds, goal=1.25)

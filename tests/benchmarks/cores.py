@@ -2,7 +2,7 @@
 
     python -m tests.benchmarks.cores [rounds]
 
-Both sides of a row take turns, and the row has their medians. `real_data` publishes the rows.
+The sides take turns, and a row has their medians. This command prints the fits; `real_data` publishes the starts.
 """
 
 from __future__ import annotations
@@ -33,9 +33,6 @@ OPENING = "import hexdag_lab as hx\nlab = hx.Lab()\nrun = lab.live('first')"
 NODES = (*(f"@hx.node\n{function}" for function in FUNCTIONS), "print(fit.result())")
 #: The kernel and a worker each import the libraries. They can do so at the same time only if the lab is already open.
 OURS = {"the lab opened first": (OPENING, IMPORTS, *NODES), "the imports first": (IMPORTS, OPENING, *NODES)}
-#: The least that a Dask worker adds to the second order: a bare process that imports Dask, and then does the same.
-SCRIPT = "\n".join(("import gc, os; gc.disable(); import distributed", *PLAIN, "os._exit(0)"))
-BARE = (IMPORTS, f"import subprocess, sys\nprint(float(subprocess.check_output([sys.executable, '-uc', {SCRIPT!r}])))")
 
 
 class Row(NamedTuple):
@@ -51,14 +48,14 @@ class Row(NamedTuple):
         return self.ours / self.plain
 
 
-def rows(rounds: int = 3) -> list[Row]:
-    """Measure all rows."""
+def starts(rounds: int) -> list[Row]:
+    """Measure a row for each order of the cells."""
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # otherwise each new process may compile all that it imports
-    starts = []
-    for order, cells in (OURS | {"the imports first, a bare process with Dask in place of ours": BARE}).items():
-        seconds = _in_turns(partial(first_result, PLAIN), partial(first_result, cells), rounds)
-        starts.append(Row(f"new kernel to first result, 2 MB, {order}", *seconds, goal=1.6))
-    return [*starts, *_fits(rounds)]
+    plain, *ours = _in_turns([partial(first_result, cells) for cells in (PLAIN, *OURS.values())], rounds)
+    return [
+        Row(f"new kernel to first result, 2 MB, {order}", plain, seconds, goal=1.6)
+        for order, seconds in zip(OURS, ours, strict=True)
+    ]
 
 
 def first_result(cells: Sequence[str]) -> float:
@@ -87,7 +84,7 @@ def boosted(seed: int, trees: int) -> float:
     return float(model.fit(table, target).score(table, target))
 
 
-def _fits(rounds: int) -> list[Row]:
+def _fits(rounds: int = 3) -> list[Row]:
     from joblib import Parallel, delayed
 
     seeds = count()
@@ -100,8 +97,8 @@ def _fits(rounds: int) -> list[Row]:
         def in_joblib() -> None:
             Parallel(n_jobs=2)(delayed(boosted)(next(seeds), 30) for _ in range(FITS))
 
-        sweep = _in_turns(_timed(in_joblib), _timed(in_lab, FITS, 30), rounds)
-        one = _in_turns(_timed(boosted, 0, 200), _timed(in_lab, 1, 200), rounds)
+        sweep = _in_turns([_timed(in_joblib), _timed(in_lab, FITS, 30)], rounds)
+        one = _in_turns([_timed(boosted, 0, 200), _timed(in_lab, 1, 200)], rounds)
     return [
         Row(f"a sweep of {FITS} fits against joblib with `n_jobs=2`", *sweep, goal=1.0),
         Row("one fit against the plain call", *one, goal=1.1),
@@ -117,16 +114,16 @@ def _timed(work: Callable[..., Any], *arguments: Any) -> Callable[[], float]:
     return seconds
 
 
-def _in_turns(plain: Callable[[], float], ours: Callable[[], float], rounds: int) -> tuple[float, float]:
-    """The medians of both. A first round, which fills caches and starts processes, does not count."""
-    found: dict[Callable[[], float], list[float]] = {plain: [], ours: []}
+def _in_turns(sides: list[Callable[[], float]], rounds: int) -> list[float]:
+    """The median of each side. A first round, which fills caches and starts processes, does not count."""
+    seconds: dict[Callable[[], float], list[float]] = {side: [] for side in sides}
     for number in range(rounds + 1):
-        for side in (plain, ours) if number % 2 else (ours, plain):
-            found[side].append(side())
-    return statistics.median(found[plain][1:]), statistics.median(found[ours][1:])
+        for side in sides if number % 2 else reversed(sides):
+            seconds[side].append(side())
+    return [statistics.median(seconds[side][1:]) for side in sides]
 
 
 if __name__ == "__main__":
     print("| what | plain | ours | ratio | goal |\n| --- | --- | --- | --- | --- |")
-    for row in rows(*map(int, sys.argv[1:2])):
+    for row in _fits(*map(int, sys.argv[1:2])):
         print(f"| {row.what} | {row.plain:.2f} s | {row.ours:.2f} s | {row.ratio:.2f}x | <= {row.goal}x |")

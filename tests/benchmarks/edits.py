@@ -1,12 +1,16 @@
-"""One notebook, load -> features -> fit, in four tools, and the time from an edited cell to the new score.
+"""How long does an edited cell take to give the new score, beside marimo and a plain notebook?
 
-Each tool has a real kernel of its own. `features` adds a column, and `fit` takes the first 5,000 rows.
+    python -m tests.benchmarks.edits [rounds] [--write]
+
+The notebook is load -> features -> fit: `features` adds a column, and `fit` takes the first 5,000 rows. Each tool has a
+real kernel of its own. They take turns, and must give the same score. Work in the background, such as saving a result,
+ends before the next edit. marimo is in the dependency group `bench`.
 """
 
 from __future__ import annotations
 
-import importlib.util
 import json
+import os
 import socket
 import statistics
 import subprocess
@@ -20,10 +24,13 @@ from pathlib import Path
 from typing import Any
 from urllib.request import Request, urlopen
 
+from tests.benchmarks.page import command, machine
 from tests.notebooks.kernels import Kernel
 
 COLUMNS = 30
-PAUSE = 0.5  #: seconds between two edits
+SIZES = (2 * 10**6, 240 * 10**6)  #: bytes of a frame
+EDITS = {"fit": ("last", 1.25), "features": ("middle", 3)}  #: by node: its place, and the goal against marimo
+PAUSE = 0.3  #: seconds between two edits
 PATIENCE = 120.0  #: seconds
 IMPORTS = "import numpy as np\nimport pandas as pd\nfrom sklearn.linear_model import Ridge"
 BODIES = {  # of each node: its parameter, and the expression that it returns
@@ -35,8 +42,6 @@ BODIES = {  # of each node: its parameter, and the expression that it returns
 
 class Notebook(ABC):
     """The notebook in one tool. `numbers` has the constant in each node's code, which an edit changes."""
-
-    package = "ipykernel"
 
     def __init__(self, folder: Path, rows: int) -> None:
         self.folder, self.numbers = folder, {"load": rows, "features": 1, "fit": 1}
@@ -107,29 +112,16 @@ class Ours(Jupyter):
         super().close()
 
 
-class Hamilton(Jupyter):
-    package = "hamilton"
-    setup = "from hamilton import ad_hoc_utils, driver"
-
-    def run(self, *nodes: str) -> float:
-        source = "\n\n".join([IMPORTS, *map(self.function, BODIES)])
-        built = f"driver.Builder().with_modules(ad_hoc_utils.module_from_source({source!r})).with_cache().build()"
-        self.kernel.run(f"score = {built}.execute(['fit'])['fit']")
-        return float(self.kernel.run("print(score)").text)
-
-
 class Marimo(Notebook):
     """`marimo edit`, driven as by its own page."""
-
-    package = "marimo"
 
     def __init__(self, folder: Path, rows: int) -> None:
         super().__init__(folder, rows)
         with socket.create_server(("127.0.0.1", 0)) as free:
             port = free.getsockname()[1]
         options = ["--headless", "--no-token", "--no-skew-protection", "--skip-update-check", "--host", "127.0.0.1"]
-        command = [sys.executable, "-m", "marimo", "-q", "-y", "edit", "edits.py", *options, "--port", str(port)]
-        self._server, self._address = subprocess.Popen(command, cwd=folder), f"127.0.0.1:{port}"
+        server = [sys.executable, "-m", "marimo", "-q", "-y", "edit", "edits.py", *options, "--port", str(port)]
+        self._server, self._address = subprocess.Popen(server, cwd=folder), f"127.0.0.1:{port}"
         try:
             self._connect(port)
         except BaseException:
@@ -171,24 +163,39 @@ class Marimo(Notebook):
         self._server.wait()
 
 
-TOOLS: tuple[type[Notebook], ...] = (Plain, Ours, Marimo, Hamilton)
+TOOLS: tuple[type[Notebook], ...] = (Plain, Ours, Marimo)
 
 
 def medians(sizes: tuple[int, ...], rounds: int) -> dict[tuple[type[Notebook], int, str], float]:
-    """The seconds of an edit by tool, bytes of a frame, and node. Tools that are not installed are left out."""
-    tools = [tool for tool in TOOLS if importlib.util.find_spec(tool.package)]
+    """The seconds of an edit by tool, bytes of a frame, and node."""
     found: dict[tuple[type[Notebook], int, str], list[float]] = {}
     with ExitStack() as stack:
         notebooks = {}
-        for tool, size in product(tools, sizes):
+        for tool, size in product(TOOLS, sizes):
             folder = Path(stack.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
             notebook = notebooks[tool, size] = stack.enter_context(closing(tool(folder, size // 8 // COLUMNS)))
             notebook.run(*BODIES)
             notebook.rest()
-        for number, node in product(range(rounds), ("fit", "features")):
+        for number, node in product(range(rounds), EDITS):
             scores: dict[int, float] = {}
             for tool, size in list(notebooks)[:: -1 if number % 2 else 1]:
                 seconds, score = notebooks[tool, size].edit(node)
                 found.setdefault((tool, size, node), []).append(seconds)
                 assert abs(scores.setdefault(size, score) - score) < 1e-9, f"{tool.__name__} has another score"
     return {key: statistics.median(seconds) for key, seconds in found.items()}
+
+
+def table(rounds: int) -> str:
+    load = os.getloadavg()[0]
+    seconds = medians(SIZES, rounds)
+    rows = []
+    for (node, (place, goal)), size in product(EDITS.items(), SIZES):
+        times = " | ".join(f"{seconds[tool, size, node]:.3f} s" for tool in TOOLS)
+        ratio = seconds[Ours, size, node] / seconds[Marimo, size, node]
+        rows.append(f"| the {place} node, {size // 10**6} MB | {times} | {ratio:.2f}x | <= {goal}x |")
+    head = ["| edit | plain | ours | marimo | against marimo | goal |", "| --- | --- | --- | --- | --- | --- |"]
+    return "\n".join([f"{machine(load)}; medians of {rounds} rounds.", "", *head, *rows])
+
+
+if __name__ == "__main__":
+    command("edits", __doc__, table, 7)

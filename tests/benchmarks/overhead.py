@@ -274,11 +274,9 @@ def without_a_cluster(bed: Bed, dag: hx.Dag) -> Contest:
 
 ROWS = (
     Row("wide 1,000", wide, 1000, against_dask),
-    Row("wide 5,000", wide, 5000, against_dask),
     Row("layered 1,000", layered, 1000, against_dask),
-    Row("layered 5,000", layered, 5000, against_dask),
-    Row("chain 1,000", chain, 1000, in_a_chain),
-    Row("wide 5,000, in bundles", wide, 5000, in_bundles),
+    Row("chain 300", chain, 300, in_a_chain),
+    Row("wide 3,000, in bundles", wide, 3000, in_bundles),
     Row("layered 1,000, inline pool", layered, 1000, without_a_cluster),
 )
 
@@ -327,7 +325,7 @@ def table(rounds: int, only: str = "") -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("rounds", type=int, nargs="?", default=5)
+    parser.add_argument("rounds", type=int, nargs="?", default=3)
     parser.add_argument("--only", default="", help="only rows whose name has this regular expression in it")
     parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
     options = parser.parse_args()

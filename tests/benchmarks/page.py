@@ -39,7 +39,7 @@ def machine(load: float) -> str:
     found = re.search(r"model name\s*: (.+)", info.read_text("utf-8")) if info.exists() else None
     processor = found[1] if found else platform.processor() or platform.machine()
     return (
-        f"{time.strftime('%Y-%m-%d')}, {processor}, {os.cpu_count()} cores, "
+        f"{processor}, {os.cpu_count()} cores, "
         f"{psutil.virtual_memory().total / 2**30:.0f} GiB of memory, a synced write in {synced_write() * 1e3:.1f} ms, "
         f"CPython {platform.python_version()}, load {load:.1f} to {os.getloadavg()[0]:.1f}"
     )

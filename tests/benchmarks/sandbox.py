@@ -11,8 +11,9 @@ import time
 from pathlib import Path
 
 import hexdag_lab as hx
+from tests.benchmarks.long_study import guess, loss
 from tests.benchmarks.page import command, machine
-from tests.benchmarks.studies import apart, guess, loss
+from tests.benchmarks.studies import apart
 
 #: the folders of the project and the files in each, and what the sandbox allows
 PROJECTS = {

@@ -1,7 +1,8 @@
 """How the dashboard draws, in headless Chromium: one table, with what it should come to.
 
-    python -m tests.benchmarks.views [SECONDS] [--nodes N] [--hours H] [--write]
+    python -m tests.benchmarks.views [SECONDS] [--nodes N] [--hours H] [--live | --write]
 
+By default it measures how soon pages appear; `--live` measures changes on open pages, which takes several minutes.
 The dashboards are processes of their own. `frames with a change` counts only frames in which some node looks other than
 before; beside it is how many frames an empty page gets on this machine at that moment, which is the most there can be.
 Needs Debian's chromium.
@@ -307,21 +308,28 @@ def _heap(session: Any) -> float:
     return float(session.send("Runtime.getHeapUsage")["usedSize"])
 
 
-def table(bench: Bench, seconds: float, nodes: int, hours: float) -> list[str]:
-    """The rows, in Markdown. `nodes`: of the largest graph; `hours`: of changes for the growth of memory."""
+def loading(bench: Bench, nodes: int) -> list[tuple[str, str, str]]:
+    """The rows on how soon a page appears. `nodes`: of the largest graph."""
     opened, reviewed = first_card(bench), long_review(bench)
     small, large, huge = (first_render(bench, count) for count in (100, 5000, nodes))
-    fps, most, late, cost = frames(bench, 5000, 2000, seconds)
-    slow, ceiling, _, _ = frames(bench, nodes, 2000, seconds)
-    card, crowded = (median(cards(bench, apart, proposals=40) for _ in range(3)) for apart in (1, 0))
-    server, heap, again = growth(bench, hours)
-    rows = [
+    return [
         ("a cold start to the first card on *Decide*", f"{opened:.2f} s", "1.5 s"),
         ("navigation to *Review* with a diff of 2,000 changed lines", f"{reviewed:.2f} s", "1 s"),
         (
             f"first render after navigation, 100 / 5,000 / {nodes:,} nodes",
-            f"{small:.2f} / {large:.2f} / {huge:.2f} s", "1.5 / 2 / 4 s",
+            f"{small:.2f} / {large:.2f} / {huge:.2f} s",
+            "1.5 / 2 / 4 s",
         ),
+    ]
+
+
+def live(bench: Bench, seconds: float, nodes: int, hours: float) -> list[tuple[str, str, str]]:
+    """The rows on open pages. `nodes`: of the largest graph; `hours`: of changes for the growth of memory."""
+    fps, most, late, cost = frames(bench, 5000, 2000, seconds)
+    slow, ceiling, _, _ = frames(bench, nodes, 2000, seconds)
+    card, crowded = (median(cards(bench, apart, proposals=40) for _ in range(3)) for apart in (1, 0))
+    server, heap, again = growth(bench, hours)
+    return [
         (
             "frames a second with a change: 5,000 nodes, 2,000 changes a second",
             f"{fps:.0f}, {fps / most:.0%} of the {most:.0f} that an empty page gets", "50",
@@ -334,14 +342,12 @@ def table(bench: Bench, seconds: float, nodes: int, hours: float) -> list[str]:
         ("proposal to its card in two open pages, p95, median of three", f"{card:.0f} ms", "150 ms"),
         ("the same, if it comes at once after a decision", f"{crowded:.0f} ms", ""),
         ("nodes of an unchanged wave that a new version moved", str(moved()), "0"),
-        ("requests to other hosts", " ".join([str(len(bench.foreign)), *sorted(set(bench.foreign))]), "0"),
         (
             f"growth over {hours:g} h of changes and 20 tabs: server, a page's heap",
             f"{server:+.1%}, {heap:+.1%}", "10 %",
         ),
         (f"the server's over further {hours:g} h and 20 tabs", f"{again:+.1%}", ""),
     ]  # fmt: skip
-    return ["| what | figure | target |", "| --- | --- | --- |", *(f"| {' | '.join(row)} |" for row in rows)]
 
 
 def main() -> None:
@@ -351,16 +357,23 @@ def main() -> None:
     parser.add_argument(
         "--hours", type=float, default=8, help="of changes while memory is watched; default: %(default)s"
     )
-    parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--live", action="store_true", help="measure changes on open pages instead")
+    choice.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
     options = parser.parse_args()
     before, root = os.getloadavg()[0], Path.cwd()
     with tempfile.TemporaryDirectory() as home, chromium() as browser:
         os.chdir(home)
-        version = browser.version.partition(".")[0]
+        bench, version = Bench(browser), browser.version.partition(".")[0]
         try:
-            lines = table(Bench(browser), options.seconds, options.nodes, options.hours)
+            if options.live:
+                rows = live(bench, options.seconds, options.nodes, options.hours)
+            else:
+                rows = loading(bench, options.nodes)
         finally:
             os.chdir(root)
+    rows.append(("requests to other hosts", " ".join([str(len(bench.foreign)), *sorted(set(bench.foreign))]), "0"))
+    lines = ["| what | figure | target |", "| --- | --- | --- |", *(f"| {' | '.join(row)} |" for row in rows)]
     about = f"{machine(before)}, Chromium {version} with software rendering."
     found = "\n".join([about, "", *lines])
     print(found)
