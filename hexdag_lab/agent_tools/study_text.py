@@ -94,7 +94,8 @@ def _node_rules(dag: Dag, terms: StudyTerms) -> list[str]:
     rules = [
         f"Change only {listed(terms.may_change)}, or add nodes that feed into them.",
         f"A parameter named like a node gets its result: only {listed(sorted(readable(dag, terms.may_change)))}.",
-        "Import inside your functions. Keep every row, and do not use the labels that are scored, or their code.",
+        "Put new imports at the top of your text; the owner's imports and helpers are there already.",
+        "Keep every row, and do not use the labels that are scored, or their code.",
     ]
     if terms.plain:
         rules.append(f"{listed(terms.plain)} must return JSON values, arrays or frames, without other objects.")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sys
 import time
+import warnings
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from contextlib import nullcontext, suppress
 from functools import partial, wraps
@@ -19,6 +20,8 @@ from ..core.base.encoding import composed
 from ..core.base.errors import HexdagError, LabInUse, Refused
 from ..core.base.frozen import FrozenDict
 from ..core.dag.catalog import Catalog
+from ..core.dag.code.identity.function_code import defaults_in
+from ..core.dag.code.source.pieces import dead_defaults
 from ..core.dag.code_change import with_current_code
 from ..core.dag.dag import Dag
 from ..core.dag.options import Amount, exact
@@ -55,13 +58,14 @@ from .connection.client import LabClient
 from .connection.connect import LeaderOptions
 from .connection.connection import Connection
 from .connection.discovery import Announcement
+from .connection.followed_by import following_notebook
 from .connection.launch import Launch
 from .connection.paths import address_of, key_of, login
 from .drafts.draft import SharedDraft
 from .file_check import check_files
 from .inputs import check_start
 from .kernel import current_shell, in_kernel
-from .notebook.follower import following_notebook
+from .notebook.defining_file import defining_file, this_notebook
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of, shell_here, stop_following
 from .notebook.live_inputs import LiveInputs
 from .notebook.own_run import own_run
@@ -261,7 +265,18 @@ class Lab:
             raise TypeError(f"start takes a Dag, not {type(dag).__name__}: hx.Dag.of(…)")
         connection, now, given = self._connection, with_current_code(dag), inputs or {}
         check_start(now, {composed(name): value for name, value in given.items()}, schedule, {EXECUTOR, *self.agents})
-        id_ = self._start(now, run_id=run_id, inputs=self._kept(given), schedule=schedule, policy=policy, budget=budget)
+        file = defining_file(dag)
+        for remark in self._dead_defaults(now, file):
+            warnings.warn(remark, stacklevel=2)
+        id_ = self._start(
+            now,
+            file,
+            run_id=run_id,
+            inputs=self._kept(given),
+            schedule=schedule,
+            policy=policy,
+            budget=budget,
+        )
         if now is not dag:
             connection.given[id_] = dag
         return self._watch_cells(Run(connection, id_))
@@ -291,9 +306,19 @@ class Lab:
         else:
             check_start(Dag.of(), {}, start.get("schedule", "ready"), ())  # no node takes the inputs yet
             how: dict[str, Any] = {**start, "inputs": inputs.kept if inputs else FrozenDict()}
-            self._start(Dag.of(), run_id=id_, **how)
+            self._start(Dag.of(), this_notebook(), run_id=id_, **how)
         LiveGraph(connection, id_, repeat=REPEAT_AT_ONCE, take_over=False, inputs=inputs).update()
         return self._watch_cells(Run(connection, id_))
+
+    def _dead_defaults(self, dag: Dag, file: str) -> list[str]:
+        """Name the defaults that were edited since the latest run, although `params=` overrides them."""
+        specs = [spec for spec in dag.nodes.values() if spec.params and spec.name == spec.code.name] if file else []
+        specs = [spec for spec in specs if spec.params.keys() & defaults_in(spec.code.defaults).keys()]
+        with suppress(HexdagError):
+            if specs and (rows := self.runs()) and (last := self.open_run(rows[-1].id).state).defined_in in ("", file):
+                pairs = ((last.dag.nodes[spec.name], spec) for spec in specs if spec.name in last.dag)
+                return [remark for stored, live in pairs for remark in dead_defaults(stored, live)]
+        return []
 
     def _kept(self, inputs: Mapping[str, Any]) -> FrozenDict[Kept]:
         return FrozenDict({composed(name): self._connection.shipping.keep(value) for name, value in inputs.items()})
@@ -301,6 +326,7 @@ class Lab:
     def _start(
         self,
         dag: Dag,
+        defined_in: str,
         *,
         run_id: str | None,
         inputs: FrozenDict[Kept],
@@ -313,6 +339,7 @@ class Lab:
         return runs.start(
             self._connection,
             shipping.dag(dag),
+            defined_in=defined_in,
             run_id=run_id,
             inputs=inputs,
             schedule=schedule,

@@ -15,7 +15,6 @@ from ..core.dag.changeset import Changeset
 from ..core.dag.node import NodeRef
 from ..core.dag.node import name_of as node_name
 from ..core.machine import messages as ms
-from ..core.machine.explain.diffs import proposal_diff
 from ..core.machine.proposals.other_results import set_in_name_of
 from ..core.machine.proposals.renewal import renewal_id
 from ..core.machine.state import RunState
@@ -31,6 +30,7 @@ from ..runtime.publish.run_view import ProposalView, RunView
 from .connection.connection import Connection, Waits
 from .file_check import checked_state
 from .plumbing import public_names
+from .pull.preview import reviewed_diff
 from .run_index import unknown_id
 from .source_change import stored_functions
 from .trial import TrialHandle
@@ -117,9 +117,9 @@ class ProposalHandle(ProposalView):
 
     @property
     def diff(self) -> str:
-        """The unified diff of code, parameters and values against the version that it was made on. It never changes."""
+        """The unified diff against the version that it was made on: of your file if it is known, else of the nodes."""
         state = self._state
-        return proposal_diff(state, state.proposals[self._id], earlier=stored_functions(self._connection.shipping)).text
+        return reviewed_diff(state, state.proposals[self._id], earlier=stored_functions(self._connection.shipping)).text
 
     @property
     def evidence(self) -> Evidence | None:

@@ -25,11 +25,12 @@ from ..core.dag.code.proposed_text.changes import with_params
 from ..core.dag.code.proposed_text.names import new_packages
 from ..core.dag.code.secrets import masked
 from ..core.dag.code.source.literals import literal, whole_value
+from ..core.dag.code.source.pieces import dead_defaults
 from ..core.dag.code.source.text_nodes import own_data, own_params
 from ..core.dag.code_change import nodes_of, reloaded
 from ..core.dag.dag import Dag
 from ..core.dag.diff import Diff
-from ..core.dag.node import DIGEST, SOURCE, NodeLike, NodeRef, NodeSpec, names_of
+from ..core.dag.node import DIGEST, SOURCE, NodeLike, NodeRef, NodeSpec, names_of, spec_of
 from ..core.dag.node import name_of as node_name
 from ..core.dag.options import Amount, exact
 from ..core.dag.structure.entry import existing_nodes
@@ -437,6 +438,9 @@ class Run:
         """
         state = self.state
         change = reloaded(state.dag, fn, bool(rerun))
+        if (spec := spec_of(fn)).name in change.changed:
+            for remark in dead_defaults(state.dag.nodes[spec.name], spec):
+                warnings.warn(remark, stacklevel=2)
         if not change.empty:
             return self.propose(
                 change, by=by, reason=reason or f"new code for {', '.join(change.changed)}", in_reply_to=in_reply_to
@@ -1105,7 +1109,7 @@ class Run:
     def pull(self, path: str | PathLike[str], *, check: bool = False) -> str:
         """Write the run's changes into the file that defines its nodes. The file is read, and never run.
 
-        Only the functions, helpers, constants, imports and `params=` concerned are changed. Your own edits stay. A
+        Only the functions, helpers, constants, imports and values concerned are changed. Your own edits stay. A
         warning names what cannot be written, such as a value that was set by hand.
 
         Args:

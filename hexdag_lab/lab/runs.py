@@ -47,6 +47,7 @@ def start(
     budget: Budget | None,
     done: Mapping[str, Kept] | None = None,
     known: Mapping[str, Outcome] | None = None,
+    defined_in: str = "",
 ) -> str:
     """Start a run of a shipped graph, and return its id.
 
@@ -81,6 +82,7 @@ def start(
             operations=connection.catalog.listed,
             known=FrozenDict(known or {}),
             fence=fence,
+            defined_in=defined_in,
         )
         connection.surroundings.start(id_)
         try:
@@ -129,6 +131,7 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         schedule=state.schedule,
         policy=state.policy,
         budget=state.budget,
+        defined_in=state.defined_in,
         done=done,
         known={name: replace(restored(state.nodes[name], 0), result=None) for name in done},
     )

@@ -7,7 +7,8 @@ import re
 from collections.abc import Container, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from ..core.dag.code.syntax import Function, ImportStatement, lines_of, name_nodes
+from ..core.dag.code.source import import_block
+from ..core.dag.code.syntax import Function, lines_of, name_nodes
 from .families import KnobValue
 from .reading import EstimatorCall, nodes_in, statements_in
 
@@ -137,24 +138,15 @@ def without_parameter(text: str, function: str, name: str) -> str:
 
 def with_import(text: str, module: str, name: str, before_line: int) -> str:
     """Return a text that imports a name: with the imports above a line if it has any, or else at its start."""
-    statements = statements_in(text)
-    imports = [part for part in statements if isinstance(part, ImportStatement) and part.lineno < before_line]
-    named = [part for part in imports if isinstance(part, ast.ImportFrom)]
-    for statement in named:
-        if statement.module == module and statement.names[0].name != "*":
-            names = sorted([*map(ast.unparse, statement.names), name])
-            return edited(text, [TextEdit(*span(text, statement), f"from {module} import {', '.join(names)}")])
+    statements, line = statements_in(text), f"from {module} import {name}"
+    if blocks := import_block.import_blocks([part for part in statements if part.lineno < before_line]):
+        block = max(blocks, key=lambda block: (module in map(import_block.module_in, block), len(block)))
+        return import_block.with_import(text, block, line)
     lines = lines_of(text)
-    first = (imports or statements)[0]
-    margin = _margin(lines[first.lineno - 1], 0)
-    line = f"{margin}from {module} import {name}\n"
-    if imports:
-        later = [part.lineno - 1 for part in named if (part.module or "") > module]
-        lines.insert(later[0] if later else imports[-1].end_lineno or 0, line)
-    else:
-        start = next(index for index, old in enumerate(lines) if old.strip() and not old.lstrip().startswith("%%"))
-        start += lines[start].startswith(("# %%", "#%%", "#!"))
-        lines.insert(start, line + "\n" * (1 + isinstance(first, Function)))
+    start = next(index for index, old in enumerate(lines) if old.strip() and not old.lstrip().startswith("%%"))
+    start += lines[start].startswith(("# %%", "#%%", "#!"))
+    margin = _margin(lines[statements[0].lineno - 1], 0)
+    lines.insert(start, f"{margin}{line}\n" + "\n" * (1 + isinstance(statements[0], Function)))
     return "".join(lines)
 
 

@@ -145,19 +145,23 @@ def open_notebook(jupyterlab: JupyterLab, tmp_path: Path, pages: Pages) -> Itera
 
 
 def test_one_click_takes_the_approved_version_into_its_cell(open_notebook: Any) -> None:
-    text = "def half(x):\n    return x / 2\n\ndef fit(n=1):\n    return half(n)"
+    code = {
+        "two": "from math import floor\n\ndef two():\n    return floor(2.5)",
+        "fit": "def half(x, two):\n    return x / two\n\ndef fit(two, n=1):\n    return half(n, two)",
+    }
     page = open_notebook(
         "import hexdag_lab as hx\nlab = hx.Lab(pool='inline', store='memory://')\nrun = lab.live()",
         "@hx.node  # mine\ndef fit(n=1):\n    return n",
-        f"run.wait()\nrun.rewrite('fit', {text!r}, params={{'n': 9}}).wait()\nrun.wait()",
-        "print('ended', fit(4), fit.result(), len(run.versions), run.state.nodes['fit'].started)",
+        f"run.wait()\nrun.edit(code={code!r}, params={{'fit': {{'n': 9}}}}).wait()\nrun.wait()",
+        "print('ended', fit(two(), 4), fit.result(), len(run.versions), run.state.nodes['fit'].started)",
     )
     for number in range(3):
         run_cell(page, number)
     page.get_by_role("button", name="Take this version").click(timeout=60_000)
     page.get_by_text("Taken.").wait_for()
     editor = page.locator(".jp-Cell").nth(1).locator(".cm-content")
-    assert '@hx.node(params={"n": 9})  # mine' in editor.inner_text()
+    assert "@hx.node  # mine\ndef fit(two, n=9):" in editor.inner_text()
+    assert "from math import floor" in page.locator(".jp-Cell").first.locator(".cm-content").inner_text()
     editor.click()
     page.keyboard.press("Shift+Enter")
     run_cell(page, 3)

@@ -136,7 +136,7 @@ dag = hx.Dag.of(
     *[hx.NodeSpec(f"loop_{i}", lambda i=i: i * RATE) for i in range(3)],
 )
 '''
-FIT = 'hx.NodeSpec("fit", fit, retries=2, when=lambda load: len(load) > LIMITS["low"], deps=["load"])'
+WHEN = 'fit: when=lambda load: len(load) > LIMITS["low"]'
 TOOLS = """
 BASE = 100
 
@@ -226,8 +226,8 @@ class TestDiffs:
                 ["-    return value * RATE  # per hour", "+    return value / RATE  # per hour"],
             ),
             ("fit", "depth: int = 2", "depth: int = 5", ["-    depth: int = 2", "+    depth: int = 5"]),
-            ("fit", "retries=2", "retries=4", [f"-{FIT}", f"+{FIT.replace('=2', '=4')}"]),
-            ("fit", "len(load) >", "len(load) <", [f"-{FIT}", f"+{FIT.replace('>', '<')}"]),
+            ("fit", "retries=2", "retries=4", ["-fit: retries=2", "+fit: retries=4"]),
+            ("fit", "len(load) >", "len(load) <", [f"-{WHEN}", f"+{WHEN.replace('>', '<')}"]),
             ("doubled", "2 * fn", "9 * fn", ["-        return 2 * fn(load)", "+        return 9 * fn(load)"]),
             ("stepped", "2 * fn", "9 * fn", ["-    return 2 * fn(load)", "+    return 9 * fn(load)"]),
             ("mixed", "from b", "from c", ['-from b"""', '+from c"""']),
@@ -275,7 +275,8 @@ class TestDiffs:
         before = proposal.diff
         approved(proposal)
         run.reload(project(("RATE = 3", "RATE = 4")).fit, rerun=True).wait(30)
-        assert proposal.diff == before == run.view.proposals[proposal.id].diff
+        assert changed(proposal.diff) == changed(before)
+        assert changed(run.view.proposals[proposal.id].diff) == ["-fit.depth = 1", "+fit.depth = 6"]
 
     def test_code_without_source_says_so(self, run):
         space = {}
@@ -337,7 +338,7 @@ class TestProposedText:
     def test_it_uses_names_that_no_node_uses(self, run):
         text = "def load():\n    return [spare(1), UNUSED, tools_of_text.late(), math.floor(2.5)]\n"
         proposal = run.rewrite("extra", text.replace("load", "extra"), by="claude")
-        assert "+def spare(value):" in proposal.diff
+        assert "+def spare(value):" in run.view.proposals[proposal.id].diff
         approved(proposal)
         assert run.wait(30)["extra"] == [141, 40, "late", 2]
 
@@ -390,7 +391,7 @@ class TestProposedText:
     )
     def test_what_it_imports_from_her_modules_is_shown_and_stays_as_shown(self, run, text, monkeypatch):
         proposal = run.rewrite("extra", text, by="claude")
-        assert '+    return "late"' in changed(proposal.diff)
+        assert '+    return "late"' in changed(run.view.proposals[proposal.id].diff)
         monkeypatch.setattr(sys.modules["tools_of_text"], "late", lambda: "edited")
         approved(proposal)
         assert run.wait(30)["extra"] == "late"
@@ -448,8 +449,8 @@ class TestProposedText:
         assert [change.name for change in run.compare(1, 3).params] == ["n"]
         assert run.source("load").endswith('# The node has params={"n": 25}\n')
         assert changed(run.diff(2, 3).text) == [
-            '-hx.NodeSpec("load", load)',
-            '+hx.NodeSpec("load", load, params={"n": 25})',
+            "-load.n = 3",
+            "+load.n = 25",
         ]
 
 

@@ -36,6 +36,13 @@ def test_another_model_takes_the_place_of_hers_and_of_its_import():
     )
 
 
+def test_the_new_import_is_sorted_into_those_of_her_cell():
+    hers = "import os\n\nimport numpy as np\nfrom sklearn.metrics import f1_score\n"
+    assert started(space_of(hers + TREE), FOREST).startswith(
+        hers.replace("from sklearn.m", "from sklearn.ensemble import RandomForestClassifier\nfrom sklearn.m")
+    )
+
+
 def test_an_import_stays_while_a_later_cell_needs_it_and_one_that_she_has_is_not_added():
     space = space_of(
         TREE, above=("from sklearn.ensemble import RandomForestClassifier",), below=("DecisionTreeClassifier()",)

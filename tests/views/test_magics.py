@@ -183,7 +183,7 @@ def test_a_change_is_shown_and_proposed_only_when_that_is_said(notebook: Noteboo
     run = notebook.started()
     shown = notebook.run("%%propose the tail is long\nmore = hx.NodeSpec('more', load)\nchange.add_node(more)")
     assert "+ more" in shown
-    assert '+hx.NodeSpec("more", load)' in shown
+    assert "+more = load" in shown
     assert "nothing has been proposed yet" in shown
     assert not run.proposals
     notebook.run("p = run.propose(change)")

@@ -14,7 +14,7 @@ from ..base.frozen import FrozenDict
 from .changeset import Changeset
 from .code.identity.function_code import Code
 from .code.identity.reached_names import MOST_NAMES
-from .code.source.pieces import same_source
+from .code.source.pieces import edited_defaults, same_source
 from .code.source.text_nodes import is_text, own_params
 from .dag import Dag
 from .keys import under_first_scheme
@@ -97,7 +97,10 @@ def renewed(dag: Dag, fn: Any) -> dict[str, NodeSpec]:
     """The nodes that use a function, each with the function's current code."""
     new = current(spec_of(fn))
     names = nodes_of(dag, fn)
-    specs = [_renewed(dag.nodes[name], new, fn) for name in names]
+    olds = [dag.nodes[name] for name in names]
+    if len(olds) == 1 and olds[0].name == new.name:
+        olds = [_without_overruled(olds[0], new)]
+    specs = [_renewed(old, new, fn) for old in olds]
     return dict(zip(names, all_current(specs) if new.code.looks_up else specs, strict=True))
 
 
@@ -110,6 +113,14 @@ def nodes_of(dag: Dag, fn: Any) -> list[str]:
     mine = (new.code.name, new.code.module)
     same = (name for name, spec in dag.nodes.items() if (spec.code.name, spec.code.module) == mine)
     return sorted({*named, *same})
+
+
+def _without_overruled(old: NodeSpec, new: NodeSpec) -> NodeSpec:
+    """Return a node without the values whose defaults the new code has changed, as a pull or an edit after it does."""
+    if not own_params(old) or old.code.digest == new.code.digest:
+        return old
+    overruled = edited_defaults(old, new)
+    return old.but(params={name: value for name, value in old.params.items() if name not in overruled})
 
 
 def _renewed(old: NodeSpec, new: NodeSpec, given: Any) -> NodeSpec:

@@ -13,6 +13,12 @@ class FollowingRun(ABC):
     """A run that follows the notebook."""
 
     run_id: str
+    notebook: str
+
+    @property
+    @abstractmethod
+    def executed(self) -> list[str]:
+        """The texts of the cells that the kernel has run, by their execution count."""
 
     @abstractmethod
     def node_made(self, node: object, caller: FrameType) -> None:

@@ -116,7 +116,7 @@ def _start(step: Step, m: ms.StartRun) -> None:
     step.emit(
         ev.RunStarted, run=m.run, dag=m.dag, inputs=m.inputs, policy=policy, seats=m.seats, owner=m.owner, by=m.by,
         schedule=m.schedule, budget=m.budget, done=m.done, trust=m.trust, operations=m.operations,
-        known=m.known, fence=m.fence,
+        known=m.known, fence=m.fence, defined_in=m.defined_in,
     )  # fmt: skip
     step.act(ef.Publish(1, step.state.dag))
     return step.reply(m.run)

@@ -57,6 +57,7 @@ class RunStarted(Event):
         done: The finished results that a fork takes over.
         known: Their durations and previews, and whether they are stale or set by hand.
         fence: The number after which its attempts count, because a deleted run with the same id has used the others.
+        defined_in: The path of the script, module or notebook that defines its graph; empty if it is not known.
     """
 
     run: str
@@ -73,6 +74,7 @@ class RunStarted(Event):
     operations: FrozenDict[Listed] = FrozenDict()
     known: FrozenDict[Outcome] = FrozenDict()
     fence: int = 0
+    defined_in: str = ""
 
 
 @record

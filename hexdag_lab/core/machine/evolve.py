@@ -79,6 +79,7 @@ def _run_started(state: RunState, e: ev.RunStarted) -> RunState:
         dag=dag, trust=e.trust, ranks=ranked(dag), operations=e.operations,
         versions=(Version(1, dag, e.by, "started", None, e.at, inputs=e.inputs),), slots=state.slots,
         lookahead=state.lookahead, capabilities=state.capabilities, cleanups=cleanups_in(dag), fence=e.fence,
+        defined_in=e.defined_in,
     )  # fmt: skip
     for seat in e.seats:
         state = seated(state, seat, 0)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Iterator, Mapping
 from typing import Any, Literal, NamedTuple
 
-from ..dag.code.source.pieces import same_function
+from ..dag.code.source.pieces import same_call, same_function
 from ..dag.code.source.text_nodes import is_text, own_params
 from ..dag.code_change import same_node
 from ..dag.dag import Dag
@@ -162,6 +162,9 @@ def rebased(past: Divergence, cell: NodeSpec) -> Divergence:
         return past
     if any(same_node(spec, cell) for spec in past.since):
         return past._replace(given=cell)
+    tuned = next((spec for spec in reversed(past.since) if _has_as_defaults(spec, cell)), None)
+    if tuned is not None:
+        return Divergence() if tuned is past.approved else past._replace(given=cell)
     alike = [spec for spec in reversed(past.since) if _has_function(spec, cell)]
     if given is None or not _has_function(given, cell):
         taken = next((spec for spec in alike if _has_settings(spec, cell)), next(iter(alike), None))
@@ -178,6 +181,12 @@ def rebased(past: Divergence, cell: NodeSpec) -> Divergence:
 
 def _has_function(spec: NodeSpec, cell: NodeSpec) -> bool:
     return spec.code.own == cell.code.own or same_function(spec, cell)
+
+
+def _has_as_defaults(spec: NodeSpec, cell: NodeSpec) -> bool:
+    """Return whether a cell has taken a node's values as the defaults of its function."""
+    has_moved = bool(own_params(spec).keys() - cell.params.keys()) and spec.code.own != cell.code.own
+    return has_moved and SHARED(spec) == SHARED(cell) and same_call(spec, cell)
 
 
 def _has_settings(spec: NodeSpec, cell: NodeSpec) -> bool:

@@ -57,6 +57,7 @@ class StartRun:
     operations: FrozenDict[Listed] = FrozenDict()
     known: FrozenDict[Outcome] = FrozenDict()
     fence: int = 0
+    defined_in: str = ""
 
 
 @record

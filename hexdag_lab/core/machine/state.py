@@ -126,6 +126,7 @@ class RunState(NamedTuple):
     ending       how the run will rest when its clean-up has run, and who says so
     study        makes this the unlisted run of a study
     fence        the number after which the attempts of its nodes count;  produced  the bytes of all their results
+    defined_in   the path of the script, module or notebook that defines its graph; empty if it is not known
     """
 
     run: str = ""
@@ -184,6 +185,7 @@ class RunState(NamedTuple):
     study: StudyState | None = None
     fence: int = 0
     produced: int = 0
+    defined_in: str = ""
 
     @property
     def started(self) -> bool:

@@ -38,7 +38,9 @@ def merged(past: Divergence, cell: NodeSpec, shipping: Shipping) -> NodeSpec | N
         return None
     namespace = getattr(inspect.unwrap(cell.fn), "__globals__", {})
     # A text that was approved after an earlier merge has the helpers of that merge, not those of `given`.
-    outdated = edited_for(approved, namespace) if is_text(approved) else ()
+    # So has the notebook's earlier function, if its cell has taken some values as defaults since.
+    is_earlier = given is cell and approved.code.module == "__main__"
+    outdated = edited_for(approved, namespace) if is_text(approved) or is_earlier else ()
     if same_node(given, cell) and not outdated:
         return approved
     params = merged_values(base=given.params, theirs=own_params(approved), mine=cell.params)

@@ -6,12 +6,11 @@ has closed its lab or died holds nothing.
 
 from __future__ import annotations
 
-import json
 import os
 import secrets
 from contextlib import AsyncExitStack, suppress
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from ...core.base.errors import HexdagError, Refused
 from ...ports import CommitRefused, Store
@@ -19,6 +18,7 @@ from ...runtime.journal import store_schema
 from ...runtime.leader.leader_lease import LEASE_SECONDS, holding
 from ...runtime.process_ids import owner_id, process_alive
 from ..connection.connection import Connection
+from ..connection.followed_by import Follower
 from .headless import executed_notebook, inherited
 
 SESSION = "JPY_SESSION_NAME"  #: the variable in which a Jupyter server names the notebook
@@ -32,41 +32,6 @@ def notebook_name(shell: Any) -> str:
     session = "" if headless and inherited(SESSION) else os.environ.get(SESSION)
     named = shell.user_ns.get("__vsc_ipynb_file__") or session or (headless and executed_notebook(shell))
     return str(named or kernel or Path.cwd())
-
-
-class Follower(NamedTuple):
-    """The record of a claim. `saved`: the notebook was a file when the claim was made."""
-
-    claim: str
-    notebook: str
-    process: str
-    saved: bool
-
-    @classmethod
-    def loads(cls, data: bytes) -> Follower | None:
-        """Read a record. Earlier releases wrote only a name, which gives None."""
-        try:
-            return cls(**json.loads(data))
-        except (ValueError, TypeError):
-            return None
-
-    @property
-    def renamed(self) -> bool:
-        """Whether the notebook's file is gone since."""
-        return self.saved and not Path(self.notebook).exists()
-
-    def dumps(self) -> bytes:
-        """Return the record as the store keeps it."""
-        return json.dumps(self._asdict()).encode()
-
-
-async def following_notebook(store: Store, run_id: str) -> str:
-    """Return the notebook whose kernel follows a run; "" if none does."""
-    found = await store.get(store_schema.follower(run_id))
-    follower = None if found is None else Follower.loads(found.data)
-    if follower is None or await store.holder(store_schema.following(follower.claim)) is None:
-        return ""
-    return follower.notebook
 
 
 class NotebookClaim:

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from ...core.base.errors import DagError
 from ...core.dag.changeset import Changeset
-from ...core.dag.code.source.pieces import same_function
+from ...core.dag.code.source.pieces import same_call, same_function
 from ...core.dag.code.source.text_nodes import is_text, own_params
 from ...core.dag.code_change import same_node
 from ...core.dag.dag import Dag, unbound_params
@@ -126,7 +126,7 @@ def _explicit(head: Dag, name: str) -> set[str]:
 
 def _is_edited(old: NodeSpec, new: NodeSpec) -> bool:
     if own_params(old) != own_params(new):
-        return True
+        return not same_call(old, new)
     return not is_text(new) and bool(old.code.own) and old.code.own != new.code.own and not same_function(old, new)
 
 

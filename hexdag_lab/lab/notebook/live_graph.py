@@ -19,6 +19,7 @@ from ...core.base import screens
 from ...core.base.errors import HexdagError, Refused
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.display.text_diff import FunctionText
+from ...core.dag.code.source.pieces import dead_defaults
 from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.followers import FollowingRun, followers
 from ...core.dag.node import NodeSpec, part_of
@@ -43,6 +44,7 @@ from .graph_update import GraphUpdate, content, graph_update
 from .live_inputs import LiveInputs
 from .loaded_modules import modules_in
 from .refresh import Refresh, refresh
+from .taken_cells import TakenCells
 
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import ExecutionInfo, ExecutionResult, InteractiveShell
@@ -75,6 +77,7 @@ class GraphSync(NamedTuple):
         seconds: The work that was not repeated because it is too much; 0 if there is none.
         dropped: The statements that wire a node and drop the outcome, such as `total.after(a)`.
         proposed: The nodes that were proposed as text, and that the notebook lacks.
+        overridden: A sentence for each default that a cell has just edited, and that `params=` overrides.
     """
 
     problem: str = ""
@@ -86,6 +89,7 @@ class GraphSync(NamedTuple):
     seconds: float = 0.0
     dropped: tuple[str, ...] = ()
     proposed: tuple[str, ...] = ()
+    overridden: tuple[str, ...] = ()
 
 
 class LiveGraph(FollowingRun):
@@ -95,6 +99,7 @@ class LiveGraph(FollowingRun):
         sync: What the latest update has found.
         defined: The notebook's nodes when they were last looked for.
         modules: The user's modules that the notebook has imported.
+        taken: The approved version that its cells were offered.
         on_sync: Called after each update.
         on_stop: Called when the run stops following.
         on_cell: Called after each cell, with the nodes that the cell has made.
@@ -120,6 +125,7 @@ class LiveGraph(FollowingRun):
         self._agreed: dict[str, NodeSpec] = {}
         old = live_graph_of(connection, run_id)
         self.defined: dict[str, Defined] = old.defined if old else {}
+        self.taken: TakenCells = old.taken if old else TakenCells()
         self._ever: set[str] = old._ever if old else set()  # all nodes that this kernel has defined
         self._earlier: set[str] = old._earlier if old else set(self.feed.state.dag)  # those from before this kernel
         if old is not None:
@@ -156,6 +162,11 @@ class LiveGraph(FollowingRun):
         return self._connection.owner.id
 
     @property
+    def executed(self) -> list[str]:
+        manager = self.shell.history_manager
+        return [] if manager is None else [self.taken.replaced.get(text, text) for text in manager.input_hist_raw]
+
+    @property
     def stored_functions(self) -> FunctionText:
         """Finds the functions of nodes that earlier releases have stored."""
         return stored_functions(self._connection.shipping)
@@ -179,6 +190,7 @@ class LiveGraph(FollowingRun):
         if self._timer is not None:
             self._timer.cancel()
         with self._lock:
+            self.taken.cell_begins(str(info.raw_cell), self.shell.user_ns)
             self.modules.look()
             self._definitions.cell_begins(info, deleted_cells(self.shell))
             if self._inputs is not None:
@@ -238,9 +250,7 @@ class LiveGraph(FollowingRun):
             wait(self.feed, partial(self._is_decided, self._asked[0], name), left(), self._needed)
             self.update()
         if name not in self.feed.state.nodes and name in self.sync.behind:
-            raise Refused(
-                f"{name} is not in the graph: {self.sync.behind[name]}", rule="not-in-graph", fix="fix its cell"
-            )
+            raise _not_in_graph(name, self.sync)
         value = awaited_result(self._connection, self.run_id, name, left())
         if self.deferred:
             self.update()
@@ -322,7 +332,13 @@ class LiveGraph(FollowingRun):
                 changed = (*found.change.touches, *readers(state.dag, state.inputs, found.change))
                 behind |= dict.fromkeys(changed, f"its cell is not in the graph: {why}")
         dropped, (undefined, proposed) = self._definitions.dropped(), self._lacking()
-        return GraphSync(problem, behind, found.waiting, undefined, held, found.rewritten, seconds, dropped, proposed)
+        cells = {
+            name: self.defined[name].spec for name in found.differing if name in self.defined and name in state.dag
+        }
+        overridden = tuple(text for name, cell in cells.items() for text in dead_defaults(state.dag.nodes[name], cell))
+        return GraphSync(
+            problem, behind, found.waiting, undefined, held, found.rewritten, seconds, dropped, proposed, overridden
+        )
 
     def _planned(self, found: GraphUpdate) -> Refresh:
         """Add to a change what becomes of the results."""
@@ -409,6 +425,20 @@ class LiveGraph(FollowingRun):
             and (f"def {spec.code.name}(" not in saved if saved else name not in self._earlier)
         )
         return former, proposed
+
+
+def _not_in_graph(name: str, sync: GraphSync) -> Refused:
+    """Return the error for a node that the graph lacks. If it waits for others, the error names what they lack."""
+    chain = [name]
+    while (lacking := sync.waiting.get(chain[-1], "")) in sync.waiting and lacking not in chain:
+        chain.append(lacking)
+    cause = chain[-1]
+    if cause not in sync.waiting:
+        return Refused(f"{name} is not in the graph: {sync.behind[name]}", rule="not-in-graph", fix="fix its cell")
+    param = sync.waiting[cause]
+    why = sync.behind[name] if cause == name else f"it needs {cause}, and nothing fills that node's parameter {param!r}"
+    fix = f"run a cell that defines the node {param}, or give that parameter a value"
+    return Refused(f"{name} is not in the graph: {why}", rule="not-in-graph", fix=fix)
 
 
 def _still_counts(earlier: Proposal, change: Changeset) -> bool:

@@ -1,15 +1,19 @@
-"""The edits that bring the cells of a running notebook up to a node's version in the run."""
+"""The edits that bring the cells of a running notebook up to the run's version of some nodes."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection
+from contextlib import suppress
 from functools import lru_cache
+from pathlib import Path
 from typing import NamedTuple
 
 from ...core.base.errors import Refused
 from ...core.dag.code.display.text_diff import FunctionText
+from ...core.dag.followers import FollowingRun
 from ...core.machine.state import RunState
 from .cells import SourceCell
+from .changed_cells import read_cells
 from .history import histories
 from .merge import merge
 from .project import Project
@@ -22,16 +26,28 @@ class CellEdits(NamedTuple):
     notes: tuple[str, ...] = ()
 
 
-def cell_edits(state: RunState, node: str, executed: Sequence[str], earlier: FunctionText) -> CellEdits:
-    """Merge a node into the cells that a kernel has run, given in that order."""
-    cells = tuple(_cell(index, text) for index, text in enumerate(executed))
+def cell_edits(state: RunState, nodes: Collection[str], project: Project, earlier: FunctionText) -> CellEdits:
+    """Merge some nodes into the cells that a kernel has run."""
+    known = histories(state, notebook=True, earlier=earlier)
     try:
-        merged = merge(Project(cells, executed=True), histories(state, notebook=True, earlier=earlier), only=[node])
+        merged = merge(project, known, only=[name for name in nodes if name in known])
     except Refused as refused:
         return CellEdits(notes=(refused.message,))
     now = {cell.index: cell.text for cell in merged.project.cells}
-    changed = tuple((cell.text, now[cell.index]) for cell in cells if now.get(cell.index, cell.text) != cell.text)
-    return CellEdits(changed, (*merged.left_out.values(), *merged.notes))
+    texts = ((cell.text, now.get(cell.index, "")) for cell in project.cells)
+    changed = {old: new for old, new in texts if old != new}
+    return CellEdits(tuple(changed.items()), (*merged.left_out.values(), *merged.notes))
+
+
+def executed_project(follower: FollowingRun) -> Project:
+    """Return the cells that a notebook has run, in the order in which each has run last."""
+    last_run = {text: count for count, text in enumerate(follower.executed)}
+    cells = tuple(_cell(last_run[text], text) for text in sorted(last_run, key=last_run.__getitem__))
+    saved: list[str] = []
+    with suppress(Refused, OSError):
+        saved += read_cells(Path(follower.notebook)).values()
+    executed = {text.rstrip() for text in last_run}
+    return Project(cells, executed=True, unexecuted="\n".join(text for text in saved if text.rstrip() not in executed))
 
 
 @lru_cache(maxsize=2000)

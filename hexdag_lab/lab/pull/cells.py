@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import NamedTuple, TypeVar
@@ -95,6 +95,15 @@ class SourceCell:
         return found
 
     @cached_property
+    def unparsed(self) -> list[str]:
+        """The parts in which a name may be used although the tree does not show it: magics, and strings in code."""
+        if not self.tree.body:
+            return [self.text]
+        strings = [node for node in self.find(ast.Constant) if not isinstance(self.parents[node], ast.Expr)]
+        magics = [line for line in self.lines if self.in_notebook and _MAGIC.match(line)]
+        return [*magics, *(node.value for node in strings if isinstance(node.value, str))]
+
+    @cached_property
     def parents(self) -> dict[ast.AST, ast.AST]:
         """The parent of each part of the tree."""
         return {child: node for node in ast.walk(self.tree) for child in ast.iter_child_nodes(node)}
@@ -134,6 +143,12 @@ class SourceCell:
         cell = f", cell {self.index + 1}" if self.in_notebook and self.index is not None else ""
         return f"{self.file}{cell}, line {line}"
 
+    def label(self, file: str) -> str:
+        """Name it in the header of a diff, with this spelling of its file."""
+        if not self.in_notebook:
+            return file
+        return f"{file}, new cell" if self.index is None else f"{file}, cell {self.index + 1}"
+
     def span(self, node: ast.stmt | ast.expr) -> tuple[int, int]:
         """Return the offsets of a part of the tree in the text."""
         return self.offset(node.lineno, node.col_offset), self.offset(node.end_lineno or 0, node.end_col_offset or 0)
@@ -172,6 +187,26 @@ class Position(NamedTuple):
         """The indentation of its first line."""
         line = self.cell.lines[self.node.lineno - 1]
         return line[: len(line) - len(line.lstrip(" \t"))]
+
+
+def changed_cells(
+    old: Sequence[SourceCell], new: Sequence[SourceCell]
+) -> Iterator[tuple[SourceCell | None, SourceCell | None]]:
+    """Yield each cell that differs, before and after. None stands for a cell that is new, or gone."""
+    remaining = list(old)
+    for cell in new:
+        alike = [was for was in remaining if (was.file, was.index) == (cell.file, cell.index)]
+        if cell.index is None:  # a cell that an earlier merge has added is known by its nodes
+            alike = [was for was in alike if _node_names(was) & _node_names(cell) or was.text == cell.text]
+        if alike:
+            remaining.remove(alike[0])
+        if not alike or alike[0].text != cell.text:
+            yield next(iter(alike), None), cell
+    yield from ((was, None) for was in remaining)
+
+
+def _node_names(cell: SourceCell) -> set[str]:
+    return {function.name for function in cell.decorated}
 
 
 def _mask_magic(lines: list[str], index: int) -> bool:

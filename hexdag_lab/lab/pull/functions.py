@@ -5,10 +5,12 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterator
 
+from ...core.dag.code.source.defaults import literal_defaults, with_defaults
 from ...core.dag.code.source.pieces import Piece
 from ...core.dag.code.syntax import Function, parsed, tree_bytes
 from ...core.machine.history import ABSENT, three_way
 from .cells import Position
+from .defaults import untuned
 from .definitions import check_order, decorated, decorators_of, overwritten, remarks_in, renamed
 from .helpers import Helpers
 from .history import NodeHistory, NodeRevision
@@ -42,7 +44,7 @@ def latest_function(history: NodeHistory) -> tuple[NodeRevision, Piece]:
 def functions_in_file(space: Workspace, name: str, sites: NodeSites) -> set[bytes]:
     """Return the identities of a node's function in the files."""
     if found := space.functions(name, sites):
-        return sites.project.identities(found[-1], "")
+        return sites.project.identities(found[-1], "") | untuned(space.nodes[name], sites)
     site = sites.get(name)
     return {tree_bytes(parsed(f"({site.given.text})"))} if site and site.given else set()
 
@@ -102,8 +104,7 @@ class FunctionMerge:
                 self._note_decorators(name, state, theirs)
             return True
         if winner != "theirs":
-            was_pulled = len(changes) > 1 and places and has_change(places[-1].text, changes[-2][1].text, theirs.text)
-            if was_pulled or winner == "mine":
+            if winner == "mine" or (places and self._was_pulled(places[-1], history)):
                 space.kept += [name] if places and theirs.name else []
                 return False
             where = only(places, name).where if places else space.before.one(name).place.where
@@ -114,6 +115,17 @@ class FunctionMerge:
             space.notes.append(f"{name}: the run's function replaces your comment {lost[0]}")
         self._note_decorators(name, state, theirs)
         return True
+
+    @staticmethod
+    def _was_pulled(place: Position, history: NodeHistory) -> bool:
+        """Whether an edited function has the run's last change of its text. Its defaults may have the run's values."""
+        texts = [function.text for _, function in function_changes(history)]
+        if len(texts) < 2 or not isinstance(place.node, Function):
+            return False
+        tuned = {key.name for state in history.states for key in state.settings if key.is_param}
+        defaults = {name: place.cell.place(node).text for name, node in literal_defaults(place.node).items()}
+        as_pulled = with_defaults(texts[-1], {name: defaults[name] for name in tuned & defaults.keys()})
+        return any(has_change(place.text, texts[-2], text) for text in (texts[-1], as_pulled))
 
     def _note_decorators(self, name: str, state: NodeRevision, theirs: Piece) -> None:
         if theirs.text != state.code.function.text:
@@ -143,7 +155,7 @@ class FunctionMerge:
             self._give_own(name, theirs, state.version.number)
             return
         place = only(places, name)
-        mine = space.project.identities(place, "")
+        mine = functions_in_file(space, name, space.sites)
         if theirs.identity in mine and remarks_in(place.text) == remarks_in(theirs.text):
             return  # it was written for another node
         others = [one for one in self.sharing(name) if place in space.functions(one, space.sites)]

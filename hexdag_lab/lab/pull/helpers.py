@@ -6,6 +6,7 @@ import ast
 import re
 import sys
 from collections.abc import Callable, Container, Iterable
+from itertools import takewhile
 from pathlib import PurePath
 from typing import NamedTuple
 
@@ -163,7 +164,8 @@ class Helpers:
                 raise MergeConflict(f"the run has a different {piece.name} from {place.where}; remove it there")
             space.project = overwritten(space.project, place, piece.text)
         else:
-            self._add(history.name, piece, file)
+            is_unread = _is_imported_for_effect(piece, history)
+            self._add(history.name, piece._replace(text=f"{piece.text}  # noqa: F401") if is_unread else piece, file)
         check_order(space.project, self._found(file, piece)[-1])
         use = self._first.get(self._key(history.name, piece), {}).get(piece.identity)
         space.taken |= {use.version} if use and found else set()
@@ -188,6 +190,8 @@ class Helpers:
             space.project = project.with_import(first, piece.text)
         elif piece.kind == "constant" and above is not None and assigned(above):
             space.project = project.inserted_below(first.cell.place(above), piece.text)
+        elif last_constant := _last_constant(first, piece):
+            space.project = project.inserted_below(last_constant, piece.text)
         else:
             space.project = project.inserted(first, piece.text)
 
@@ -225,6 +229,17 @@ class Helpers:
         return bool(pieces) and all(piece.proposed and piece.kind != "import" for piece in pieces)
 
 
+def _last_constant(reader: Position, piece: Piece) -> Position | None:
+    """Return the last of the constants at the top of a reader's cell, if a piece is one more of their kind."""
+    if piece.kind != "constant" or not piece.name.isupper() or global_names(piece.text):
+        return None
+    head = takewhile(
+        lambda top: not isinstance(top, Function | ast.ClassDef) and top is not reader.top, reader.cell.tree.body
+    )
+    constants = [top for top in head if assigned(top) and bound_by(top)[0].isupper()]
+    return reader.cell.place(constants[-1]) if constants else None
+
+
 def _acts(piece: Piece) -> bool:
     """Return whether a proposed definition runs a call or a decorator, and so counts even if nothing names it."""
     return piece.proposed and piece.kind != "import" and any(one.acts for one in statements_in(piece.text))
@@ -251,15 +266,16 @@ def _shared(name: str, node: str, other: str, place: Position) -> MergeConflict:
 def without_unused_imports(before: Project, project: Project, wanted: Container[tuple[str, str]]) -> Project:
     """Return a project without the imports that were used `before`, and are not now.
 
-    `wanted` has the names that the run still uses, each with its file. Notebooks keep their imports, because
-    unsaved cells may need them. So does `__init__.py`, which imports for others."""
-    for file, [cell, *_] in project.files.items():
-        if cell.in_notebook or cell in before.cells or PurePath(file).name == "__init__.py":
+    `wanted` has the names that the run still uses, each with its file. `__init__.py` keeps its imports, which are
+    for others."""
+    for file, cells in project.files.items():
+        if cells == before.files.get(file) or PurePath(file).name == "__init__.py":
             continue
-        for name in cell.bindings:
+        for name in dict.fromkeys(name for cell in cells for name in cell.bindings):
             [place, *others] = project.bound(file, name)
+            root = name.partition(".")[0]
             is_candidate = not others and _is_plain_import(place) and (file, name) not in wanted
-            if is_candidate and before.reads(file, name) and not _is_mentioned(project, place, name):
+            if is_candidate and before.reads(file, root) and not _is_mentioned(project, file, root):
                 project = without_import(project, place, name)
     return project
 
@@ -279,14 +295,10 @@ def _is_plain_import(place: Position) -> bool:
     return isinstance(node, ast.Import | ast.ImportFrom) and node is place.top and not re.search("[#;]", lines)
 
 
-def _is_mentioned(project: Project, place: Position, name: str) -> bool:
-    """Whether a name stands elsewhere in its file, also in a string, or in another file that may take it from there."""
-    cell, word, module = place.cell, rf"\b{re.escape(name)}\b", re.escape(PurePath(place.cell.file).stem)
-    rest = cell.text
-    for statement in reversed(cell.tree.body):
-        if isinstance(statement, ast.Import | ast.ImportFrom):
-            start, end = cell.span(statement)
-            rest = rest[:start] + rest[end:]
-    others = ("\n".join(one.text for one in cells) for file, cells in project.files.items() if file != cell.file)
-    users = (text for text in others if re.search(rf"\b{module}\b", text))
-    return any(re.search(word, text) for text in (rest, *users))
+def _is_mentioned(project: Project, file: str, name: str) -> bool:
+    """Whether a file reads a name, or has it in a string or a magic, or another file may take it from there."""
+    module = rf"\b{re.escape(PurePath(file).stem)}\b"
+    others = ("\n".join(cell.text for cell in cells) for other, cells in project.files.items() if other != file)
+    texts = [project.unexecuted, *(text for text in others if re.search(module, text))]
+    texts += [text for cell in project.files[file] for text in cell.unparsed]
+    return project.reads(file, name) or any(re.search(rf"\b{re.escape(name)}\b", text) for text in texts)

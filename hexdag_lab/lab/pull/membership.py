@@ -166,7 +166,7 @@ def renamed_to(space: Workspace, functions: list[Piece]) -> Position | None:
 
 
 def insert_node(space: Workspace, history: NodeHistory, file: str, text: str) -> None:
-    """Put a new node above its first consumer in a notebook, or else above the graph, or else after the last node."""
+    """Put a new node above its first consumer, or else above the graph, or else after the last node."""
     project, graph = space.project, space.sites.graph
     cells = project.files[file]
     graph = graph if graph is not None and graph.cell.file == file else None
@@ -174,13 +174,14 @@ def insert_node(space: Workspace, history: NodeHistory, file: str, text: str) ->
     def order(place: Position) -> tuple[int, int]:
         return cells.index(place.cell), place.top.lineno
 
-    if cells[0].in_notebook and not project.executed:
-        needs = [place for place in _needs(space, history, file, text) if place.cell.file == file]
-        start = max(map(order, needs), default=(0, 0))
-        users = [place for place in _users(space, history, file) if place.cell.file == file and order(place) > start]
-        if (first := min(users, key=order, default=None)) and (graph is None or order(first) < order(graph)):
-            _above(space, first, text, own_cell=order(first)[0] > start[0])
-            return
+    needs = [place for place in _needs(space, history, file, text) if place.cell.file == file]
+    if not cells[0].in_notebook:  # a script runs no node before its end
+        needs = [place for place in needs if not isinstance(place.node, Function)]
+    start = (0, 0) if project.executed else max(map(order, needs), default=(0, 0))
+    users = [place for place in _users(space, history, file) if place.cell.file == file and order(place) > start]
+    if (first := min(users, key=order, default=None)) and (graph is None or order(first) < order(graph)):
+        _above(space, first, text, own_cell=order(first)[0] > start[0] and not project.executed)
+        return
     if graph is not None:
         _above(space, graph, text, own_cell=graph.top is graph.cell.tree.body[0])
     else:
@@ -213,8 +214,15 @@ def _needs(space: Workspace, history: NodeHistory, file: str, text: str) -> Iter
 
 def _users(space: Workspace, history: NodeHistory, file: str) -> Iterator[Position]:
     """The nodes below a node, and a `wait()` that follows the last node in its cell."""
-    below = history.last.version.dag.below(history.name)
+    latest = max((other.last.version for other in space.nodes.values()), key=lambda version: version.number)
+    below = latest.dag.below(history.name)
+    consumers = [site.place for name in latest.dag.dependents(history.name) if (site := space.sites.get(name))]
+    if space.project.executed and consumers:  # the order in which cells ran says little about where they stand
+        yield from consumers
+        return
     yield from (site.place for name in below if (site := space.sites.get(name)))
+    if space.project.executed or not space.project.files[file][0].in_notebook:
+        return
     cell = _last_with_nodes(space.project.files[file])
     end = max((function.end_lineno or 0 for function in cell.decorated), default=0)
     yield from (cell.place(call) for call in cell.calls.get("wait", ()) if call.lineno > end)

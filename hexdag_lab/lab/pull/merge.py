@@ -14,6 +14,7 @@ from typing import NamedTuple
 from ...core.base.errors import Refused
 from ...core.dag.code.syntax import bound_by, global_names
 from . import membership
+from .defaults import TunedDefaults
 from .functions import FunctionMerge, function_changes, latest_function
 from .helpers import Helpers
 from .history import NodeHistory
@@ -95,6 +96,7 @@ class _Merge:
         conflicts += self._clashes()
         if not conflicts:
             self._helpers.drop_unused()
+            space.project = space.project.spaced_like(space.before.project)
             conflicts += differences(space, self._helpers, set(names) - left_out.keys())
         if conflicts:
             raise Refused("\n".join(dict.fromkeys(conflicts)), rule="pull-conflict")
@@ -187,14 +189,28 @@ class _Merge:
                 raise Unwritable("the file computes its name or its parameters; change them by hand")
             self._helpers.merge(history, needed)
             return
-        mine = settings_of(space.before, site)
+        defaults = TunedDefaults(space, history, is_shared=self._is_shared(history))
+        mine = defaults.settings | settings_of(space.before, site)
         wanted = merged_settings(space, history, mine)
         if not site.is_call:
             self._check_inherited(history, mine, wanted)
-        self._write(history, {key: one for key, one in wanted.items() if mine.get(key) != one}, wanted, needed)
+        new = {key: one for key, one in wanted.items() if mine.get(key) != one}
+        self._write(history, new, defaults.write(wanted), needed)
         merge_edges(space, history, is_new=False)
         if not any(state.in_file for state in history.states) and membership.enlist(space, name):
             space.taken.add(history.states[0].version.number)
+
+    def _is_shared(self, history: NodeHistory) -> bool:
+        """Whether other nodes of the run have a node's function, or call it."""
+        function = history.last.code.function
+        for other in self._space.nodes.values():
+            if other is history or other.removed is not None:
+                continue
+            theirs = other.last.code.function
+            is_same = (theirs.name, theirs.identity) == (function.name, function.identity) and not theirs.proposed
+            if is_same or any(piece.identity == function.identity for piece in other.last.code.pieces):
+                return True
+        return False
 
     def _check_inherited(self, history: NodeHistory, mine: NodeSettings, wanted: NodeSettings) -> None:
         """Raise `Unwritable` if a change of a decorator would also change a node that cannot be given its own value."""
@@ -209,7 +225,8 @@ class _Merge:
         space, name = self._space, history.name
         membership.define(space, history, self._home(name))
         wanted = merged_settings(space, history, None)
-        self._write(history, wanted, wanted, set(global_names(history.last.code.function.text)))
+        others = TunedDefaults(space, history, is_shared=self._is_shared(history)).write(wanted)
+        self._write(history, wanted, others, set(global_names(history.last.code.function.text)))
         merge_edges(space, history, is_new=True)
         membership.enlist(space, name)
         space.taken |= {state.version.number for state in history.states}

@@ -4,16 +4,27 @@ from __future__ import annotations
 
 import ast
 import re
-import sys
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import PurePath
 
+from ...core.dag.code.own_code import package_of
 from ...core.dag.code.proposed_text.statements import Statement
 from ...core.dag.code.secrets import masked_code
+from ...core.dag.code.source.import_block import import_blocks, module_in, spaced, with_import
 from ...core.dag.code.source.pieces import Constants, identity_of
-from ...core.dag.code.syntax import Function, assigned, bound_by, first_line, is_local, is_node, last_line, parsed
+from ...core.dag.code.syntax import (
+    Function,
+    ImportStatement,
+    assigned,
+    bound_by,
+    first_line,
+    is_local,
+    is_node,
+    last_line,
+    parsed,
+)
 from . import syntax
 from .cells import Position, SourceCell
 
@@ -25,10 +36,16 @@ _MOST_IMPORTS = 20  #: that a name is followed through
 
 @dataclass(frozen=True)
 class Project:
-    """Cells in order. `executed`: they are a kernel's history, in which a later definition replaces an earlier one."""
+    """Cells in order.
+
+    Attributes:
+        executed: Whether they are a kernel's history, in which a later definition replaces an earlier one.
+        unexecuted: The text of that notebook's other cells.
+    """
 
     cells: tuple[SourceCell, ...]
     executed: bool = False
+    unexecuted: str = ""
 
     @cached_property
     def files(self) -> dict[str, list[SourceCell]]:
@@ -176,22 +193,58 @@ class Project:
         return self._with(cell, cell.spliced(end, end, self._fitted(cell, text)))
 
     def with_import(self, before: Position, text: str) -> Project:
-        """Return the project with an import above a place in its cell, after the last import of its kind."""
-        body = before.cell.tree.body
-        imports = [one for one in body[: body.index(before.top)] if isinstance(one, ast.Import | ast.ImportFrom)]
-        package = text.split()[1].partition(".")[0]
-        alike = [one for one in imports if _is_standard(_package_of(one)) == _is_standard(package)]
-        imports = [one for one in imports if _package_of(one) == package] or alike or imports
-        if package == "__future__":
-            has_head = ast.get_docstring(before.cell.tree) is not None or before.cell.text.lstrip().startswith("%%")
-            first = before.cell.place(body[1 if has_head else 0])
-            line = _first_with_comments(first.cell, first.top)
-            return self.with_lines(first.cell, line, line - 1, text)
-        return self.inserted_below(before.cell.place(imports[-1]), text) if imports else self.inserted(before, text)
+        """Return the project with an import above a place: in the file's block of imports, if it has one."""
+        cell = before.cell
+        if text.startswith("from __future__"):
+            has_head = ast.get_docstring(cell.tree) is not None or cell.text.lstrip().startswith("%%")
+            first = cell.tree.body[1 if has_head else 0]
+            if not isinstance(first, ImportStatement):
+                return self.inserted(cell.place(first), text)
+            home, block = cell, import_blocks(cell.tree.body)[0]
+        elif blocks := self._blocks_above(before, text):
+            home, block = blocks[0]
+        else:
+            return self.inserted(before, text)
+        longer = with_import(home.text, block, text, lambda module: self.file_of(module, cell.file) is not None)
+        return self._with(home, replace(home, text=longer))
+
+    def _blocks_above(self, place: Position, text: str) -> list[tuple[SourceCell, list[ImportStatement]]]:
+        """Return the blocks of imports that could take a new one, the best first."""
+        cells, module = self.files[place.cell.file], text.split()[1]
+        bodies = [(cell, cell.tree.body) for cell in cells[: cells.index(place.cell)]]
+        bodies.append((place.cell, place.cell.tree.body[: place.cell.tree.body.index(place.top)]))
+        blocks = [(cell, block) for cell, body in bodies for block in import_blocks(body)]
+        if self.executed:  # of two versions of a cell, the notebook has the later one
+            blocks.reverse()
+        elif self.file_of(module, place.cell.file):  # it may need a `sys.path` that is set further down
+            blocks = blocks[-1:]
+        for cell, block in blocks:  # scikit-learn's `enable_…` must stay above what it enables
+            for index, statement in enumerate(block):
+                is_enabling = statement.names[0].name.startswith("enable_") and module_in(statement) < module
+                if is_enabling and package_of(module_in(statement)) == package_of(module):
+                    return [(cell, block[index:])]
+
+        def fit(block: list[ImportStatement]) -> tuple[bool, bool, int]:
+            modules = [module_in(statement) for statement in block]
+            return module in modules, package_of(module) in map(package_of, modules), len(block)
+
+        return sorted(blocks, key=lambda pair: fit(pair[1]), reverse=True)
+
+    def spaced_like(self, before: Project) -> Project:
+        """Return the project with the usual blank lines below its imports, in the changed cells that had them."""
+        old = {(cell.file, cell.index): cell for cell in before.cells}
+
+        def tidied(cell: SourceCell) -> SourceCell:
+            was = old.get((cell.file, cell.index))
+            if was is cell or (was is not None and spaced(was.text, was.tree.body) != was.text):
+                return cell
+            return replace(cell, text=spaced(cell.text, cell.tree.body))
+
+        return replace(self, cells=tuple(map(tidied, self.cells)))
 
     def appended(self, cell: SourceCell, text: str) -> Project:
-        """Return the project with a statement at the end of a file, or in a new cell after one of a notebook."""
-        if not cell.in_notebook:
+        """Return the project with a statement at the end of a file, or in a new cell after one of a saved notebook."""
+        if not cell.in_notebook or self.executed:
             gap = "" if not cell.text else cell.newline * (2 if cell.text.endswith(("\n", "\r")) else 3)
             return self._with(cell, replace(cell, text=cell.text + gap + self._fitted(cell, text)))
         return self._with(cell, cell, replace(cell, index=None, text=self._fitted(cell, text).rstrip("\r\n")))
@@ -245,14 +298,6 @@ def only(places: list[Position], name: str) -> Position:
 def node_decorator(function: ast.AST) -> ast.expr | None:
     """Return the outermost `@node` of a function."""
     return next(filter(is_node, getattr(function, "decorator_list", ())), None)
-
-
-def _package_of(statement: ast.Import | ast.ImportFrom) -> str:
-    return ast.unparse(statement).split()[1].partition(".")[0]
-
-
-def _is_standard(package: str) -> bool:
-    return package in sys.stdlib_module_names
 
 
 def _module_path(file: str) -> tuple[str, ...]:

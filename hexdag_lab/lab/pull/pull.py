@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -18,13 +17,15 @@ from ...core.machine.studies.opening import evidence_now
 from ...core.runs.run import is_set_by_hand
 from ...core.votes.ballot import Choice
 from ..connection.connection import Connection
-from ..notebook.follower import following_notebook
+from ..connection.followed_by import following_notebook
 from ..source_change import stored_functions
 from . import files
-from .cells import SourceCell
+from .cells import SourceCell, changed_cells
 from .changed_cells import is_edited_above, read_document, with_changed_cells
+from .commit_subject import SUBJECT, subject_of
 from .documents import Document
 from .history import NodeHistory, histories
+from .hunks import unified
 from .merge import Merged, merge
 from .pairs import paired_with
 from .project import Project
@@ -162,20 +163,15 @@ def _check_not_followed(connection: Connection, run_id: str, target: Path) -> No
 
 
 def _diff(old: Sequence[SourceCell], new: Sequence[SourceCell]) -> Iterator[str]:
-    before, after = {cell.index: cell for cell in old}, {cell.index for cell in new}
-    pairs = [(before[cell.index].text if cell.index is not None else "", cell.text, cell) for cell in new]
-    for was, now, cell in (*pairs, *((cell.text, "", cell) for cell in old if cell.index not in after)):
-        label = cell.file
-        if cell.in_notebook:
-            label += ", new cell" if cell.index is None else f", cell {cell.index + 1}"
-        if was != now:
-            one, two = ([line.rstrip("\r\n") + "\n" for line in lines_of(masked_code(text))] for text in (was, now))
-            yield from difflib.unified_diff(one, two, label, label)
+    for was, now in changed_cells(old, new):
+        cell = now or was
+        assert cell is not None
+        texts = (masked_code(side.text) if side else "" for side in (was, now))
+        before, after = ([line.rstrip("\r\n") for line in lines_of(text)] for text in texts)
+        yield from (f"{line}\n" for line in unified(before, after, cell.label(cell.file), cell.label(cell.file)))
 
 
 # -- The commit message for a pull: what was changed and why, who proposed it, and who approved it.
-
-SUBJECT = 72  #: columns of the first line
 
 
 def commit_message(state: RunState, numbers: Sequence[int]) -> str:
@@ -183,13 +179,21 @@ def commit_message(state: RunState, numbers: Sequence[int]) -> str:
     versions = [version for version in state.versions if version.number in numbers]
     if not versions:
         return ""
-    subject = safe_line(versions[0].reason) if len(versions) == 1 else ""
-    if not subject or len(subject) > SUBJECT:
-        subject = f"Pull {len(versions)} {'change' if len(versions) == 1 else 'changes'} from run {state.run}"
+    subject = safe_line(_subject(state, versions))
     proposers = dict.fromkeys(f"Proposed-by: {safe_line(name)}" for one in versions for name in _authors(state, one))
     approvers = dict.fromkeys(f"Approved-by: {name}" for version in versions for name in _approvers(state, version))
     paragraphs = ["\n".join(_paragraph(state, version)) for version in versions]
     return "\n\n".join([subject, *paragraphs, "\n".join([*proposers, *approvers])]) + "\n"
+
+
+def _subject(state: RunState, versions: Sequence[Version]) -> str:
+    """Return the reason of a single change, or else what has changed. A study's reason is that of its last step."""
+    first, last = versions[0], versions[-1]
+    proposal = state.proposals.get(first.proposal or "")
+    is_own_reason = len(versions) == 1 and proposal is not None and proposal.evidence is None
+    if is_own_reason and 0 < len(safe_line(first.reason)) <= SUBJECT:
+        return first.reason
+    return subject_of(state.versions[max(0, first.number - 2)].dag, last.dag)
 
 
 def _paragraph(state: RunState, version: Version) -> list[str]:

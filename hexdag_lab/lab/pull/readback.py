@@ -74,7 +74,7 @@ class _NodeCheck:
         place = space.anchor(name)
         old, new = (functions_in_file(space, name, sites) for sites in (space.before, space.sites))
         if new.isdisjoint({self._code.function.identity, latest_function(self._history)[1].identity}):
-            if new != old:
+            if new != old and name not in space.kept:  # her own function may have got the run's values
                 yield f"{name} would not be the run's function in {place.where}; copy it by hand"
             return
         file = place.cell.file

@@ -153,6 +153,13 @@ def write_settings(space: Workspace, name: str, wanted: NodeSettings) -> None:
         space.project = space.project.replaced(site.place, _without_empty_call(text, site))
 
 
+def can_remove(site: NodeSite, key: Setting) -> bool:
+    """Return whether a parameter is written out in a decorator's `params=`, beside nothing that is computed."""
+    given = keywords(site.place.node).get("params")
+    entries = {} if given is None else _entries(given)
+    return key.name in entries and "" not in entries
+
+
 def _without_empty_call(text: str, site: NodeSite) -> str:
     return text.removesuffix("()") if site.kind == "decorator" else text
 

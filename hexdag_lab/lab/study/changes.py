@@ -14,6 +14,7 @@ from ...core.base.errors import HexdagError, Refused, SchemaError
 from ...core.base.limits import check_params, limited_nesting
 from ...core.base.wording import listed
 from ...core.dag.changeset import Changeset, NodeChange
+from ...core.dag.code.proposed_text.hoisting import with_imports_on_top
 from ...core.dag.code.proposed_text.parsing import checked_tree
 from ...core.dag.code.proposed_text.pullable import check_one_namespace
 from ...core.dag.code.source.definitions import Definition, GlobalName, sources_in
@@ -56,6 +57,10 @@ def change_for(
         raise Refused(f"there is no node {name!r}", rule="unfit-code", fix=fix)
     base = _without_dropped_values(before, code, shipping)
     names = withheld_in(state, shipping).names() if code else offered_names(shipping, study.terms.names)
+    code = {
+        name: text if look or not isinstance(text, str) else with_imports_on_top(text, names, {*base, *code})
+        for name, text in code.items()
+    }
     editor = TextEditor(state, shipping, names, by_owner=False, dag=base, only_looks=look)
     step = editor.edited(code, params=params, remove=gone)
     dag = base.apply(Changeset(step.base, _shipped(shipping, step), step.edges))

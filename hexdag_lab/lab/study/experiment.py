@@ -13,7 +13,7 @@ from ...core.base.safe_text import safe, safe_line
 from ...core.dag.cells import CELLS, cells_in, failing_place, place
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.display.text_diff import TextDiff
-from ...core.dag.code.source.text_nodes import own_params
+from ...core.dag.code.source.text_nodes import full_source, own_params
 from ...core.dag.dag import Dag
 from ...core.machine import messages as ms
 from ...core.machine.execution.attempts import NOTHING
@@ -35,8 +35,10 @@ from .. import runs
 from ..connection.connection import Connection
 from ..plumbing import public_names
 from ..proposal import ProposalHandle
+from ..pull.preview import diff_in_file
 from ..source_change import stored_functions
 from ..waiting import wait
+from .changes import withheld_in
 
 
 def send_to_study(connection: Connection, study: str, message: ms.Message) -> Any:
@@ -199,12 +201,34 @@ class Experiment:
     @property
     def diff(self) -> str:
         """The unified diff of code and parameters against its parent."""
-        return self.diff_against(self.record.parent).text
+        study, diff = study_of(self._state), self.diff_against(self.record.parent).text
+        if study.terms.holdout and not study.ended and not self._shows_only_its_own(diff):
+            return self._diff_of_nodes(self.record.parent).text  # agents read this, and must not see the holdout
+        return diff
+
+    def _shows_only_its_own(self, diff: str) -> bool:
+        """Return whether the unchanged lines of a diff are all code that the study's agents may read."""
+        hidden = withheld_in(self._state, self._connection.shipping).hidden
+        sources = (full_source(spec) for spec in self.dag.nodes.values() if not hidden.covers(spec))
+        definitions = (part for source in sources if source for part in source.definitions)
+        readable = {"", "@hx.node", "import hexdag_lab as hx"}
+        readable |= {line.strip() for part in definitions for line in part.text.split("\n")}
+        lines = diff.split("\n")
+        context = [line.partition(" @@")[2] if line.startswith("@@") else line for line in lines if line[:1] in " @"]
+        return all(line.strip() in readable for line in context)
 
     def diff_against(self, other: str) -> TextDiff:
-        """Return the diff against another experiment.
+        """Return the diff against another experiment, for people: in the owner's file, if that is known.
 
         :meta private:"""
+        of_nodes, state = self._diff_of_nodes(other), self._state
+        if not of_nodes.text or of_nodes.unseen:
+            return of_nodes
+        base = study_of(state).experiments[other or self.record.parent]
+        run = self._connection.feed(parent_of(self._study)).state
+        return diff_in_file(run, state.dag.apply(base.change), self.dag, (base.id, self.id)) or of_nodes
+
+    def _diff_of_nodes(self, other: str) -> TextDiff:
         return experiment_diff(self._state, self.id, against=other, earlier=stored_functions(self._connection.shipping))
 
     @property

@@ -7,11 +7,12 @@ from hashlib import sha256
 from typing import Any, NamedTuple
 
 from ...core.dag.code.display.text_diff import TextDiff
-from ...core.machine.explain.diffs import proposal_diff, revision_diff, versions_diff
+from ...core.machine.explain.diffs import revision_diff, versions_diff
 from ...core.machine.explain.review import ObjectiveNote, new_code, objective_note
 from ...core.machine.proposals.signatures import origin
 from ...core.machine.state import RunState
 from ...core.votes.proposal import Proposal
+from ...lab.pull.preview import file_stamp, reviewed_diff
 from .review_data import DiffData
 
 LONG = 2000  #: characters; a page gets a longer diff only once
@@ -52,11 +53,11 @@ def shown(diff: TextDiff) -> ShownDiff:
 
 def review(state: RunState, proposal: Proposal) -> Review:
     """The review of a proposal."""
-    moment = (proposal.state, proposal.checked) if proposal.terminal else state.dag.digest
+    moment = (proposal.state, proposal.checked) if proposal.terminal else (state.dag.digest, file_stamp(state))
     found: Review = _once(
         (origin(state), proposal.id, proposal.changeset.digest, moment),
         lambda: Review(
-            shown(proposal_diff(state, proposal)),
+            shown(reviewed_diff(state, proposal)),
             new_code(state, proposal),
             objective_note(state, proposal),
             shown(revision_diff(state, proposal)),

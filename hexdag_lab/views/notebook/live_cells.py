@@ -28,7 +28,7 @@ class LiveCells:
 
     def _synced(self) -> None:
         view = self._graph.view
-        remarks, marks, held = list(self._remarks(view)), self._marks(view), self._graph.sync.held
+        remarks, marks, held = list(dict.fromkeys(self._remarks(view))), self._marks(view), self._graph.sync.held
         new = [line for line in remarks if line not in self._told]
         fresh = [line for line, nodes in marks.items() if line not in self._told and held.keys().isdisjoint(nodes)]
         if held:
@@ -47,6 +47,7 @@ class LiveCells:
         sync, defined = self._graph.sync, self._graph.defined
         if sync.problem:
             yield sync.problem
+        yield from sync.overridden
         yield from self._graph.modules.remarks()
         yield from self._graph.modules.overridden(one.spec for one in defined.values())
         for name, param in sync.waiting.items():
@@ -55,7 +56,7 @@ class LiveCells:
         for name in sync.undefined:
             yield f"no cell defines {name}; it stays in the graph, and run.remove({name!r}) removes it"
         for name, spec in sorted(view.dag.nodes.items()):
-            if name in sync.proposed:
+            if name in sync.proposed and name not in self._displays.offers.nodes(view.state):
                 yield f"{name} is in the run, and no cell defines it. To keep it here, copy this:\n{_as_cell(spec)}"
         for text in sync.dropped:
             yield f"{text} changes nothing, because it returns a new node; assign the result, as in wired = {text}"

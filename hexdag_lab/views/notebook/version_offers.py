@@ -8,12 +8,14 @@ from html import escape
 from typing import TYPE_CHECKING
 
 from ...core.base.safe_text import python_lines, visible
+from ...core.base.wording import listed
 from ...core.dag.cells import CELLS, cells_in
 from ...core.dag.code_change import same_node
 from ...core.machine.history import divergence_of
 from ...core.machine.state import RunState
 from ...lab import ProposalHandle
 from ...lab.notebook.live_graph import LiveGraph
+from ...lab.notebook.taken_cells import new_imports
 from ..render.module import STATIC
 from .node_outputs import Bundle
 
@@ -22,24 +24,27 @@ if TYPE_CHECKING:
 
 
 class VersionOffers:
-    """Makes the offer for each node, once for each version of the run and each cell that is run."""
+    """Makes one offer for all cells, once for each version of the run and each cell that is run."""
 
     def __init__(self, graph: LiveGraph) -> None:
         self._graph = graph
-        self._made: dict[str, tuple[tuple[int, int, int], list[Bundle]]] = {}
+        self._key: object = None
+        self._nodes: list[str] = []
+        self._offer: list[Bundle] = []
 
     def of(self, state: RunState, name: str) -> list[Bundle]:
-        """Return the output with a node's offer; none if its cell is not behind the run."""
-        defined = self._graph.defined.get(name)
-        key = state.version, len(self._executed), id(defined and defined.spec)
-        if name not in self._made or self._made[name][0] != key:
-            self._made[name] = key, self._offer(state, name) if self._is_behind(state, name) else []
-        return self._made[name][1]
+        """Return the output with the offer; none if a node's cell is not behind the run."""
+        return self._offer if self._is_behind(state, name) and name in self.nodes(state) else []
 
-    @property
-    def _executed(self) -> list[str]:
-        manager = self._graph.shell.history_manager
-        return [] if manager is None else manager.input_hist_raw
+    def nodes(self, state: RunState) -> list[str]:
+        """Return the nodes that the offer writes."""
+        specs = [id(defined.spec) for defined in self._graph.defined.values()]
+        key = state.version, len(self._graph.executed), specs, self._graph.sync.proposed
+        if key != self._key:
+            self._key, self._nodes, self._offer = key, [], []
+            if behind := [name for name in self._graph.defined if self._is_behind(state, name)]:
+                self._make(state, behind)
+        return self._nodes
 
     def _is_behind(self, state: RunState, name: str) -> bool:
         defined = self._graph.defined.get(name)
@@ -47,16 +52,27 @@ class VersionOffers:
             return False
         return divergence_of(state, name).decided
 
-    def _offer(self, state: RunState, name: str) -> list[Bundle]:
-        from ...lab.pull.cell_edits import cell_edits  # libcst is slow to load
+    def _make(self, state: RunState, behind: list[str]) -> None:
+        from ...lab.pull.cell_edits import cell_edits, executed_project  # libcst is slow to load
 
-        edits = cell_edits(state, name, list(self._executed), self._graph.stored_functions)
-        return [_bundle(name, edits)] if edits.cells else []
+        graph, project = self._graph, executed_project(self._graph)
+        removed = [name for name in graph.sync.rewritten if name not in state.dag]
+        lacking = [name for name in state.dag if name not in graph.defined and divergence_of(state, name).given is None]
+        lacking = [name for name in lacking if f"def {name}(" not in project.unexecuted]
+        for changed in (behind, *([name] for name in behind)):  # a conflict in one node leaves the others to take
+            needed = state.dag.above(*changed) | (set(graph.sync.proposed) if changed is behind else set())
+            new = [name for name in lacking if name in needed]
+            nodes = [*changed, *new, *(removed if changed is behind else ())]
+            edits = cell_edits(state, nodes, project, graph.stored_functions)
+            if edits.cells:
+                self._nodes, self._offer = nodes, [_bundle([*changed, *new], edits)]
+                graph.taken.offered = edits.cells
+                return
 
 
-def _bundle(name: str, edits: CellEdits) -> Bundle:
+def _bundle(nodes: list[str], edits: CellEdits) -> Bundle:
     cells = "its cell" if len(edits.cells) == 1 else f"{len(edits.cells)} cells"
-    head = " ".join([f"The run has an approved version of {name}, which changes {cells}.", *edits.notes])
+    head = " ".join([f"The run has an approved version of {listed(nodes)}, which changes {cells}.", *edits.notes])
     return Bundle(_offer_of(head, edits.cells))
 
 
@@ -75,11 +91,14 @@ def offer_of_cells(proposal: ProposalHandle) -> dict[str, str]:
 
 
 def _offer_of(head: str, edits: Sequence[tuple[str, str]]) -> dict[str, str]:
-    texts = ["\n".join(map(visible, python_lines(new))) for _, new in edits]
+    texts = ["\n".join(map(visible, python_lines(new))) for _, new in edits if new]
     shown = "".join(f'<pre style="white-space: pre-wrap">{escape(text)}</pre>' for text in texts)
+    to_run = sum(bool(new) and new_imports(old, new) is None for old, new in edits)
+    advice = "Run the cell" if len(edits) == 1 else f"Run the changed cell{'s' * (to_run > 1)}"
+    advice += "; the imports need no run, and the results stay." if 0 < to_run < len(edits) else "; the results stay."
     script = (STATIC / "take_version.js").read_text("utf-8")
     html = (
-        f'<div>{escape(head)} <hexdag-take-version data-edits="{escape(json.dumps(edits))}">'
+        f'<div>{escape(head)} <hexdag-take-version data-edits="{escape(json.dumps(edits))}" data-next="{advice}">'
         f'</hexdag-take-version>{shown}</div><script type="module">{script}</script>'
     )
     return {"text/plain": "\n\n".join([f"{head} To take it, copy:", *texts]), "text/html": html}

@@ -139,7 +139,7 @@ def experiment(study: Study, one: Experiment, *, with_diff: bool = True) -> Grou
     parts = [line(study, one)]
     if len(one.reason) > LONGEST:
         parts += _quoted("reason", one.reason)
-    if with_diff and (text := one.diff):
+    if with_diff and (text := one.diff_against(one.record.parent).text):
         parts.append(diff(safe(text).splitlines(), None))
     parts += _quoted("error", "\n".join(filter(None, (one.error, one.traceback))))
     return Group(*parts, *_quoted("output", one.output))

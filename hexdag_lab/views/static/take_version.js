@@ -28,16 +28,19 @@ class TakeVersion extends HTMLElement {
     const cells = [this.closest(".jp-Cell"), ...(this.closest(".jp-Notebook")?.querySelectorAll(".jp-CodeCell") ?? [])];
     const contents = cells.flatMap((cell) => cell?.querySelector(".jp-InputArea .cm-content") ?? []);
     const editors = contents.flatMap((content) => editorOf(content) ?? []);
+    /** @param {string} text */
+    const editorWith = (text) => editors.find(({ state }) => state.doc.toString().trimEnd() === text.trimEnd());
     /** @type {[string, string][]} */
     const edits = JSON.parse(this.dataset.edits ?? "[]");
     const steps = [];
     for (const [old, insert] of edits) {
-      const editor = editors.find(({ state }) => state.doc.toString().trimEnd() === old.trimEnd());
+      const editor = editorWith(old);
+      if (!editor && editorWith(insert)) continue; // the same offer stands below another cell
       if (!editor) return "A cell was edited since it ran, or is out of view. Copy the text below instead.";
       steps.push({ editor, changes: { from: 0, to: old.trimEnd().length, insert: insert.trimEnd() } });
     }
     for (const { editor, changes } of steps) editor.dispatch({ changes });
-    return `Taken. Run ${steps.length === 1 ? "the cell" : "these cells"}; the results stay.`;
+    return `Taken. ${this.dataset.next ?? ""}`;
   }
 }
 

@@ -66,7 +66,7 @@ def test_a_notebook_that_a_kernel_follows_is_not_written(behind):
 
 def test_outside_of_a_browser_the_text_to_copy_is_shown(behind):
     assert "import math\n" in behind.said
-    assert '@hx.node(params={"depth": 3})\ndef fit(load, depth=1):\n    return shifted(' in behind.said
+    assert "@hx.node\ndef fit(load, depth=3):\n    return shifted(" in behind.said
 
 
 @pytest.mark.slow
@@ -112,7 +112,7 @@ def test_an_edited_helper_of_a_pulled_function_marks_it(behind):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("old", "new", "result"), [("SHIFT = 10", "SHIFT = 0", 30), ("* depth", "- depth", 17), (": 3", ": 2", 40)]
+    ("old", "new", "result"), [("SHIFT = 10", "SHIFT = 0", 30), ("* depth", "- depth", 17), ("=3", "=2", 40)]
 )
 def test_an_edit_of_a_pulled_cell_counts(behind, old, new, result):
     pull_and_restart(behind)
@@ -147,3 +147,50 @@ def test_nodes_of_timed_cells_are_pulled_and_the_magics_stay(notebook):
     pull_and_restart(notebook)
     assert sources_in(PATH) == [TIMED[0].replace("% 3", "% 4")]
     assert notebook.get("run.result('label')") == "4 items"
+
+
+def test_the_offer_has_the_new_nodes_and_imports_and_running_it_repeats_nothing(notebook):
+    cells = ["import math\n\nimport hexdag_lab as hx", *CELLS]
+    run_all(notebook, cells)
+    code = {
+        "middle": "from statistics import mean\n\ndef middle(load, n=1):\n    return mean([load, n])",
+        "fit": "def fit(middle, depth=1):\n    return double(middle) + depth",
+    }
+    said = approve(notebook, f"run.edit(code={code!r}, params={{'middle': {{'n': 7}}}}, by='claude')")
+    new_cell = "@hx.node\ndef middle(load, n=7):\n    return mean([load, n])\n\n\n@hx.node\n" + code["fit"]
+    assert "import math\nfrom statistics import mean\n\nimport hexdag_lab as hx" in said
+    assert new_cell in said
+    assert "no cell defines" not in said
+    before = notebook.attempts(), len(notebook.get("run.proposals"))
+    assert "from statistics import mean" in notebook.cell(new_cell, "c4")
+    assert notebook.get("fit.result()") == 13
+    assert (notebook.attempts(), len(notebook.get("run.proposals"))) == before
+
+
+def test_a_taken_value_runs_nothing_and_an_edit_of_it_counts(notebook):
+    run_all(notebook, CELLS)
+    approve(notebook, "run.set_params('fit', {'depth': 3}, by='claude')")
+    before = notebook.attempts()
+    notebook.cell(CELLS[3].replace("depth=1", "depth=3"), "c3")
+    assert (notebook.get("fit.result()"), notebook.attempts()) == (13, before)
+    notebook.cell(CELLS[3].replace("depth=1", "depth=1 + 99"), "c3")
+    assert notebook.get("fit.result()") == 110
+
+
+def test_a_proposal_is_shown_in_the_cells_that_have_run(notebook):
+    run_all(notebook, CELLS)
+    notebook.cell("lab.add_agent(hx.Agent('claude'))\np = run.set_params('fit', {'depth': 3}, by='claude')")
+    assert " @hx.node\n-def fit(load, depth=1):\n+def fit(load, depth=3):\n" in notebook.get("p.diff")
+
+
+def test_an_edit_of_a_default_that_params_overrides_gets_a_word(notebook):
+    cell = CELLS[3].replace("@hx.node", '@hx.node(params={"depth": 3})')
+    run_all(notebook, [*CELLS[:3], cell])
+    said = notebook.cell(cell.replace("depth=1", "depth=9"), "c3") + notebook.cell("run.wait(30);")
+    assert said.count("fit: the new default of depth has no effect") == 1
+
+
+def test_the_error_of_a_node_that_waits_names_the_missing_one(notebook):
+    run_all(notebook, ["@hx.node\ndef risk(clinical):\n    return 1", "@hx.node\ndef score(risk):\n    return 1"])
+    with pytest.raises(hx.Refused, match=r"score is not in the graph: it needs risk.*defines the node clinical"):
+        notebook.get("score.result()")

@@ -193,7 +193,12 @@ def test_a_notebook_gets_a_cell_for_a_new_node_and_loses_that_of_a_removed_one(f
     path.write_text(json.dumps(notebook_of(*CELLS), indent=1))
     run.pull(path)
     new = "@hx.node\ndef twice(fit):\n    return double(fit)"
-    assert sources_in(path) == [*CELLS[:4], new, CELLS[5].replace("report", "twice")]
+    assert sources_in(path) == [
+        CELLS[0].replace("import math\n\n", ""),
+        *CELLS[1:4],
+        new,
+        CELLS[5].replace("report", "twice"),
+    ]
     assert path.read_text() == json.dumps(json.loads(path.read_text()), indent=1)
     assert run.pull(path) == ""
 

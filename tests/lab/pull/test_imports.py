@@ -57,9 +57,9 @@ def test_an_import_that_another_file_takes_from_there_stays(folder):
 
 
 @pytest.mark.slow
-def test_a_notebook_keeps_its_imports(folder):
+def test_a_notebook_loses_an_unused_import_too(folder):
     run = folder.start()
     folder.rewrite("report", REPORT)
     (book := folder.home / "pipe.ipynb").write_text(json.dumps(notebook_of(PIPELINE)))
     run.pull(book)
-    assert sources_in(book) == [PIPELINE.replace("math.floor(fit)", "fit // 1")]
+    assert sources_in(book) == [PIPELINE.replace("math.floor(fit)", "fit // 1").replace("import math\n\n", "")]

@@ -67,12 +67,12 @@ def test_a_text_brings_its_imports_constants_and_helpers_and_a_revert_takes_them
     assert folder.text == PIPELINE
 
 
-def test_parameters_and_options_go_into_the_decorator_and_leave_it_again(folder):
+def test_a_value_becomes_the_default_and_an_option_goes_into_the_decorator_until_they_are_reverted(folder):
     run = folder.start()
     folder.approve(run.set_params("fit", {"depth": 6}))
     folder.approve(run.propose(folder.replace("load", timeout=30)))
     folder.pulled()
-    wanted = PIPELINE.replace("retries=2", 'retries=2, params={"depth": 6}')
+    wanted = PIPELINE.replace("depth=1", "depth=6")
     assert folder.text == wanted.replace("@hx.node\ndef load", "@hx.node(timeout=30)\ndef load")
     folder.approve(run.revert(1))
     folder.pulled()
@@ -130,8 +130,8 @@ def test_numpy_values_hide_no_builtin(folder):
         ("\n    retries=2,  # flaky\n", '\n    retries=2,  # flaky\n    params={"depth": 6},\n'),
     ],
 )
-def test_parameters_are_written_in_the_style_of_the_file(folder, before, after):
-    text = PIPELINE.replace("SCALE = 2", 'GIVEN = {"depth": 3}\nSCALE = 2')
+def test_a_parameter_without_a_literal_default_is_written_in_the_style_of_the_file(folder, before, after):
+    text = PIPELINE.replace("SCALE = 2", 'GIVEN = {"depth": 3}\nSCALE = 2').replace("depth=1", "depth=SCALE")
     run = folder.start(text.replace("retries=2", before))
     folder.approve(run.set_params("fit", {"depth": 6}))
     folder.pulled()
@@ -214,7 +214,7 @@ def test_plain_functions_and_specs_are_nodes_too(folder):
     folder.rewrite("load", "def load(n=3):\n    return list(range(n))", params={"n": 5})
     folder.rewrite("report", "def report(fit):\n    return fit + 1")
     folder.pulled()
-    assert '@hx.node(params={"n": 5})\ndef load(n=3):' in folder.text
+    assert "\n\ndef load(n=5):" in folder.text
     assert run.result("report") == 22
 
 
@@ -237,7 +237,7 @@ def test_the_modules_of_a_project_are_changed_where_they_define_things(folder):
     folder.pulled()
     folder.approve(run.remove("report"))
     folder.pulled(folder.home)
-    assert folder.text.endswith("import fit, load\nfrom steps import twice\n\ndag = hx.Dag.of(load, fit, twice)\n")
+    assert folder.text.endswith("import fit, load, twice\n\ndag = hx.Dag.of(load, fit, twice)\n")
     assert "def report" not in (folder.home / "steps.py").read_text()
 
 

@@ -114,7 +114,7 @@ def test_an_import_that_only_enables_something_is_pulled(folder):
     above = "from sklearn.experimental import enable_iterative_imputer\nfrom sklearn.impute import IterativeImputer"
     folder.rewrite("fit", fit(above, "IterativeImputer().max_iter"))
     run.pull(folder.file)
-    assert above in folder.text
+    assert above.replace("\n", "  # noqa: F401\n") in folder.text
 
 
 FEATURES = "def fill(rows):\n    return [row or 0 for row in rows]\n\n\ndef build(rows):\n    return sum(fill(rows))\n"

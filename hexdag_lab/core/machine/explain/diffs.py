@@ -32,6 +32,7 @@ def proposal_diff(
     values: bool = True,
     earlier: FunctionText | None = None,
     hidden: Hidden = NOTHING_HIDDEN,
+    graph: TextDiff | None = None,
 ) -> TextDiff:
     """Return the diff of a proposal as it was made, against the version that it was made on.
 
@@ -41,19 +42,28 @@ def proposal_diff(
         values: Whether values that are set by hand, and inputs, are shown. Otherwise only their sizes are.
         earlier: Finds the functions of nodes that earlier releases have stored.
         hidden: The code and parameters that are left out.
+        graph: What to show in place of the diff of its nodes, such as that of the owner's file.
     """
     base, change = state.versions[proposal.base - 1], proposal.first or proposal.changeset
-    original = proposal
-    while original.renews:  # a renewal has the diff of the expired proposal, with its name
-        original = state.proposals[original.renews]
-    labels = f"v{base.number}", original.id.split("/", 1)[-1]
+    labels = labels_of(state, proposal)
     differ = Differ(labels, partial(_is_owners, state), earlier, by_owner=proposal.by == state.owner, hidden=hidden)
-    differ.graph(base.dag, change)
+    if graph is None:
+        differ.graph(base.dag, change)
+    else:
+        differ.add(graph)
     _add_inputs(differ, base.inputs, change.inputs, values)
     for name, outcome in sorted(change.results.items()):
         if outcome is not None and outcome.by and outcome.result is not None:
             _add_result(differ, name, _as_set(state, name, outcome), values)
     return differ.result()
+
+
+def labels_of(state: RunState, proposal: Proposal) -> tuple[str, str]:
+    """Return the names of the two sides of a proposal's diff."""
+    original = proposal
+    while original.renews:  # a renewal has the diff of the expired proposal, with its name
+        original = state.proposals[original.renews]
+    return f"v{proposal.base}", original.id.split("/", 1)[-1]
 
 
 def revision_diff(

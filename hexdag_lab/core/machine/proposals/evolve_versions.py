@@ -145,7 +145,7 @@ def _cause(state: RunState, new: NodeSpec, version: int) -> str:
     if is_text(new):  # its helpers are named by the function that it replaced
         names = next(filter(None, (changed_names(spec.code, new.code) for spec in specs[first:])), ())
         names = names or changed_definitions(old, new)
-    elif is_text(old):  # the text was pulled into the owner's file
+    elif is_text(old) or old.params.keys() - new.params.keys():  # its text or values were pulled into the file
         names = changed_pieces(old, new)
     elif (old.code.own, old.data) == (new.code.own, new.data):
         names = changed_names(old.code, new.code)

@@ -26,10 +26,11 @@ from ...dag import Dag
 from ...node import REPLACED, NodeSpec
 from ...structure.entry import Entry
 from ...wiring import MANY, Wire
+from ..identity.function_code import defaults_in
 from ..secrets import masked, masked_code
 from ..source.capture import SECRET, source_of_node
 from ..source.definitions import Definition, GlobalName, NodeSource, file_text
-from ..source.literals import Literals, node_call
+from ..source.literals import Literals, node_options
 from ..source.text_nodes import distinct_sources, full_source, is_text, own_data, undecorated
 from ..syntax import body_of
 from .hidden import HIDDEN, NOTHING_HIDDEN, Hidden
@@ -105,6 +106,11 @@ class Differ:
     def result(self) -> TextDiff:
         return TextDiff("".join(self._sections), tuple(dict.fromkeys(self.unseen)))
 
+    def add(self, diff: TextDiff) -> None:
+        """Add a diff that was made elsewhere."""
+        self._sections.append(diff.text)
+        self.unseen += diff.unseen
+
     def section(self, name: str, old: str, new: str, *, whole: bool = True) -> None:
         """Add the diff of two texts under a name, if they differ.
 
@@ -168,13 +174,15 @@ class Differ:
         """Add the diff of a node, and of the other modules that it uses. `old` or `new` is None if it is absent."""
         old_source, new_source = self._sources(old, new)
         before, after = _by_place(old_source), _by_place(new_source)
-        old_call = self._call(old, old_source, previous=None)
-        new_call = self._call(new, new_source, previous=old)
+        is_same_text = before == after
+        old_lines = self._settings(old, old_source, new, with_wires=is_same_text)
+        new_lines = self._settings(new, new_source, old, with_wires=is_same_text)
+        old_call, new_call = _lines_not_in(old_lines, new_lines), _lines_not_in(new_lines, old_lines)
 
         if old is not None and new is not None:  # point out the changes that the texts do not show
             changed = changed_names(old.spec.code, new.spec.code)
-            if comment := _comment_on_invisible_change(old.spec, new.spec, changed, same_text=before == after):
-                new_call = f"{comment}\n{new_call}"
+            comment = _comment_on_invisible_change(old.spec, new.spec, changed, same_text=is_same_text)
+            new_call = "\n".join(filter(None, [comment, *self._changed_secrets(old.spec, new.spec), new_call]))
             after = {place: _marked(part, before.get(place), changed) for place, part in after.items()}
         if old_source is not None:
             _drop_helpers_still_used(before, after, still_used, function_name=old_source.call)
@@ -182,7 +190,13 @@ class Differ:
 
         new_or_changed = [part for place, part in after.items() if part != before.get(place)]
         self._note_unseen(name, new_or_changed)
-        self.section(name, _module_text(before, _NODE_MODULE, old_call), _module_text(after, _NODE_MODULE, new_call))
+        old_text, new_text = _module_text(before, _NODE_MODULE), _module_text(after, _NODE_MODULE)
+        if old_text == new_text:  # the code is no context for a setting
+            old_text = new_text = ""
+        old_text, new_text = _joined(old_text, old_call), _joined(new_text, new_call)
+        if (old is None) != (new is None) and not (old_text or new_text):  # an earlier section has shown its function
+            old_text, new_text = (f"# The node {name}." if entry else "" for entry in (old, new))
+        self.section(name, old_text, new_text, whole=old is None or new is None)
         self._add_other_modules(before, after)
 
     def _add_other_modules(self, before: dict[GlobalName, Definition], after: dict[GlobalName, Definition]) -> None:
@@ -214,33 +228,36 @@ class Differ:
             elif has_no_source and part.text != ONLY_FUNCTION:  # with that note, the function itself is shown
                 self.unseen.append(f"{node} runs code without source: {where}")
 
-    def _call(self, entry: Entry | None, source: NodeSource | None, previous: Entry | None) -> str:
-        """Return the text `hx.NodeSpec(…)` of a node, with the owner's secrets masked; empty if there is no node.
+    def _settings(
+        self, entry: Entry | None, source: NodeSource | None, other: Entry | None, *, with_wires: bool
+    ) -> list[str]:
+        """Return a line for each thing that makes a node of its code, with the owner's secrets masked.
 
-        Comments above it say what the call does not show. `previous` is the node before the change, if any."""
+        Where only `other`, the node on the other side, has a value, the line has the function's default. `with_wires`:
+        also name the upstreams that the function's parameters name."""
         if entry is None or source is None:
-            return ""
-        params = own_data(entry.spec)
-        masked_secrets = self._masked_secrets(params)
-        comments = []
-        if previous is not None:
-            old_params = previous.spec.data
-            for name in masked_secrets:
-                if name in old_params and old_params[name] != params[name]:
-                    comments.append(f"# The secret in {name} has changed.")
+            return []
+        spec, writer = entry.spec, Literals()
+        defaults, others = defaults_in(spec.code.defaults), own_data(other.spec) if other else {}
+        params = {name: defaults[name] for name in others if name in defaults} if with_wires else {}
+        params |= own_data(spec) | self._masked_secrets(own_data(spec))
+        lines = [] if source.call == spec.name else [f"{spec.name} = {source.call}"]
+        lines += [f"{spec.name}.{name} = {writer.write(value)}" for name, value in params.items()]
+        lines += [f"{spec.name}: {option}" for option in node_options(spec, dict(source.options), writer)]
         for upstream, param in entry.wires:
-            # An upstream node usually fills the parameter of its own name, or none, or one that collects many.
-            if param not in (upstream, None, MANY):
-                comments.append(f"# {upstream} fills {param}.")
-        call = node_call(
-            entry.spec,
-            function=source.call,
-            params=params | masked_secrets,
-            options=dict(source.options),
-            wires=entry.wires,
-            writer=Literals(),
+            if param is None:
+                lines.append(f"# {spec.name} runs after {upstream}.")
+            elif param == MANY:
+                lines.append(f"# {spec.name} gets the result of {upstream}.")
+            elif param != upstream or with_wires:
+                lines.append(f"# {upstream} fills {param}.")
+        return lines
+
+    def _changed_secrets(self, old: NodeSpec, new: NodeSpec) -> list[str]:
+        names = (
+            name for name in self._masked_secrets(own_data(new)) if old.data.get(name, new.data[name]) != new.data[name]
         )
-        return "\n".join([*comments, call])
+        return [f"# The secret in {name} has changed." for name in names]
 
     def _masked_secrets(self, params: Mapping[str, Any]) -> dict[str, Any]:
         """Return the parameters that hold a secret of the owner's, with their values masked."""
@@ -339,10 +356,17 @@ def _by_place(source: NodeSource | None) -> dict[GlobalName, Definition]:
     }
 
 
-def _module_text(definitions: dict[GlobalName, Definition], module: str, call: str = "") -> str:
-    """Return the text of those definitions that are in a module, followed by the call that makes a node."""
-    text = file_text(part for (home, _), part in definitions.items() if home == module)
-    return "\n\n\n".join(block for block in (text, call) if block)
+def _module_text(definitions: dict[GlobalName, Definition], module: str) -> str:
+    """Return the text of those definitions that are in a module."""
+    return file_text(part for (home, _), part in definitions.items() if home == module)
+
+
+def _joined(code: str, settings: str) -> str:
+    return "\n\n\n".join(block for block in (code, settings) if block)
+
+
+def _lines_not_in(lines: list[str], others: list[str]) -> str:
+    return "\n".join(line for line in lines if line not in others)
 
 
 def _marked(new: Definition, old: Definition | None, changed: Iterable[str]) -> Definition:

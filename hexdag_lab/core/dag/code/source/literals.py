@@ -330,7 +330,15 @@ def node_call(
     arguments = [quoted(spec.name), function]
     if params:
         arguments.append(f"params={writer.write(dict(params), depth + 1)}")
+    arguments += node_options(spec, options, writer, depth)
+    if upstreams := [wire.up for wire in wires]:
+        arguments.append(f"deps={writer.write(upstreams, depth + 1)}")
+    return bracketed("hx.NodeSpec(", arguments, ")", depth)
 
+
+def node_options(spec: NodeSpec, options: Mapping[str, str], writer: Literals, depth: int = 0) -> list[str]:
+    """Return a node's options as keyword arguments, such as "retries=2": see `node_call`."""
+    arguments = []
     for name in _PLAIN_OPTIONS:
         value = getattr(spec, name)
         if value != DEFAULTS[name]:
@@ -339,11 +347,7 @@ def node_call(
     # An option that is code shows as `...` if it is set, but `options` has no expression for it.
     code_options = {name: "..." for name in (*CALLBACKS, *MODELS) if getattr(spec, name) is not None}
     code_options.update(options)
-    arguments += [f"{name}={expression}" for name, expression in code_options.items()]
-
-    if upstreams := [wire.up for wire in wires]:
-        arguments.append(f"deps={writer.write(upstreams, depth + 1)}")
-    return bracketed("hx.NodeSpec(", arguments, ")", depth)
+    return arguments + [f"{name}={expression}" for name, expression in code_options.items()]
 
 
 def _option_as_users_write_it(name: str, value: Any) -> Any:

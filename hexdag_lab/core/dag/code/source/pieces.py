@@ -37,9 +37,10 @@ from ..syntax import (
     tree_bytes,
 )
 from .capture import source_of_node
+from .defaults import defaults_of, is_literal, with_defaults
 from .definitions import Definition, GlobalName, NodeSource
 from .literals import literal
-from .text_nodes import full_source, is_text, own_params
+from .text_nodes import full_source, is_text, own_data, own_params
 
 Constants = Callable[[str], ast.expr | None]
 """Returns the expression that a global name is assigned, if that is certain."""
@@ -334,16 +335,17 @@ def _arithmetic(left: Any, op: ast.operator, right: Any) -> Any:
 
 
 def same_source(stored: NodeSpec, live: NodeSpec) -> bool:
-    """Return whether a live node is a stored one whose text was pulled into a file, or whose function was renamed.
+    """Return whether a live node is a stored one whose text or values were pulled into a file, or that was renamed.
 
     Helpers, constants, parameters and options must be the same, too. In doubt, the answer is no."""
-    may_be_pulled_or_renamed = is_text(stored) or stored.code.name != live.code.name
+    has_other_names = own_params(stored).keys() != live.params.keys()
+    may_be_pulled_or_renamed = is_text(stored) or stored.code.name != live.code.name or has_other_names
     if is_text(live) or not may_be_pulled_or_renamed:
         return False
     if not _same_apart_from_code(stored, live):
         return False
     old, new = _code(stored), _code(live)
-    if old is None or new is None or not _same_function(old, new):
+    if old is None or new is None or not _same_call(stored, old, live, new):
         return False
 
     # A node has a digest for each global that it uses. That says more than text: it also covers data and secrets.
@@ -356,12 +358,57 @@ def same_source(stored: NodeSpec, live: NodeSpec) -> bool:
 
 
 def _same_apart_from_code(stored: NodeSpec, live: NodeSpec) -> bool:
-    """Return whether two nodes have the same name, parameters and options."""
+    """Return whether two nodes have the same name and options, and the same values wherever the live node has one."""
     try:
-        stored_with_live_code = stored.but(params=own_params(stored), code=live.code)
+        params = {name: value for name, value in own_params(stored).items() if name in live.params}
+        stored_with_live_code = stored.but(params=params, code=live.code)
         return stored_with_live_code.digest == live.digest
     except DagError:  # the stored parameters do not fit the live function
         return False
+
+
+def _same_call(stored: NodeSpec, old: NodeCode, live: NodeSpec, new: NodeCode) -> bool:
+    """Return whether two nodes have the same function and values, if the live one may have values as its defaults."""
+    values, live_values = own_data(stored), own_data(live)
+    if any(name not in values or values[name] != value for name, value in live_values.items()):
+        return False
+    moved = {name: literal(value) for name, value in values.items() if name not in live_values}
+    if not moved:
+        return _same_function(old, new)
+    if not moved.keys() <= defaults_of(old.function.text).keys() - not_for_defaults(stored):
+        return False
+    if not all(map(is_literal, moved.values())):
+        return False
+    return _same_function(old, new._replace(function=_with_spelling(new.function, old.function, moved)))
+
+
+def _with_spelling(function: Piece, other: Piece, values: Mapping[str, str]) -> Piece:
+    """Return a function with another one's defaults in place of some values. It has no identity if it lacks one."""
+    defaults, others = defaults_of(function.text), defaults_of(other.text)
+    for name, value in values.items():
+        if name not in defaults or value_identity(defaults[name]) != value_identity(ast.parse(value, mode="eval").body):
+            return function._replace(identity=b"")
+    return redefaulted(function, {name: ast.unparse(others[name]) for name in values})
+
+
+def redefaulted(function: Piece, values: Mapping[str, str]) -> Piece:
+    """Return a function with other expressions for some of its literal defaults."""
+    text = with_defaults(function.text, values)
+    if text == function.text:
+        return function
+    return function._replace(text=text, identity=identity_of(parsed(text).body[0], function.name))
+
+
+def not_for_defaults(spec: NodeSpec) -> set[str]:
+    """Return the parameters of a node whose values other code than its function reads, which a default would miss."""
+    if (
+        spec.in_model is not None
+        or spec.sample is not None
+        or "sample" in dict(spec.source.options if spec.source else ())
+    ):
+        return set(spec.params)
+    callbacks = [callback.code for callback in (spec.when, spec.on_error) if callback is not None]
+    return {name for name in spec.params if any(code.accepts(name) for code in callbacks)}
 
 
 def _adds_nothing(old: NodeCode, new: NodeCode, known_same: set[str]) -> bool:
@@ -398,14 +445,42 @@ def same_function(stored: NodeSpec, live: NodeSpec) -> bool:
     return old is not None and new is not None and _same_function(old, new)
 
 
+def same_call(stored: NodeSpec, live: NodeSpec) -> bool:
+    """Return whether two nodes have the same function and the same values, be they parameters or defaults."""
+    old, new = _code(stored), _code(live)
+    return old is not None and new is not None and _same_call(stored, old, live, new)
+
+
+def edited_defaults(stored: NodeSpec, live: NodeSpec) -> list[str]:
+    """Return the parameters that have a literal default in the functions of two nodes, but not the same."""
+    old, new = _code(stored), _code(live)
+    if old is None or new is None:
+        return []
+    before, after = defaults_of(old.function.text), defaults_of(new.function.text)
+    return [name for name in after if name in before and value_identity(before[name]) != value_identity(after[name])]
+
+
+def dead_defaults(stored: NodeSpec, live: NodeSpec) -> list[str]:
+    """Return a sentence for each default that was edited although the live node's `params=` overrides it."""
+    if not live.params or live.name != live.code.name or is_text(live) or stored.code.digest == live.code.digest:
+        return []
+    names = [name for name in edited_defaults(stored, live) if name in live.params]
+    return [overridden(live.name, name) for name in names if stored.data.get(name) == live.data[name]]
+
+
+def overridden(node: str, parameter: str) -> str:
+    """Return the warning about an edit of a default that has no effect."""
+    return f"{node}: the new default of {parameter} has no effect, because params= overrides it; remove it from params="
+
+
 def changed_pieces(stored: NodeSpec, live: NodeSpec) -> tuple[str, ...]:
     """Return the sorted names of the helpers and constants that two nodes both have, but define differently.
 
-    The result is empty unless the two nodes have the same function and the same parameters."""
+    The result is empty unless the two nodes have the same function and the same values."""
     old, new = _code(stored), _code(live)
     if old is None or new is None:  # one of them has no source
         return ()
-    if not _same_function(old, new) or own_params(stored) != own_params(live):
+    if not _same_call(stored, old, live, new):
         return ()
     old_pieces = _by_place(old)
     changed = []

@@ -1,0 +1,71 @@
+"""The diffs that screens show: what a pull would change in the owner's file, or else the diff of the nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from contextlib import suppress
+from pathlib import Path
+
+from ...core.dag.cells import CELLS, cells_in
+from ...core.dag.changeset import Changeset
+from ...core.dag.code.display.text_diff import FunctionText, TextDiff
+from ...core.dag.dag import Dag
+from ...core.dag.followers import FollowingRun, followers
+from ...core.machine.explain.diffs import labels_of, proposal_diff
+from ...core.machine.state import RunState
+from ...core.votes.proposal import Proposal
+
+MOST_WORK = 20_000  #: nodes times versions of a run; a merge reads the history of each node
+MOST_BEHIND = 5  #: versions by which a change may be behind the run, and still be shown in today's file
+
+
+def reviewed_diff(state: RunState, proposal: Proposal, *, earlier: FunctionText | None = None) -> TextDiff:
+    """Return the diff of a proposal for the people who review it."""
+    of_nodes = proposal_diff(state, proposal, earlier=earlier)
+    if not _is_for_file(state, proposal) or of_nodes.unseen:
+        return of_nodes
+    base, change = state.versions[proposal.base - 1].dag, proposal.first or proposal.changeset
+    rebased = change.rebase(base)
+    if not isinstance(rebased, Changeset) or rebased.target is None:
+        return of_nodes
+    in_file = diff_in_file(state, base, rebased.target, labels_of(state, proposal))
+    return of_nodes if in_file is None else proposal_diff(state, proposal, graph=in_file)
+
+
+def diff_in_file(state: RunState, old: Dag, new: Dag, labels: tuple[str, str]) -> TextDiff | None:
+    """Return how the owner's file differs between two graphs; None if it is unknown, or would not show it all."""
+    follower = _follower(state)
+    if not (state.defined_in or follower) or cells_in(new.nodes.get(CELLS)) or len(new) * state.version > MOST_WORK:
+        return None
+    from .file_diff import file_diff, projects_of  # libcst is slow to load
+
+    with suppress(Exception):  # whatever a file or a proposed text holds, the proposal can still be reviewed
+        for project in projects_of(_file(state), follower):
+            if (diff := file_diff(project, state, old, new, labels)) is not None:
+                return diff
+    return None
+
+
+def file_stamp(state: RunState) -> Hashable:
+    """Return a value that changes when the owner saves her file, or runs a cell."""
+    follower, file = _follower(state), _file(state)
+    try:
+        saved = Path(file).stat().st_mtime_ns if file else 0
+    except OSError:
+        saved = 0
+    return saved, follower and len(follower.executed)
+
+
+def _is_for_file(state: RunState, proposal: Proposal) -> bool:
+    """A change that comes from the cells is in them already."""
+    change = proposal.changeset
+    return bool(change.nodes or change.edges) and not proposal.follows and state.version - proposal.base <= MOST_BEHIND
+
+
+def _follower(state: RunState) -> FollowingRun | None:
+    return next((follower for follower in reversed(followers) if follower.run_id == state.run), None)
+
+
+def _file(state: RunState) -> str:
+    follower = _follower(state)
+    return follower.notebook if follower and follower.notebook.endswith(".ipynb") else state.defined_in
