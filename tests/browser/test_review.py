@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from contextlib import closing
 from typing import Any
 
 import pytest
@@ -75,6 +76,26 @@ def test_a_study_is_read_and_approved_in_two_taps_and_no_button_covers_its_diff(
     approve.tap()
     page.get_by_text("Applied by dana as v2").wait_for()
     assert (p.state, pages.errors, pages.foreign()) == ("APPLIED", [], [])
+
+
+def test_a_late_reviewer_asks_for_changes_and_sees_the_revision_in_its_thread(pages: Pages) -> None:
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        _, study = opened(lab)
+        study.submit(**slope(2.0)).wait(30)
+        first = study.propose()
+        with closing(Serving(lab, {"m": "marie"})) as serving:
+            page = pages.open(f"{serving.address}?token=m")
+            page.get_by_text("Review", exact=True).first.click(timeout=30_000)
+            expect(page.get_by_text("Its owner can add you")).to_be_visible()
+            lab.add_agent(hx.HumanAgent("marie"))
+            page.get_by_label("Reason").fill("try 3")
+            page.get_by_role("button", name="Ask for changes").click()
+            expect(page.get_by_text("has reopened for up to 99 experiments")).to_be_visible()
+            study.submit(**slope(3.0)).wait(30)
+            second = study.propose()
+            page.get_by_role("button", name=second.id).click()
+            expect(page.get_by_text("marie asked for changes to")).to_be_visible()
+            assert ("token" in page.url, first.state) == (False, "SUPERSEDED")
 
 
 def test_a_board_is_live_shows_text_as_text_and_proposes(

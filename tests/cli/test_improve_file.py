@@ -58,20 +58,26 @@ def test_a_study_survives_ctrl_c_and_one_question_approves_and_pulls(shell):
 
 def test_the_tuner_answers_a_request_for_changes_at_the_question_and_one_that_was_saved(shell):
     write_notebook(shell.home)
-    terminal = shell.on_terminal("improve", "circle.ipynb", "--pool", "inline", "--experiments", "2", "--yes")
+    improve = ("improve", "circle.ipynb", "--pool", "inline")
+    shell(*improve, "--experiments", "1", "--folds", "1", "--yes")
+    shell("finish-study", "circle", "e1", "--pool", "inline")
+    terminal = shell.on_terminal(*improve)
     terminal.wait_for("Approve and write it into circle.ipynb? [y/N]")
     terminal.type("c\n")
     terminal.wait_for("What should change?")
     terminal.type("try more models\n")
     terminal.wait_for("requests changes: try more models")
-    terminal.child.send_signal(signal.SIGINT)
-    terminal.end()
-    assert "e12 by tuner" in terminal.shown
+    terminal.shown, revised = terminal.shown.partition("requests changes")[2], terminal.shown
+    terminal.wait_for("[y/N]")
+    terminal.type("n\n")
+    assert terminal.end() == 0
+    assert "e11 by tuner" in revised
 
-    proposal = re.findall(r"circle/s1[.\d]*", shell("inbox"))[-1]
+    proposal = re.findall(r"hexdag-lab vote (\S+) request_changes", terminal.shown)[0]
     assert "reopens once a process leads" in shell("vote", proposal, "request_changes", "--reason", "and again")
-    said = shell("improve", "circle.ipynb", "--pool", "inline")
-    assert ("e22 by tuner" in said, "e2 by tuner" in said, "requests changes: and again" in said) == (True, False, True)
+    said = shell(*improve)
+    assert ("e21 by tuner" in said, "e11 by tuner" in said.partition("Verdict")[0], "requests changes: and again" in said) == (True, False, True)
+    print(revised[-2500:], said)
     shell("audit", "circle")
 
 

@@ -10,7 +10,7 @@ from ...core.base.errors import DagError, HexdagError, Refused
 from ...core.dag.changeset import Changeset
 from ...core.replica.conflicts import Resolution
 from ...core.votes.agent import Role
-from ...core.votes.ballot import choice_of
+from ...core.votes.ballot import Choice, choice_of
 from ...core.votes.proposal import run_of
 from ...core.votes.study import parent_of
 from ...lab import Lab, Run, SharedDraft, Study
@@ -83,6 +83,8 @@ class UserSession:
             notice = self.lab.vote(proposal, found.agent, said, reason, found.via, seen=seen, most_lost=most_lost)
         except HexdagError as error:
             return str(error)
+        if said is Choice.REQUEST_CHANGES and notice and not notice.waits and self.lab.proposal(proposal).answer:
+            return ""  # the card shows the study's answer, and keeps it up to date
         return str(notice or "")
 
     def renew(self, proposal: str, choice: str, reason: str, seen: str, most_lost: float | None = None) -> str:
