@@ -76,8 +76,11 @@ def test_the_tuner_answers_a_request_for_changes_at_the_question_and_one_that_wa
     proposal = re.findall(r"hexdag-lab vote (\S+) request_changes", terminal.shown)[0]
     assert "reopens once a process leads" in shell("vote", proposal, "request_changes", "--reason", "and again")
     said = shell(*improve)
-    assert ("e21 by tuner" in said, "e11 by tuner" in said.partition("Verdict")[0], "requests changes: and again" in said) == (True, False, True)
-    print(revised[-2500:], said)
+    assert (
+        "e21 by tuner" in said,
+        "e11 by tuner" in said.partition("Verdict")[0],
+        "requests changes: and again" in said,
+    ) == (True, False, True)
     shell("audit", "circle")
 
 

@@ -26,7 +26,7 @@ from ...core.machine.studies.experiments import barred, closed
 from ...core.machine.studies.finding import noise_of, simplest_of, warnings_of
 from ...core.machine.studies.idle import why_idle
 from ...core.machine.studies.opening import extended_terms, openings
-from ...core.machine.studies.requests import answer_of
+from ...core.machine.studies.requests import answer_of, proposals_of
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE, CONTROL
 from ...core.votes.digits import margin_of, rounded_pair
@@ -199,7 +199,9 @@ class Study:
         state = self.state
         if state is None or not state.proposed:
             return None
-        id_, feed = state.proposed[-1][1], self._connection.feed(self._run)
+        feed = self._connection.feed(self._run)
+        count = len(proposals_of(feed.state, self.id))
+        id_ = study_of(self.feed.wait(lambda own: len(study_of(own).proposed) >= count, 30)).proposed[-1][1]
 
         def is_checked(run: RunState) -> bool:
             return run.proposals[id_].state is not ProposalState.CHECKING if id_ in run.proposals else run.finished
@@ -372,7 +374,7 @@ class Study:
         look: str = "",
         cells: Mapping[int, str] | None = None,
     ) -> Experiment:
-        self._count_saved_votes()
+        self._catch_up()
         state, who, parent = self._started(), name_of(by or self._by), self.experiment(base)
         if (refused := barred(state, who) or closed(state, bool(look))) is not None:
             raise refused
@@ -412,7 +414,7 @@ class Study:
         """
         give_up = None if timeout is None else time.monotonic() + timeout
         self.opening.wait(timeout)
-        self._count_saved_votes()
+        self._catch_up()
         while not self._settled():
             if give_up is not None and time.monotonic() >= give_up:
                 raise TimeoutError(f"still waiting after {timeout:g} s; study {self.id} continues")
@@ -521,7 +523,7 @@ class Study:
         Raises:
             Refused: If no experiment beats the baseline, the one given has no score, or another one is proposed.
         """
-        self._count_saved_votes()
+        self._catch_up()
         chosen, last = "best" if experiment is None else self.experiment(experiment).id, self.proposal
         study = study_of(self._started())
         stands = last is not None and (not last.terminal or last.state is ProposalState.APPLIED)
@@ -554,10 +556,13 @@ class Study:
             raise Refused(text, rule="study-unopened", fix=fix)
         return state
 
-    def _count_saved_votes(self) -> None:
-        """Continue the run if nobody leads it and a proposal waits. A request for changes may reopen the study."""
-        if not self._connection.goes_on(self.id) and (last := self.proposal) is not None and not last.terminal:
+    def _catch_up(self) -> None:
+        """Learn whether a request for changes has reopened the study. It may be saved, or be another process's."""
+        if not self.feed.state.resting or (last := self.proposal) is None or last.terminal:
+            return
+        if not self._connection.goes_on(self.id):
             runs.continue_study(self._connection, self.id)
+        self._connection.read(self.id)
 
     def _command(self, message: ms.Message) -> Any:
         return send_to_study(self._connection, self.id, message)

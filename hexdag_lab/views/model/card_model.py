@@ -17,6 +17,8 @@ from ...core.machine.explain.conversation import Remark, previous, requests_in, 
 from ...core.machine.explain.work import records_in
 from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.state import RunState
+from ...core.machine.studies.opening import terms_of
+from ...core.machine.studies.requests import how_to_propose
 from ...core.runs.plan import plan
 from ...core.runs.run import is_set_by_hand
 from ...core.votes.ballot import Ballot
@@ -140,8 +142,8 @@ def revision_notes(state: RunState, proposal: Proposal, viewer: str = "") -> lis
         return []
     notes = []
     if earlier is not None and earlier.evidence is not None and (loss := evidence.loss_against(earlier.evidence)):
-        way_back = f'study.propose("{earlier.evidence.experiment}") proposes that one again'
-        notes.append(f"scores worse than {earlier.id}: {loss}; {way_back}")
+        way_back = how_to_propose(terms_of(state, evidence.study), earlier.evidence.experiment)
+        notes.append(f"scores worse than {earlier.id}: {loss}; {way_back} proposes that one again")
     if proposal.answer:
         notes.append(proposal.answer)
     elif requests_in(state, proposal, viewer):

@@ -10,7 +10,7 @@ from math import ceil
 from ...votes.ballot import Choice
 from ...votes.digits import rounded_pair
 from ...votes.proposal import Proposal, ProposalState
-from ...votes.study import RevisionRequest, StudyExtension
+from ...votes.study import RevisionRequest, StudyExtension, StudyTerms, parent_of
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
@@ -95,6 +95,13 @@ def room_to_answer(study: StudyState, at: float) -> StudyExtension:
     )
 
 
+def how_to_propose(terms: StudyTerms, experiment: str) -> str:
+    """Return the call that proposes an experiment; for the study of a file, the command."""
+    if terms.plan is None:
+        return f'study.propose("{experiment}")'
+    return f"`hexdag-lab finish-study {parent_of(terms.id)} {experiment}`"
+
+
 def answer_of(study: StudyState) -> str:
     """Say what a study does about the requests for changes to its latest proposal, or what has come of them."""
     name = study.terms.id
@@ -111,5 +118,5 @@ def answer_of(study: StudyState) -> str:
     before, after = rounded_pair(proposed.score or 0.0, scores[best], None)
     return (
         f"{stands}: the best new experiment, {best}, scores {after}, and this one {before}; "
-        f'study.propose("{best}") proposes it instead'
+        f"{how_to_propose(study.terms, best)} proposes it instead"
     )
