@@ -351,7 +351,7 @@ class ProposalHandle(ProposalView):
             NotAllowed: If `by` may not withdraw it.
             AlreadyDecided: If it is decided.
         """
-        self._command(ms.Withdraw(time.time(), self._id, name_of(by or self._proposal.by)))
+        self._command(ms.Withdraw(time.time(), self._id, name_of(by or self.by)))
 
     def wait(self, timeout: float | None = None) -> ProposalState:
         """Wait until the proposal is decided. `await p` does the same.

@@ -131,9 +131,15 @@ def test_a_limit_counts_votes_and_experiments_together_and_is_named(lab, serve):
     assert {one.purpose for one in calls(run)} == {"vote", "experiment"}
     assert used <= 6000
     assert f"its limit of 6000 tokens for this run is reached ({used} used" in study.errors["both"]
-    asked = len(endpoint.asked)
-    study.proposal.vote("dana", "request_changes", "a request lifts no limit")
-    assert ("has ended without a revision" in study.wait(60).answer, len(endpoint.asked)) == (True, asked)
+
+
+def test_a_request_for_changes_lifts_no_limit_of_a_model(lab, serve):
+    endpoint = serve(lambda prompt: trying(len(endpoint.asked) / 10 + 1.5))
+    study = improved(started(lab), agents=[model("solo", endpoint, tokens=6000, answer_tokens=300)])
+    study.wait(60).vote("dana", "request_changes", "go on")
+    study.wait(60)
+    assert sum(sum(one.tokens) for one in calls(study.run)) <= 6000
+    assert "its limit of 6000 tokens for this run is reached" in study.errors["solo"]
 
 
 def test_a_model_that_has_finished_is_not_asked_again_after_a_restart(tmp_path, serve):

@@ -150,7 +150,12 @@ class ProposalView:
 
     @property
     def by(self) -> str:
-        """The id of the person or agent that proposes it."""
+        """The id of the agent that proposes it; "study" if people have written it in a study. See `proposer`."""
+        return self._proposal.by
+
+    @property
+    def proposer(self) -> str:
+        """The person or agent that its card names."""
         return self._proposal.proposer
 
     @property
@@ -338,7 +343,7 @@ class ProposalView:
 
     def __repr__(self) -> str:
         why = f": {self.why}" if self.terminal and self.state is not ProposalState.APPLIED and self.why else ""
-        return safe_line(f"<Proposal {self.id} by {self.by}: {self.state}, {self.summary}{why}>")
+        return safe_line(f"<Proposal {self.id} by {self.proposer}: {self.state}, {self.summary}{why}>")
 
 
 class RunView:

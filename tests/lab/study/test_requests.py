@@ -25,7 +25,7 @@ def test_the_owner_answers_with_a_worse_revision_and_goes_back_in_one_step(study
     assert (study.propose(), first.state, study.open) == (first, "OPEN", False)
     assert 'study.propose("e2") proposes it instead' in capsys.readouterr().out
     second = study.propose(rounder)
-    assert (first.state, second.in_reply_to, second.by) == ("SUPERSEDED", first.id, "dana")
+    assert (first.state, second.in_reply_to, second.proposer) == ("SUPERSEDED", first.id, "dana")
     third = study.propose("e1")
     third.vote("dana", "approve")
     assert (second.state, third.state, study.run.wait(30)["loss"][0]) == ("SUPERSEDED", "APPLIED", 0.5)
