@@ -65,7 +65,7 @@ def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
         address = "" if dashboard is None else dashboard.address()
         if (proposal := study.proposal) is None:
             say_nothing_is_proposed(study, file.name, console)
-        else:
+        while proposal is not None:
             _step(console, "3. The best experiment meets the test rows")
             seen = print_evidence(study, proposal, console)
             _print_votes(study, proposal, voters, console)
@@ -73,7 +73,11 @@ def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
                 _approve(proposal, lab.owner.id, console)
             else:
                 _review(proposal, lab.owner.id, seen, address, file, console, asks=asks)
-            _conclude(study, proposal, file, console)
+            latest = study.proposal  # a request for changes in the dashboard leads to another one
+            if latest is None or latest.id == proposal.id:
+                _conclude(study, proposal, file, console)
+                break
+            proposal = latest
         _farewell(options, dashboard if address else None, console)
 
 

@@ -16,6 +16,7 @@ from hexdag_lab.demo.project import new_notebook
 from hexdag_lab.lab.pull.changed_cells import read_cells
 from hexdag_lab.worker.sandbox.confine import obstacle
 from tests.cli.conftest import Shell, shell, until
+from tests.depth import deep
 
 __all__ = ["shell"]  # the fixture
 ME = getpass.getuser()
@@ -119,6 +120,24 @@ def test_ctrl_c_leaves_no_study_open_and_the_next_demo_starts_afresh(shell: Shel
     assert second.end() == 0
     assert (shell.home / FILE).read_text() == FIRST
     assert "LogisticRegression(" not in (shell.home / "hexdag-demo-2/digits.ipynb").read_text()
+
+
+@deep
+@pytest.mark.slow
+@pytest.mark.process
+@pytest.mark.timeout(900)
+def test_after_a_request_for_changes_the_demo_asks_about_the_next_proposal(shell: Shell) -> None:
+    terminal = shell.on_terminal(*INLINE, "--no-serve")
+    terminal.wait_for(QUESTION, 300)
+    shell("vote", "run-1/s1", "request_changes", "--reason", "take the shorter one")
+    shell.shows("is open", "runs")
+    shell("finish-study", "run-1", "e5")
+    terminal.wait_for("This is proposal 2", 300)
+    terminal.shown = terminal.shown.partition("This is proposal 2")[2]
+    terminal.wait_for(QUESTION)
+    terminal.type("y\n")
+    assert terminal.end() == 0
+    assert "ExtraTreesClassifier(" in (shell.home / FILE).read_text()
 
 
 @pytest.mark.slow  # it imports scikit-learn
