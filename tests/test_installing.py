@@ -2,20 +2,36 @@
 
 from __future__ import annotations
 
+import json
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
 from zipfile import ZipFile
 
+import httpx
 import pytest
 from flit_core import buildapi
 
-from tests.depth import deep
+from tests.depth import DEEP, deep, either
+from tests.plain_files.samples import notebook_text
 
 pytestmark = pytest.mark.process
 ROOT = Path(__file__).parents[1]
 BIN = Path(sys.executable).parent
+PYTHON = getattr(sys, "_base_executable", sys.executable)
+MINORS = re.findall(r"Python :: (3\.\d+)", (ROOT / "pyproject.toml").read_text("utf-8"))
+#: a notebook with the usual imports, a data frame and a plot
+HABITS = [
+    "%matplotlib inline\nimport matplotlib.pyplot as plt\nimport pandas as pd\n"
+    "from sklearn.datasets import make_moons\n"
+    "from sklearn.linear_model import LogisticRegression\nfrom sklearn.model_selection import train_test_split",
+    "X, y = make_moons(600, noise=0.2, random_state=0)\nframe = pd.DataFrame(X, columns=['a', 'b']).assign(label=y)\n"
+    "frame.plot.scatter('a', 'b')\nplt.show()",
+    "X_train, X_test, y_train, y_test = train_test_split(frame[['a', 'b']], frame.label, random_state=0)",
+    "model = LogisticRegression().fit(X_train, y_train)\nmodel.score(X_test, y_test)",
+]
 
 
 @pytest.fixture(scope="module")
@@ -28,9 +44,8 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
         os.chdir(before)
 
 
-def environment(folder: Path, *installed: tuple[str, ...]) -> Path:
+def environment(folder: Path, *installed: tuple[str, ...], python: str = PYTHON) -> Path:
     """The programs of a new environment with what each `pip install` of these words brings."""
-    python = getattr(sys, "_base_executable", sys.executable)
     subprocess.run([python, "-m", "venv", "--without-pip", str(folder)], check=True)
     told = subprocess.run(
         [BIN / "pip", "config", "get", "global.index-url"], capture_output=True, text=True, check=False
@@ -54,18 +69,69 @@ def test_the_wheel_declares_the_licences_of_the_bundled_code(wheel: Path) -> Non
     assert sorted(declared) == ["LICENSE", "third-party-licenses.txt"]
 
 
+def output_of(programs: Path, home: Path, *words: str) -> str:
+    """What the installed command prints when it succeeds, with nothing of the checkout on its path."""
+    settings = {name: value for name, value in os.environ.items() if name not in ("PYTHONPATH", "HEXDAG_STORE")}
+    done = subprocess.run(
+        [programs / "hexdag-lab", *words],
+        cwd=home,
+        env=settings,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def check_improve(programs: Path, home: Path) -> None:
+    (home / "moons.ipynb").write_text(notebook_text(HABITS))
+    text = output_of(programs, home, "improve", "moons.ipynb", "--yes", "--experiments", "2")
+    assert "Verdict: better" in text
+    assert "fails in" not in text  # the note on a plot that lacks its package
+
+
+def check_dashboard(programs: Path, home: Path) -> None:
+    command = [programs / "hexdag-lab", "serve", "--json", "--port", "0"]
+    with subprocess.Popen(command, cwd=home, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as server:
+        try:
+            (address,) = json.loads(server.stdout.readline()).values()
+            assert "bokeh" in httpx.get(address, follow_redirects=True, trust_env=False, timeout=100).text
+        finally:
+            server.kill()
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("source", ["wheel", pytest.param("clone", marks=deep)])
-def test_an_installation_runs_the_demo_in_an_empty_environment(source: str, wheel: Path, tmp_path: Path) -> None:
+def test_a_plain_installation_runs_the_demo_and_its_dashboard(source: str, wheel: Path, tmp_path: Path) -> None:
     wanted = {"wheel": str(wheel), "clone": f"hexdag-lab @ git+file://{ROOT}"}[source]
     programs = environment(tmp_path / "environment", (wanted,))
     home = tmp_path / "home"
     home.mkdir()
-    command = [programs / "hexdag-lab", "demo", "--yes", "--pool", "inline"]
-    done = subprocess.run(command, cwd=home, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert "The change is pulled into your file" in done.stdout + done.stderr
+    text = output_of(programs, home, "demo", "--yes", "--pool", either("inline", "dask"))
+    assert "The change is pulled into your file" in text
+    assert "fails in" not in text
+    check_dashboard(programs, home)
+    if DEEP:
+        check_improve(programs, home)
+
+
+@deep
+@pytest.mark.slow
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize("minor", MINORS)
+def test_a_plain_installation_improves_a_notebook_on_each_python(minor: str, wheel: Path, tmp_path: Path) -> None:
+    search = subprocess.run(["sh", ROOT / ".ci/python", minor], capture_output=True, text=True, check=False)
+    if search.returncode:
+        pytest.skip(f"this machine has no Python {minor}")
+    programs = environment(tmp_path / "environment", (str(wheel),), python=search.stdout.strip())
+    home = tmp_path / "home"
+    home.mkdir()
+    assert "improve" in output_of(programs, home, "--help")
+    check_improve(programs, home)
+    check_dashboard(programs, home)
 
 
 @deep

@@ -2,6 +2,7 @@
 what pyproject.toml names, and contracts that nothing is excused from. CI does the install itself."""
 
 import ast
+import json
 import re
 import sys
 import tomllib
@@ -73,30 +74,56 @@ def test_no_contract_is_excused() -> None:
         assert contract["type"] != "layers" or contract["exhaustive"] is True, contract["name"]
 
 
+#: imported only where the user's own value or environment has brought them
+BROUGHT_BY_THE_USER = {"polars", "pyarrow", "pytz", "torch"}
+#: modules whose package is a fixed part of a declared one
+PARTS = {"distributed": "dask", "mcp_types": "mcp", "annotationlib": "hexdag-lab"}  # the last is of Python 3.14
+
+
 @pytest.mark.slow
-def test_what_the_package_imports_is_named() -> None:
-    """Else it is there only while something else wants it. An import that is not installed is optional."""
-    owners = packages_distributions()
+def test_every_package_that_is_imported_is_declared() -> None:
+    """Else it is there only while something else wants it. The extra `dev` does not count: users lack it."""
+    project, owners = PYPROJECT["project"], packages_distributions()
+    extras = [text for extra, texts in project["optional-dependencies"].items() if extra != "dev" for text in texts]
+    declared = {canonicalize_name(Requirement(text).name) for text in (*project["dependencies"], *extras)}
     imported = {
         name.partition(".")[0]
         for path in (ROOT / "hexdag_lab").rglob("*.py")
+        if "template" not in path.parts  # the user's own files, once they are copied
         for statement in ast.walk(ast.parse(path.read_text("utf-8")))
         for name in imported_names(statement)
     }
-    named = {canonicalize_name(Requirement(text).name) for text in NAMED} | {"hexdag-lab", "distributed"}
-    assert [
-        module
-        for module in sorted(imported - sys.stdlib_module_names)
-        if module in owners and not named & {canonicalize_name(owner) for owner in owners[module]}
-    ] == []
+    assert {"pandas", "sklearn"} <= imported
+    undeclared = []
+    for module in sorted(imported - sys.stdlib_module_names - BROUGHT_BY_THE_USER - {"", "hexdag_lab"}):
+        packages = [PARTS[module]] if module in PARTS else owners.get(module, [])
+        if declared.isdisjoint(map(canonicalize_name, packages)):
+            undeclared.append(module)
+    assert undeclared == []
 
 
 def imported_names(statement: ast.AST) -> list[str]:
-    if isinstance(statement, ast.Import):
-        return [alias.name for alias in statement.names]
-    if isinstance(statement, ast.ImportFrom) and statement.module and not statement.level:
-        return [statement.module]
+    match statement:
+        case ast.Import(names=names):
+            return [alias.name for alias in names]
+        case ast.ImportFrom(module=str(module), level=0):
+            return [module]
+        case ast.Call(func=ast.Name(id="import_module"), args=[ast.Constant(value=str(module)), *_]):
+            return [module]
     return []
+
+
+def test_the_version_is_the_same_everywhere() -> None:
+    extension = ROOT / "extensions/jupyterlab"
+    versions = {
+        PYPROJECT["project"]["version"],
+        tomllib.loads((extension / "pyproject.toml").read_text("utf-8"))["project"]["version"],
+        json.loads((ROOT / "extensions/package-lock.json").read_text("utf-8"))["packages"]["jupyterlab"]["version"],
+        json.loads((extension / "package.json").read_text("utf-8"))["version"],
+    }
+    for module in (ROOT / "hexdag_lab/__init__.py", extension / "hexdag_jupyterlab/__init__.py"):
+        versions.update(re.findall(r'__version__ = "(.*)"', module.read_text("utf-8")))
+    assert len(versions) == 1
 
 
 #: the name of several types, and why that is needed
