@@ -78,9 +78,14 @@ def _read(connection: Connection, run_id: str, name: str, fence: int, result: Ke
     return read()
 
 
+def has_all_results(state: RunState) -> bool:
+    """Return whether a run that is still active has nothing left to compute, as while a proposal waits for its vote."""
+    return not state.resting and state.ending is None and all(record.passed for record in state.nodes.values())
+
+
 def outcome(connection: Connection, view: RunView) -> dict[str, Any]:
-    """Return the results of a resting run. Raises `RunFailed`, with the results that can be read."""
-    if view.status is RunStatus.SUCCEEDED:
+    """Return the results of a run that has no work. Raises `RunFailed`, with the results that can be read."""
+    if view.status is RunStatus.SUCCEEDED or has_all_results(view.state):
         for name in view.state.cleanups:
             if (node := view.node(name)).state == "FAILED":
                 _warn(f"run {view.id}: its clean-up {name} failed: {node.failure}", UserWarning)

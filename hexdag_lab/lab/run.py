@@ -8,8 +8,8 @@ import time
 import warnings
 from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import replace
 from fractions import Fraction
+from functools import partial
 from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, Unpack
@@ -18,16 +18,16 @@ from ..agents import Agent, name_of
 from ..core.base import screens
 from ..core.base.encoding import composed
 from ..core.base.errors import DagError, UnknownNode
-from ..core.base.frozen import FrozenDict
 from ..core.base.safe_text import safe
-from ..core.dag.changeset import Changeset, Handling
+from ..core.base.wording import first_few
+from ..core.dag.changeset import Changeset
 from ..core.dag.code.proposed_text.changes import with_params
 from ..core.dag.code.proposed_text.names import new_packages
 from ..core.dag.code.secrets import masked
 from ..core.dag.code.source.literals import literal, whole_value
 from ..core.dag.code.source.pieces import dead_defaults
 from ..core.dag.code.source.text_nodes import own_data, own_params
-from ..core.dag.code_change import nodes_of, reloaded
+from ..core.dag.code_change import nodes_of, reloaded, removal
 from ..core.dag.dag import Dag
 from ..core.dag.diff import Diff
 from ..core.dag.node import DIGEST, SOURCE, NodeLike, NodeRef, NodeSpec, names_of, spec_of
@@ -70,7 +70,7 @@ from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of
 from .plumbing import public_names
 from .proposal import ProposalHandle, ProposalOptions, submit
 from .question import QuestionHandle
-from .results import STORED_WITHIN, outcome, remake_lost, results_of, warn_of_outdated
+from .results import STORED_WITHIN, has_all_results, outcome, remake_lost, results_of, warn_of_outdated
 from .run_changes import changeset_of, state_after
 from .source_change import TextEditor, source_of, stored_functions
 from .study.opening import agents_for, open_study
@@ -302,6 +302,8 @@ class Run:
     def wait(self, timeout: float | None = None) -> dict[str, Any]:
         """Wait until nothing is left to do. `await run` does the same.
 
+        A cell that would block the buttons does not wait for a person's vote once all nodes have results.
+
         Args:
             timeout: The maximum number of seconds to wait.
 
@@ -311,16 +313,17 @@ class Run:
         Raises:
             RunFailed: If a node has failed, or the run was cancelled.
             TimeoutError: After `timeout` seconds.
-            WouldBlock: In a cell, if only a click could let the run continue.
+            WouldBlock: In a cell, if nodes lack results and only a click could let the run continue.
 
         Example:
             >>> lab.start(hx.Dag.of(load, fit)).wait(60)["fit"]
         """
-        state = wait(self.feed, _rests, timeout, people_only)
+        wait_until = partial(wait, self.feed, timeout=timeout, stuck=people_only, enough=has_all_results)
+        state = wait_until(_rests)
         if (live := live_graph_of(self._connection, self.id)) is not None and live.deferred and in_cell():
-            state = wait(self.feed, _rests, timeout, people_only)  # a node was running with older code
+            state = wait_until(_rests)  # a node was running with older code
         if remake_lost(self._connection, state):
-            wait(self.feed, _has_all, timeout, people_only)
+            wait_until(_has_all)
         self._connection.surroundings.warn(self.id)
         return outcome(self._connection, self.view)
 
@@ -328,9 +331,9 @@ class Run:
         return self._awaited().__await__()
 
     async def _awaited(self) -> dict[str, Any]:
-        state = await awaited(self.feed, _rests, people_only)
+        state = await awaited(self.feed, _rests, people_only, enough=has_all_results)
         if await asyncio.to_thread(remake_lost, self._connection, state):
-            await awaited(self.feed, _has_all, people_only)
+            await awaited(self.feed, _has_all, people_only, enough=has_all_results)
         await asyncio.to_thread(self._connection.surroundings.warn, self.id)
         return await asyncio.to_thread(outcome, self._connection, self.view)
 
@@ -574,18 +577,19 @@ class Run:
     def remove(
         self,
         node: NodeRef,
-        *,
+        *more: NodeRef,
         by: Agent | str | None = None,
         reason: str = "",
         in_reply_to: ProposalHandle | str = "",
         base: int | None = None,
     ) -> ProposalHandle:
-        """Propose to remove a node, even a running or finished one. Earlier versions keep it, with its result.
+        """Propose to remove nodes, even running or finished ones. Earlier versions keep them, with their results.
 
         Args:
             node: The node's name or function.
+            *more: Further nodes, in any order.
             by: The proposer. Defaults to the lab's owner.
-            reason: Why it should be removed.
+            reason: Why they should be removed.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
             base: The version that the proposer has read. If a later one has changed the same node, the proposal is
                 CONFLICTED. Defaults to the latest version.
@@ -597,12 +601,9 @@ class Run:
             >>> run.remove("forest_8").wait()
         """
         dag = self._dag_of(base)
-        name = self._known(node, dag)
-        change = Changeset.on(dag).remove_node(name)
-        handling = FrozenDict(dict.fromkeys(change.removed, Handling("restart", "keep")))
-        return self.propose(
-            replace(change, handling=handling), by=by, reason=reason or f"without {name}", in_reply_to=in_reply_to
-        )
+        names = sorted({self._known(given, dag) for given in (node, *more)})
+        reason = reason or f"without {first_few(names, 5)}"
+        return self.propose(removal(dag, names), by=by, reason=reason, in_reply_to=in_reply_to)
 
     # -- studies
 

@@ -43,11 +43,17 @@ def answer(future: Future[Any], timeout: float | None = 30.0) -> Any:
 
 
 def wait(
-    feed: Feed, met: Callable[[RunState], bool], timeout: float | None, stuck: Callable[[RunState], str]
+    feed: Feed,
+    met: Callable[[RunState], bool],
+    timeout: float | None,
+    stuck: Callable[[RunState], str],
+    *,
+    enough: Callable[[RunState], bool] = lambda _: False,
 ) -> RunState:
     """The first state for which `met` holds. TimeoutError after `timeout` seconds.
 
-    `stuck(state)` names the people without whom nothing moves, or is empty; then a notebook's main thread refuses."""
+    `stuck(state)` names the people without whom nothing moves, or is empty; then a notebook's main thread refuses,
+    unless the state is good `enough`."""
     future = feed.until(met)
     give_up = None if timeout is None else time.monotonic() + timeout
     guarded = in_main_thread()
@@ -60,7 +66,9 @@ def wait(
             except TimeoutError:
                 if give_up is not None and time.monotonic() >= give_up:
                     raise TimeoutError(f"still waiting after {timeout:g} s; run {feed.state.run} continues") from None
-            if guarded and (people := stuck(feed.state)):
+            if guarded and (people := stuck(state := feed.state)):
+                if enough(state):
+                    return state
                 raise _would_block(people)
     finally:
         future.cancel()
@@ -85,7 +93,13 @@ def _preview_of(name: str, state: RunState) -> Kept | None:
     return state.nodes[name].preview if name in state.nodes else None
 
 
-async def awaited(feed: Feed, met: Callable[[RunState], bool], stuck: Callable[[RunState], str]) -> RunState:
+async def awaited(
+    feed: Feed,
+    met: Callable[[RunState], bool],
+    stuck: Callable[[RunState], str],
+    *,
+    enough: Callable[[RunState], bool] = lambda _: False,
+) -> RunState:
     """`wait` with `await`. It refuses only in a cell of a kernel that hears no click while a cell awaits.
 
     In a kernel it looks now and then: an interrupt waits for a loop that turns, and ipykernel does not wake one."""
@@ -95,7 +109,9 @@ async def awaited(feed: Feed, met: Callable[[RunState], bool], stuck: Callable[[
     deaf = in_deaf_cell()
     try:
         while not (await asyncio.wait([future], timeout=POLL_INTERVAL))[0]:
-            if deaf and (people := stuck(feed.state)):
+            if deaf and (people := stuck(state := feed.state)):
+                if enough(state):
+                    return state
                 raise _would_block(people)
         return future.result()
     finally:

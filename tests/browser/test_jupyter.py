@@ -59,7 +59,7 @@ print("watching:", watching())
 """
 BLOCK = """
 try:
-    run.wait(20)
+    p.wait(20)
 except hx.WouldBlock as refused:
     print("refused:", refused.rule)
 """

@@ -333,3 +333,14 @@ def test_shown_as_text(running: hx.Run) -> None:
     assert {"status", "nodes", "versions", "result", "why", "propose", "wait"} <= set(dir(running))
     with pytest.raises(AttributeError, match="no_such_thing"):
         _ = running.no_such_thing
+
+
+@pytest.mark.parametrize("names", [("split", "left", "fit"), ("fit", "left", "split", "fit"), ("fit", "split")])
+def test_several_nodes_are_removed_by_one_proposal_in_any_order(lab: hx.Lab, names: tuple[str, ...]) -> None:
+    split = hx.NodeSpec("split", lambda: (1, 2), outputs=("left", "right"))
+    run = lab.start(hx.Dag.of(split, hx.NodeSpec("fit", lambda left: left), hx.NodeSpec("other", lambda: 3)))
+    run.wait(10)
+    with pytest.raises(hx.UnknownNode, match="fitt"):
+        run.remove("other", "fitt")
+    assert run.remove(*names).wait(10) == "APPLIED"
+    assert (run.wait(10), len(run.versions)) == ({"other": 3}, 2)

@@ -126,8 +126,7 @@ def test_a_cell_that_waits_for_a_person_only_is_refused_and_told_what_to_do(lab:
     assert (refused.value.rule, "await" in refused.value.fix) == ("would-block", True)
     gates.open_gate("held")
     until(lambda: running.nodes["held"].state == "SUCCEEDED")
-    with pytest.raises(hx.WouldBlock, match="dana"):
-        running.wait(10)
+    assert "report" not in running.wait(10), "all nodes have results, so the proposal is not in the way"
     p.vote("dana", "approve")
     assert running.wait(10)["report"]
 
@@ -137,9 +136,18 @@ def test_a_cell_may_wait_while_anything_else_can_move(lab: hx.Lab, running: hx.R
     lab.add_agent(hx.Agent("critic"))
     proposed(running)
     threading.Timer(0.6, gates.open_gate, ["held"]).start()
-    with pytest.raises(hx.WouldBlock):  # only once `held` is done: until then the run moves
-        running.wait(10)
-    assert running.nodes["held"].state == "SUCCEEDED"
+    assert "held" in running.wait(10)
+
+
+@pytest.mark.usefixtures("kernel")
+def test_a_cell_is_refused_if_a_node_lacks_its_result_and_only_a_person_can_decide(lab: hx.Lab) -> None:
+    lab.add_agent(hx.Agent("critic"))
+    run = lab.start(hx.Dag.of(hx.NodeSpec("broken", lambda n=0: 1 / n)))
+    with pytest.raises(hx.RunFailed):
+        run.wait(10)
+    run.set_params("broken", {"n": 1}, by="critic")
+    with pytest.raises(hx.WouldBlock, match="dana"):
+        run.wait(10)
 
 
 @pytest.mark.usefixtures("kernel")

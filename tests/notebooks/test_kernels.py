@@ -106,7 +106,8 @@ def test_a_cell_that_only_a_person_could_end_is_refused_and_one_that_others_can_
 ) -> None:
     kernel.run(START + PROPOSE)
     (kernel.folder / "go").touch()
-    assert kernel.fails("run.wait()").startswith("WouldBlock: only a person can decide now (dana)")
+    assert kernel.run("print(run.wait()['held'])").text == "2\n"
+    assert kernel.fails("p.wait()").startswith("WouldBlock: only a person can decide now (dana)")
     waiting = kernel.start("print(await p)")
     if version == 6:  # it hears no button while the cell awaits
         assert "decide before the next cell" in kernel.ended(waiting).error

@@ -5,13 +5,14 @@ A change of code may also break types or leave parameters unfilled. The checks o
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
 from ..base.canon import order_of
 from ..base.errors import UnboundParameter, UnknownNode
 from ..base.frozen import FrozenDict
-from .changeset import Changeset
+from .changeset import Changeset, Handling
 from .code.identity.function_code import Code
 from .code.identity.reached_names import MOST_NAMES
 from .code.source.pieces import edited_defaults, same_source
@@ -145,3 +146,13 @@ def _check_contract(dag: Dag, change: Changeset, name: str) -> None:
                 f"{name}: the new code has no parameter {wire.param!r}, which {wire.up} fills; put it back, "
                 f"or propose a change of the graph: Changeset.on(run.dag).replace_node({name!r}, …)"
             )
+
+
+def removal(dag: Dag, names: Iterable[str]) -> Changeset:
+    """Return the change that removes nodes, even running or finished ones. Their order does not matter."""
+    target = dag
+    for name in names:
+        if name in target:  # else it was named twice, or has gone as an output of another node
+            target = target.remove_node(name)
+    change = Changeset.between(dag, target)
+    return replace(change, handling=FrozenDict(dict.fromkeys(change.removed, Handling("restart", "keep"))))
