@@ -63,6 +63,12 @@ def stored_functions(shipping: Shipping) -> FunctionText:
     return text
 
 
+def home_module(sources: Iterable[NodeSource], offered: Iterable[GlobalName] = ()) -> str:
+    """Return the module in which the text of a new node runs: that of most nodes, or else of most offered names."""
+    modules = Counter(source.module for source in sources) or Counter(module for module, _ in offered)
+    return next((module for module, _ in modules.most_common(1)), "__main__")
+
+
 class TextEditor:
     """Makes changes of a run's graph from text.
 
@@ -90,8 +96,7 @@ class TextEditor:
         self._dag = state.dag if dag is None else dag
         sources = {id(spec.source): spec.source for spec in self._dag.nodes.values() if spec.source}.values()
         self._known = {part.place: part for source in sources for part in source.definitions} | dict(offered)
-        modules = Counter(source.module for source in sources) or Counter(module for module, _ in offered)
-        self._home = next((module for module, _ in modules.most_common(1)), "__main__")
+        self._home = home_module(sources, offered)
 
     @limited_nesting()
     def edited(

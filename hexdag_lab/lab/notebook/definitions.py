@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import islice
 from types import FrameType, FunctionType
 from typing import TYPE_CHECKING, Any, NamedTuple
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, WeakSet
 
 from ...core.base.errors import DagError
+from ...core.dag.code.references import plain_function
 from ...core.dag.code.syntax import Function, body_of, global_statements, root_of
 from ...core.dag.node import Node, NodeSpec, as_defined, variant
 
@@ -78,6 +79,9 @@ class Definitions:
         self._replaced: dict[str, _Cell] = {}  # the last execution of the running cell
         self._seen: set[str] = set()
         self._decorated: WeakKeyDictionary[FunctionType, Mapping[str, Any]] = WeakKeyDictionary()
+        self._ideas: WeakSet[Callable[..., Any]] = WeakSet()
+        self._by_cell: dict[str, dict[str, Defined]] = {}  # for each node, what each cell made of it, the latest last
+        self._latest_cell = ""
 
     def cell_begins(self, info: ExecutionInfo, deleted: Iterable[str]) -> None:
         """Forget what a cell defined before, and what deleted cells defined."""
@@ -90,6 +94,7 @@ class Definitions:
         collects = not proposed and not _BUILDS.search(text)
         self._running = _Cell(functions_in(text), proposed, collects, dict(_wirings(text)))
         self._cells[key] = self._running
+        self._latest_cell = key
         self._seen.update(self._running.functions)
 
     def cell_ended(self, *, ran: bool) -> None:
@@ -123,7 +128,37 @@ class Definitions:
                 defined = defined._replace(spec=defined.spec.after(other.spec.deps))  # as in `load >> fit`
             by_hand = variable in proposed or (other is not None and other.by_hand)
             found[node.name] = defined._replace(by_hand=by_hand and isinstance(node, NodeSpec))
-        return found
+        return self._without_ideas(found)
+
+    def set_aside(self, idea: Callable[..., Any], baseline: Container[str]) -> None:
+        """Treat a function as an idea for a study, and no longer as a node. `baseline` has the study's nodes.
+
+        It stays a node of the baseline if no other cell has defined that, as when she has edited the node's cell."""
+        for name, by_cell in self._by_cell.items():
+            if name in baseline and all(defined.spec.fn is idea for defined in by_cell.values()):
+                return
+        self._ideas.add(idea)
+
+    def _without_ideas(self, found: Mapping[str, Defined]) -> dict[str, Defined]:
+        """Return the nodes that are no ideas. Where an idea has taken a node's name, the earlier node counts."""
+        nodes = {name: defined for name, defined in found.items() if not self._is_idea(defined.spec.fn)}
+        for name, defined in nodes.items():
+            by_cell = self._by_cell.setdefault(name, {})
+            if not any(defined.is_from(earlier) for earlier in by_cell.values()):
+                by_cell.pop(self._latest_cell, None)
+                by_cell[self._latest_cell] = defined
+        if not self._ideas:
+            return nodes
+        for name, by_cell in self._by_cell.items():
+            is_covered = name in found or self._is_idea(plain_function(self._names.get(name)))
+            earlier = [defined for defined in by_cell.values() if not self._is_idea(defined.spec.fn)]
+            if is_covered and earlier:
+                nodes.setdefault(name, earlier[-1])
+        taken = {param for defined in nodes.values() for param in (*defined.spec.code.names(), *defined.spec.deps)}
+        return {name: defined for name, defined in found.items() if name in taken} | nodes  # her own nodes need these
+
+    def _is_idea(self, value: object) -> bool:
+        return any(value is idea for idea in self._ideas)
 
     def dropped(self) -> tuple[str, ...]:
         """Return the statements that wire a node without keeping the new spec, and so have no effect."""

@@ -8,19 +8,22 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from types import FrameType
+from types import FrameType, FunctionType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ...core.base import screens
 from ...core.base.errors import HexdagError, Refused
+from ...core.base.wording import listed
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.display.text_diff import FunctionText
 from ...core.dag.code.source.pieces import dead_defaults
 from ...core.dag.code.source.text_nodes import is_text
+from ...core.dag.code_change import removal, same_node
+from ...core.dag.dag import Dag
 from ...core.dag.followers import FollowingRun, followers
 from ...core.dag.node import NodeSpec, part_of
 from ...core.machine.history import divergence_of
@@ -51,6 +54,10 @@ if TYPE_CHECKING:
 
 IDLE = 1.0  #: seconds without a cell until the graph is updated
 REPEAT_AT_ONCE = 30.0  #: seconds of work that a cell may repeat without asking
+TAKEN_BACK = (
+    "{names} had joined run {run} when its cell ran. As an idea, it is taken back. "
+    "To avoid that, submit it in the same cell, or give it a new name and no @hx.node."
+)
 _TURNED_DOWN = frozenset({ProposalState.REJECTED, ProposalState.EXPIRED, ProposalState.WITHDRAWN})
 _RACES = frozenset({"running", "not-run", "blocked"})  #: checks that fail if a node has moved on meanwhile
 
@@ -228,6 +235,33 @@ class LiveGraph(FollowingRun):
     @property
     def _given(self) -> set[str]:
         return {name for name in self._ever if name in self.feed.state.dag}
+
+    def set_aside(self, ideas: Collection[Callable[..., Any]], baseline: Dag) -> None:
+        """Keep the functions that are submitted to a study out of the run, or take them back if they have joined it."""
+        with self._lock:
+            before = self.defined
+            studied = [node.spec for name, node in before.items() if name in baseline]
+            unchanged = [spec.fn for spec in studied if same_node(baseline.nodes[spec.name], spec)]
+            ideas = [idea for idea in ideas if idea not in unchanged]
+            for idea in ideas:
+                self._definitions.set_aside(idea, baseline)
+            self._scan()
+            former = {name: node for name, node in before.items() if not node.is_from(self.defined.get(name))}
+            former = {name: node for name, node in former.items() if any(node.spec.fn is idea for idea in ideas)}
+            if not former:
+                return
+            self._made = [name for name in self._made if name not in former]
+            dag = self.feed.state.dag
+            joined = [name for name, node in former.items() if name in dag and same_node(dag.nodes[name], node.spec)]
+            self._ever -= former.keys() - self.defined.keys()
+            self._retried -= former.keys()
+            self.update()
+            added = [name for name in joined if name not in self.defined and name not in baseline]
+            if added:
+                change = removal(self.feed.state.dag, added)
+                submit(self._connection, self.run_id, change, by=None, reason="it is an idea for a study")
+        if joined:
+            print(TAKEN_BACK.format(names=listed(joined), run=self.run_id))
 
     # -- reading
 
@@ -464,6 +498,14 @@ def _saved_text(notebook: str) -> str | None:
 def live_graph_of(connection: Connection, run_id: str) -> LiveGraph | None:
     """Return the graph by which a run follows this notebook, if it does."""
     return next((graph for graph in _graphs(connection) if graph.run_id == run_id), None)
+
+
+def keep_out_of_live_runs(ideas: Iterable[object], baseline: Dag) -> None:
+    """Let no run that follows this notebook take the functions that are submitted to a study of `baseline`."""
+    functions = [idea for idea in ideas if isinstance(idea, FunctionType)]
+    for graph in list(followers):
+        if functions and isinstance(graph, LiveGraph):
+            graph.set_aside(functions, baseline)
 
 
 def stop_following(connection: Connection) -> None:

@@ -12,11 +12,10 @@ from ...core.base.errors import Refused, SchemaError
 from ...core.base.limits import MOST_SOURCE, limited_nesting
 from ...core.dag.cells import CELLS, after_fixed, cells_in, is_notebook, place, statements_of
 from ...core.dag.changeset import Changeset, NodeChange
+from ...core.dag.code.proposed_text.parsing import unfenced
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.votes.file_plan import FilePlan
-
-_FENCE = re.compile(r"\s*```\w*\n(.*?)\n?```\s*", re.DOTALL)
 
 
 @limited_nesting()
@@ -61,8 +60,7 @@ def _cleaned(where: str, given: object) -> str:
     text = re.sub(r"\r\n?", "\n", text_of(given))
     if len(text) > 5 * MOST_SOURCE:
         raise SchemaError(f"{where} has {len(text):,} characters, and the limit is {5 * MOST_SOURCE:,}")
-    fenced = _FENCE.fullmatch(text)
-    return fenced[1] if fenced else text
+    return unfenced(text)
 
 
 def _statements(where: str, text: str) -> list[ast.stmt]:

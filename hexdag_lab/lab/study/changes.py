@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ast
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import lru_cache
 from textwrap import dedent
@@ -28,6 +28,7 @@ from ...core.machine.studies.withheld import Withheld
 from ...core.runs.value import Kept
 from ...runtime.artifacts.shipping import Shipping
 from ..source_change import TextEditor, source_of
+from .ideas import Definitions, Idea, idea_texts, withheld_of
 
 
 @limited_nesting()
@@ -36,14 +37,16 @@ def change_for(
     shipping: Shipping,
     *,
     parent: str,
-    code: Mapping[str, str],
+    code: Mapping[str, Idea],
     params: Mapping[str, Mapping[str, Any]],
     remove: Iterable[str],
+    current_names: Callable[[], Definitions] = dict,
     look: bool = False,
 ) -> Changeset:
     """Return the change from the baseline to an edit of the experiment `parent`. Raises `DagError`, `Refused`.
 
-    The owner's text has the limits of an agent's, because agents build on it and propose it."""
+    The owner's text has the limits of an agent's, because agents build on it and propose it. It may also use the
+    `current_names` that the study lacks."""
     study, gone = study_of(state), tuple(remove)
     for name in (*code, *params, *gone):  # the core checks this too, but the editor would complain of something else
         if name in state.dag and name not in study.terms.may_change:
@@ -55,14 +58,14 @@ def change_for(
     for name in sorted(params.keys() - {*before, *code}):
         fix = f'give params by node: {{"{study.terms.may_change[-1]}": {{"{name}": …}}}}'
         raise Refused(f"there is no node {name!r}", rule="unfit-code", fix=fix)
-    base = _without_dropped_values(before, code, shipping)
-    names = withheld_in(state, shipping).names() if code else offered_names(shipping, study.terms.names)
-    code = {
-        name: text if look or not isinstance(text, str) else with_imports_on_top(text, names, {*base, *code})
-        for name, text in code.items()
-    }
+    texts, names = dict[str, str](), offered_names(shipping, study.terms.names)
+    if code:
+        texts, names = idea_texts(state, code, names, current_names)
+    base = _without_dropped_values(before, texts, shipping)
+    if not look:
+        texts = {name: with_imports_on_top(text, names, {*base, *texts}) for name, text in texts.items()}
     editor = TextEditor(state, shipping, names, by_owner=False, dag=base, only_looks=look)
-    step = editor.edited(code, params=params, remove=gone)
+    step = editor.edited(texts, params=params, remove=gone)
     dag = base.apply(Changeset(step.base, _shipped(shipping, step), step.edges))
     unused = set(before) - set(state.dag) - {*code} - dag.above(study.terms.objective, *(code.keys() & set(dag)))
     for name in sorted(unused.intersection(dag), key=dag.level, reverse=True):  # nodes that earlier experiments added
@@ -126,9 +129,7 @@ def _functions(source: str) -> dict[str, Function]:
 
 def withheld_in(state: RunState, shipping: Shipping) -> Withheld:
     """Return what a study keeps from its experiments. `state` is that of the study."""
-    terms = study_of(state).terms
-    offered = offered_names(shipping, terms.names)
-    return Withheld(state.dag, terms.may_change, terms.objective, terms.holdout_node, offered, state.inputs)
+    return withheld_of(state, offered_names(shipping, study_of(state).terms.names))
 
 
 def offered_names(shipping: Shipping, names: Kept | None) -> Mapping[GlobalName, Definition]:

@@ -6,12 +6,13 @@ import asyncio
 import time
 from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import suppress
+from functools import partial
 from importlib import import_module
 from typing import Any, ClassVar
 
 from ...agents import Agent, name_of
 from ...core.base import screens
-from ...core.base.encoding import composed, text_of
+from ...core.base.encoding import composed
 from ...core.base.errors import AlreadyDecided, DagError, HexdagError, Refused, RunFailed
 from ...core.base.safe_text import safe_line
 from ...core.dag.cells import CELLS, LOOK, cells_in
@@ -39,12 +40,14 @@ from ...runtime.publish.feed import Feed
 from ...worker.results.preview import Preview
 from .. import runs
 from ..connection.connection import Connection
+from ..notebook.live_graph import keep_out_of_live_runs
 from ..plumbing import public_names
 from ..proposal import ProposalHandle, submit
 from ..waiting import wait
 from .cell_changes import cell_change
 from .changes import change_for, look_in
 from .experiment import Experiment, send_to_study
+from .ideas import Idea, function_of, values_of, with_new_nodes
 
 POLL_INTERVAL = 0.05  #: seconds between two checks whether all agents have run out of ideas
 _FIX = "change that, and submit it again"
@@ -264,7 +267,7 @@ class Study:
     def submit(
         self,
         *,
-        code: Mapping[str, str] | None = None,
+        code: Mapping[str, Idea] | None = None,
         cells: Mapping[int, str] | None = None,
         params: Mapping[str, Mapping[str, Any]] | None = None,
         remove: Iterable[NodeRef] = (),
@@ -275,8 +278,8 @@ class Study:
         """Try a change, and return without waiting for its score.
 
         Args:
-            code: Python text by node: the node's function, and any helpers of its own. It can use the owner's
-                functions, imports and plain constants. A new name adds a node.
+            code: By node, a function or `@hx.node` of any name, or Python text with the node's function. It can use the
+                owner's functions, imports and plain constants. A new name adds a node. It does not join a live run.
             cells: In the study of a notebook or script, the whole new text of some of its `cells`, by number.
             params: Parameter values by node. Others keep those of `base`, unless `code` gives them a new default.
             remove: The nodes to remove.
@@ -289,17 +292,19 @@ class Study:
                 or the change is outside the study's terms.
 
         Example:
-            >>> study.submit(code={"model": source}, params={"model": {"depth": 6}}, reason="boosted trees")
+            >>> study.submit(code={"model": boosted}, params={"model": {"depth": 6}}, reason="boosted trees")
         """
         if self.plan is not None or cells is not None:
             self._check_cells(cells, has_nodes=bool(code or params or remove))
             return self._submit({}, {}, (), base=base, reason=reason, by=by, cells=cells)
-        texts, values = _by_node(code, "code"), _by_node(params, "params")
-        texts = {name: text_of(text).lstrip("\n") if isinstance(text, str) else text for name, text in texts.items()}
+        baseline = self._connection.feed(self._run).state.versions[self.terms.version - 1].dag
+        ideas = with_new_nodes(_by_node(code, "code"), baseline)
+        keep_out_of_live_runs([function_of(idea) for idea in ideas.values() if not isinstance(idea, str)], baseline)
+        values = _with_values_of(ideas, _by_node(params, "params"))
         gone = names_of([remove] if isinstance(remove, str) else remove)
-        if not (texts or values or gone):
+        if not (ideas or values or gone):
             raise Refused("this experiment changes nothing", rule="no-change", fix="give code=, params= or remove=")
-        return self._submit(texts, values, gone, base=base, reason=reason, by=by)
+        return self._submit(ideas, values, gone, base=base, reason=reason, by=by)
 
     def _check_cells(self, cells: object, *, has_nodes: bool) -> None:
         if self.plan is None:
@@ -364,7 +369,7 @@ class Study:
 
     def _submit(
         self,
-        code: Mapping[str, str],
+        code: Mapping[str, Idea],
         params: Mapping[str, Mapping[str, Any]],
         remove: Iterable[str],
         *,
@@ -379,12 +384,20 @@ class Study:
         if (refused := barred(state, who) or closed(state, bool(look))) is not None:
             raise refused
         shipping = self._connection.shipping
+        current_names = partial(self._connection.names.of, self._run) if who == state.owner else dict
         try:
             if cells is not None:
-                change = cell_change(state, parent.id, cells, code.get(look, ""))
+                change = cell_change(state, parent.id, cells, str(code.get(look, "")))
             else:
                 change = change_for(
-                    state, shipping, parent=parent.id, code=code, params=params, remove=remove, look=bool(look)
+                    state,
+                    shipping,
+                    parent=parent.id,
+                    code=code,
+                    params=params,
+                    remove=remove,
+                    current_names=current_names,
+                    look=bool(look),
                 )
         except DagError as error:
             raise Refused(str(error), rule="unfit-code", fix=_FIX) from error
@@ -668,6 +681,16 @@ def _by_node(given: object, what: str) -> dict[str, Any]:
             fix=f"as {example}",
         )
     return {composed(node_name(node)): value for node, value in (given or {}).items()}
+
+
+def _with_values_of(ideas: Mapping[str, Idea], params: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the given parameter values by node, above those that the ideas bring along."""
+    values = dict(params)
+    for node, idea in ideas.items():
+        given = params.get(node, {})
+        if (own := values_of(idea)) and isinstance(given, Mapping):  # other values are refused later
+            values[node] = {**own, **given}
+    return values
 
 
 def studies_of(connection: Connection, run_id: str) -> list[Study]:

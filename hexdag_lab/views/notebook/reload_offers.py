@@ -15,6 +15,7 @@ from ...core.base.errors import DagError
 from ...core.dag.code_change import renewed, same_code
 from ...core.dag.node import Node, NodeSpec
 from ...core.machine.state import RunState
+from ...core.votes.study import parent_of
 from ...lab import Run
 from ...lab.kernel import current_shell
 from ...lab.lab import connection_of, open_labs
@@ -42,11 +43,11 @@ def watch_cells() -> None:
 def reloadable() -> dict[str, RunState]:
     """Return the runs whose nodes a cell may redefine: active runs, and the last run of each lab even if it rests.
 
-    A run that follows the notebook is not among them."""
+    A study, or a run that follows the notebook, is not among them."""
     found = {}
     for connection in map(connection_of, open_labs()):
         for run in {*connection.held.active(), *connection.held.unfinished()[-1:]}:
-            if live_graph_of(connection, run) is None:
+            if live_graph_of(connection, run) is None and parent_of(run) == run:
                 found[run] = connection.feed(run).state
     return found
 

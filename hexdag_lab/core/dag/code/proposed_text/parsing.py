@@ -20,6 +20,7 @@ from ..syntax import Function, first_line, is_node, written_defaults
 
 #: What editors and screens take as a line end while Python does not, and marks that change the order of letters.
 _MISLEADING = re.compile(r"[\x0b\x0c\x1c-\x1e\x85\u2028\u2029\u202a-\u202e\u2066-\u2069]")
+_FENCE = re.compile(r"\s*(`{3,})[\w+-]*[ \t]*\r?\n(.*?)(?:\r?\n)?[ \t]*\1\s*", re.DOTALL)
 ENTRY = "run"  #: the function that the text defines
 
 
@@ -34,6 +35,12 @@ class TextParam(NamedTuple):
     kind: int
     has_default: bool
     default: Any = None
+
+
+def unfenced(text: str) -> str:
+    """Return a text without the Markdown fence around it, if it has one."""
+    fenced = _FENCE.fullmatch(text)
+    return fenced[2] if fenced else text
 
 
 def checked_tree(source: str) -> ast.Module:
