@@ -82,6 +82,8 @@ class Definitions:
         self._ideas: WeakSet[Callable[..., Any]] = WeakSet()
         self._by_cell: dict[str, dict[str, Defined]] = {}  # for each node, what each cell made of it, the latest last
         self._latest_cell = ""
+        self._texts: dict[str, set[str]] = {}  # all that each cell has run
+        self._with_ideas: set[str] = set()  # the cells that have defined one
 
     def cell_begins(self, info: ExecutionInfo, deleted: Iterable[str]) -> None:
         """Forget what a cell defined before, and what deleted cells defined."""
@@ -95,6 +97,7 @@ class Definitions:
         self._running = _Cell(functions_in(text), proposed, collects, dict(_wirings(text)))
         self._cells[key] = self._running
         self._latest_cell = key
+        self._texts.setdefault(key, set()).add(text.strip())
         self._seen.update(self._running.functions)
 
     def cell_ended(self, *, ran: bool) -> None:
@@ -138,6 +141,15 @@ class Definitions:
             if name in baseline and all(defined.spec.fn is idea for defined in by_cell.values()):
                 return
         self._ideas.add(idea)
+        defining = [key for key, cell in self._cells.items() if idea.__name__ in cell.functions]
+        self._with_ideas.update(defining[-1:])
+
+    def without_idea_cells(self, executed: Iterable[str]) -> list[str]:
+        """Return the texts of executed cells, without those of cells that define ideas and no node."""
+        definitions = (pair for by_cell in self._by_cell.values() for pair in by_cell.items())
+        with_nodes = {key for key, defined in definitions if not self._is_idea(defined.spec.fn)}
+        ideas = {text for key in self._with_ideas - with_nodes for text in self._texts[key]}
+        return [text for text in executed if text.strip() not in ideas]
 
     def _without_ideas(self, found: Mapping[str, Defined]) -> dict[str, Defined]:
         """Return the nodes that are no ideas. Where an idea has taken a node's name, the earlier node counts."""

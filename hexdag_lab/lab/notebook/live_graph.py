@@ -55,8 +55,8 @@ if TYPE_CHECKING:
 IDLE = 1.0  #: seconds without a cell until the graph is updated
 REPEAT_AT_ONCE = 30.0  #: seconds of work that a cell may repeat without asking
 TAKEN_BACK = (
-    "{names} had joined run {run} when its cell ran. As an idea, it is taken back. "
-    "To avoid that, submit it in the same cell, or give it a new name and no @hx.node."
+    "run {run} had taken {names} from an earlier cell; as an idea, that is taken back. "
+    "To keep an idea out of the run, submit it in the cell that defines it, or give it a new name and no @hx.node"
 )
 _TURNED_DOWN = frozenset({ProposalState.REJECTED, ProposalState.EXPIRED, ProposalState.WITHDRAWN})
 _RACES = frozenset({"running", "not-run", "blocked"})  #: checks that fail if a node has moved on meanwhile
@@ -171,7 +171,8 @@ class LiveGraph(FollowingRun):
     @property
     def executed(self) -> list[str]:
         manager = self.shell.history_manager
-        return [] if manager is None else [self.taken.replaced.get(text, text) for text in manager.input_hist_raw]
+        texts = self._definitions.without_idea_cells(() if manager is None else manager.input_hist_raw)
+        return [self.taken.replaced.get(text, text) for text in texts]
 
     @property
     def stored_functions(self) -> FunctionText:

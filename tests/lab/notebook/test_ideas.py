@@ -77,8 +77,10 @@ def test_an_idea_that_its_cell_submits_never_reaches_the_run(studied, head):
     version, name = studied.get("len(run.versions)"), head.split()[-1]
     said = studied.cell(f"{SCALED}{head}(scaled):\n    return scaled\nassert score(predict={name}) == 1")
     assert (said, studied.get("run.wait(20)['error'], len(run.versions)")) == ("", (8, version))
-    studied.cell("study.propose().vote('dana', 'approve')")
+    said = studied.cell("study.propose().vote('dana', 'approve')")
     assert studied.get("run.wait(20)['error'], run.result('scaled')") == (1, 8)
+    assert "To take it, copy" in said
+    assert "assert score" not in said, "the offer is for the node's cell, and not for that of the idea"
 
 
 @pytest.mark.parametrize("name", ["predict", "better"])
