@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from collections.abc import Iterable
 from types import FrameType
 from typing import Any
 
@@ -19,6 +20,10 @@ class FollowingRun(ABC):
     @abstractmethod
     def executed(self) -> list[str]:
         """The texts of the cells that the kernel has run, by their execution count."""
+
+    @abstractmethod
+    def without_idea_cells(self, texts: Iterable[str]) -> list[str]:
+        """Return the texts of cells, except those that only define ideas for a study."""
 
     @abstractmethod
     def node_made(self, node: object, caller: FrameType) -> None:

@@ -144,12 +144,12 @@ class Definitions:
         defining = [key for key, cell in self._cells.items() if idea.__name__ in cell.functions]
         self._with_ideas.update(defining[-1:])
 
-    def without_idea_cells(self, executed: Iterable[str]) -> list[str]:
-        """Return the texts of executed cells, without those of cells that define ideas and no node."""
+    def without_idea_cells(self, texts: Iterable[str]) -> list[str]:
+        """Return the texts of cells, without those of cells that define ideas and no node."""
         definitions = (pair for by_cell in self._by_cell.values() for pair in by_cell.items())
         with_nodes = {key for key, defined in definitions if not self._is_idea(defined.spec.fn)}
         ideas = {text for key in self._with_ideas - with_nodes for text in self._texts[key]}
-        return [text for text in executed if text.strip() not in ideas]
+        return [text for text in texts if text.strip() not in ideas]
 
     def _without_ideas(self, found: Mapping[str, Defined]) -> dict[str, Defined]:
         """Return the nodes that are no ideas. Where an idea has taken a node's name, the earlier node counts."""

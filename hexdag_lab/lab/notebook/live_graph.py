@@ -171,7 +171,7 @@ class LiveGraph(FollowingRun):
     @property
     def executed(self) -> list[str]:
         manager = self.shell.history_manager
-        texts = self._definitions.without_idea_cells(() if manager is None else manager.input_hist_raw)
+        texts = self.without_idea_cells(() if manager is None else manager.input_hist_raw)
         return [self.taken.replaced.get(text, text) for text in texts]
 
     @property
@@ -203,6 +203,9 @@ class LiveGraph(FollowingRun):
             self._definitions.cell_begins(info, deleted_cells(self.shell))
             if self._inputs is not None:
                 self._inputs.cell_begins(str(info.raw_cell))
+
+    def without_idea_cells(self, texts: Iterable[str]) -> list[str]:
+        return self._definitions.without_idea_cells(texts)
 
     def node_made(self, node: object, caller: FrameType) -> None:
         self._definitions.node_made(node, caller)

@@ -45,7 +45,7 @@ def executed_project(follower: FollowingRun) -> Project:
     cells = tuple(_cell(last_run[text], text) for text in sorted(last_run, key=last_run.__getitem__))
     saved: list[str] = []
     with suppress(Refused, OSError):
-        saved += read_cells(Path(follower.notebook)).values()
+        saved += follower.without_idea_cells(read_cells(Path(follower.notebook)).values())
     executed = {text.rstrip() for text in last_run}
     return Project(cells, executed=True, unexecuted="\n".join(text for text in saved if text.rstrip() not in executed))
 

@@ -28,7 +28,7 @@ from ...core.machine.studies.withheld import Withheld
 from ...core.runs.value import Kept
 from ...runtime.artifacts.shipping import Shipping
 from ..source_change import TextEditor, source_of
-from .ideas import Definitions, Idea, idea_texts, withheld_of
+from .ideas import DefinitionsByPlace, NodeIdea, idea_texts, withheld_of
 
 
 @limited_nesting()
@@ -37,10 +37,10 @@ def change_for(
     shipping: Shipping,
     *,
     parent: str,
-    code: Mapping[str, Idea],
+    code: Mapping[str, NodeIdea],
     params: Mapping[str, Mapping[str, Any]],
     remove: Iterable[str],
-    current_names: Callable[[], Definitions] = dict,
+    current_names: Callable[[], DefinitionsByPlace] = dict,
     look: bool = False,
 ) -> Changeset:
     """Return the change from the baseline to an edit of the experiment `parent`. Raises `DagError`, `Refused`.

@@ -28,16 +28,16 @@ from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.withheld import Withheld
 from ..source_change import home_module
 
-Idea = str | Callable[..., Any] | NodeSpec
+NodeIdea = str | Callable[..., Any] | NodeSpec
 """The new code of a node."""
-Definitions = Mapping[GlobalName, Definition]
+DefinitionsByPlace = Mapping[GlobalName, Definition]
 
 
 class IdeaTexts(NamedTuple):
     """The text of each node, and the owner's definitions that these texts may use."""
 
     texts: dict[str, str]
-    names: Definitions
+    names: DefinitionsByPlace
 
 
 class _ReadIdea(NamedTuple):
@@ -57,7 +57,7 @@ def values_of(idea: object) -> Mapping[str, Any]:
     return idea.params if isinstance(idea, NodeSpec) else {}
 
 
-def with_new_nodes(code: Mapping[str, Idea], known: Container[str]) -> dict[str, Idea]:
+def with_new_nodes(code: Mapping[str, NodeIdea], known: Container[str]) -> dict[str, NodeIdea]:
     """Return the ideas, and each `@hx.node` that their functions name as a parameter and that is not `known`."""
     ideas = dict(code)
     todo = list(code.values())
@@ -74,7 +74,7 @@ def with_new_nodes(code: Mapping[str, Idea], known: Container[str]) -> dict[str,
 
 
 def idea_texts(
-    state: RunState, code: Mapping[str, Idea], kept: Definitions, current: Callable[[], Definitions]
+    state: RunState, code: Mapping[str, NodeIdea], kept: DefinitionsByPlace, current: Callable[[], DefinitionsByPlace]
 ) -> IdeaTexts:
     """Return ideas as texts. Raises `SchemaError` for one that cannot be a text.
 
@@ -109,7 +109,7 @@ def idea_texts(
     return IdeaTexts(texts, {place: part for place, part in names.items() if place not in written})
 
 
-def withheld_of(state: RunState, offered: Definitions) -> Withheld:
+def withheld_of(state: RunState, offered: DefinitionsByPlace) -> Withheld:
     """Return what a study keeps from its experiments, of its nodes' code and of the `offered` definitions."""
     terms = study_of(state).terms
     return Withheld(state.dag, terms.may_change, terms.objective, terms.holdout_node, offered, state.inputs)
@@ -122,7 +122,9 @@ def _module_for(state: RunState, node: str) -> str:
     return home_module(distinct_sources(state.dag.nodes.values()))
 
 
-def _read_text(given: str, module: str, known: Container[GlobalName], current: Callable[[], Definitions]) -> _ReadIdea:
+def _read_text(
+    given: str, module: str, known: Container[GlobalName], current: Callable[[], DefinitionsByPlace]
+) -> _ReadIdea:
     """Return a text without fence and `@hx.node`, with the current definitions of its names that are not `known`."""
     text = unfenced(text_of(given)).lstrip("\n")
     checked_tree(text)
@@ -187,7 +189,7 @@ def _moved(part: Definition, old: str, new: str) -> Definition:
 
 
 def _newer(
-    node: str, reached: list[Definition], at_opening: Definitions, in_graph: Container[GlobalName]
+    node: str, reached: list[Definition], at_opening: DefinitionsByPlace, in_graph: Container[GlobalName]
 ) -> list[Definition]:
     """Return the definitions that the study lacks or has in an older form, and those that use one of these.
 

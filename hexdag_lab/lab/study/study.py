@@ -47,7 +47,7 @@ from ..waiting import wait
 from .cell_changes import cell_change
 from .changes import change_for, look_in
 from .experiment import Experiment, send_to_study
-from .ideas import Idea, function_of, values_of, with_new_nodes
+from .ideas import NodeIdea, function_of, values_of, with_new_nodes
 
 POLL_INTERVAL = 0.05  #: seconds between two checks whether all agents have run out of ideas
 _FIX = "change that, and submit it again"
@@ -267,7 +267,7 @@ class Study:
     def submit(
         self,
         *,
-        code: Mapping[str, Idea] | None = None,
+        code: Mapping[str, NodeIdea] | None = None,
         cells: Mapping[int, str] | None = None,
         params: Mapping[str, Mapping[str, Any]] | None = None,
         remove: Iterable[NodeRef] = (),
@@ -369,7 +369,7 @@ class Study:
 
     def _submit(
         self,
-        code: Mapping[str, Idea],
+        code: Mapping[str, NodeIdea],
         params: Mapping[str, Mapping[str, Any]],
         remove: Iterable[str],
         *,
@@ -683,7 +683,7 @@ def _by_node(given: object, what: str) -> dict[str, Any]:
     return {composed(node_name(node)): value for node, value in (given or {}).items()}
 
 
-def _with_values_of(ideas: Mapping[str, Idea], params: Mapping[str, Any]) -> dict[str, Any]:
+def _with_values_of(ideas: Mapping[str, NodeIdea], params: Mapping[str, Any]) -> dict[str, Any]:
     """Return the given parameter values by node, above those that the ideas bring along."""
     values = dict(params)
     for node, idea in ideas.items():

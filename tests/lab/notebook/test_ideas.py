@@ -3,6 +3,7 @@
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.dag.node import SOURCE
 
 pytestmark = pytest.mark.slow
 CELLS = (
@@ -29,7 +30,7 @@ def test_an_idea_has_any_name_and_uses_what_she_has_defined_since(studied):
     studied.cell("BONUS = 2\ndef helper(x):\n    return x + BONUS")
     studied.cell("def better(rows):\n    xml.sax.saxutils\n    return helper(median(rows)) * SCALE + spare()")
     assert studied.get("score(predict=better)") == 5.5
-    assert "+def helper(x):" in studied.get("study.best.diff")
+    assert "def helper(x):" in studied.get("study.best.dag.nodes['predict'].params")[SOURCE]
     studied.cell("BONUS = 3\ndef spare():\n    return 1")
     assert studied.get("score(predict=better)") == 3.5
     studied.cell("text = '```python\\n@hx.node\\ndef predict(rows):\\n    return helper(median([6]))\\n```'")
@@ -79,7 +80,7 @@ def test_an_idea_that_its_cell_submits_never_reaches_the_run(studied, head):
     assert (said, studied.get("run.wait(20)['error'], len(run.versions)")) == ("", (8, version))
     said = studied.cell("study.propose().vote('dana', 'approve')")
     assert studied.get("run.wait(20)['error'], run.result('scaled')") == (1, 8)
-    assert "To take it, copy" in said
+    assert "def scaled(rows)" in said.partition("To take it, copy")[2]
     assert "assert score" not in said, "the offer is for the node's cell, and not for that of the idea"
 
 
