@@ -21,7 +21,7 @@ from ..core.machine.state import RunState
 from ..core.votes.proposal import ProposalState
 from ..demo.project import new_notebook
 from ..demo.reviewers import POLICY, reviewers
-from ..lab import Lab, ProposalHandle, Study
+from ..lab import Lab, ProposalHandle, Run, Study
 from ..lab.lab import DEFAULT_STORE, connection_of
 from ..lab.pull.changed_cells import read_cells
 from ..plain_files.improve import file_request, open_file_study, planned, start_file_run, study_limits
@@ -55,13 +55,10 @@ def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
             model, agent = None, Tuner(seed=options.seed)
         asks = sys.stdin.isatty() and console.is_terminal and (model is not None or not options.yes)
         serves = (asks if options.serve is None else options.serve) and not options.store.startswith("memory:")
-        study, file = _opened(lab, agent, options, console)
+        study, file = _opened(lab, agent, options, console, stack)
         dashboard = stack.enter_context(DashboardProcess(options.store, lab.owner.id)) if serves else None
         _step(console, f"2. The {agent.id} experiments on the training rows")
-        try:
-            follow_study(lab, study, console)
-        finally:
-            study.stop()  # after Ctrl-C, no agent would come back to it
+        follow_study(lab, study, console)
         address = "" if dashboard is None else dashboard.address()
         if (proposal := study.proposal) is None:
             say_nothing_is_proposed(study, file.name, console)
@@ -101,7 +98,9 @@ def _step(console: Console, title: str) -> None:
     console.print(f"\n{title}", style="bold", soft_wrap=True)
 
 
-def _opened(lab: Lab, agent: Agent, options: argparse.Namespace, console: Console) -> tuple[Study, Path]:
+def _opened(
+    lab: Lab, agent: Agent, options: argparse.Namespace, console: Console, stack: ExitStack
+) -> tuple[Study, Path]:
     """Open the study of a new copy of the notebook. If its run cannot start, no copy is left."""
     file = new_notebook(options.seed)
     try:
@@ -117,12 +116,19 @@ def _opened(lab: Lab, agent: Agent, options: argparse.Namespace, console: Consol
         shutil.rmtree(file.parent)
         raise
     options.started = run.id
+    stack.callback(_stop_studies, run)
     limits = study_limits(GOAL, EXPERIMENTS, SECONDS, TIMEOUT, True, REPEATS)
     with redirect_stdout(None):  # the remarks follow, without those of the plan
         study = open_file_study(lab, prepared, limits, [agent], None, run=run)
     study.opening.wait()
     say_what_is_new(study, warned)
     return study, file
+
+
+def _stop_studies(run: Run) -> None:
+    """After Ctrl-C, no agent would come back to an open study."""
+    for study in run.studies:
+        study.stop()
 
 
 def _print_votes(study: Study, proposal: ProposalHandle, voters: list[Agent], console: Console) -> None:

@@ -61,6 +61,7 @@ def store(tmp_path_factory):
 @pytest.mark.slow
 @pytest.mark.server
 @pytest.mark.process
+@pytest.mark.timeout(300)  # one of the commands is the demo
 def test_no_command_and_no_invitation_gives_the_password_away(shell, store, monkeypatch, capsys, caplog):
     caplog.set_level(logging.DEBUG)
     monkeypatch.chdir(shell.home)
