@@ -137,7 +137,7 @@ if not TYPE_CHECKING:  # a type checker would take any name for one of ours
 
 def _render(value: object, screen: str) -> Any:
     if screen == "panel":
-        return import_module(".widgets.panels", __name__).panel_of(value)
+        return import_module(".widgets.board", __name__).panel_of(value)
     return import_module(".views.screens", __name__).render(value, screen)
 
 

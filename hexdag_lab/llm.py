@@ -18,7 +18,7 @@ from functools import partial
 from typing import Any, ClassVar, Literal, NamedTuple, get_type_hints
 
 from .agent_tools.model_experimenter import Experiments
-from .agent_tools.reviews import thread_text
+from .agent_tools.outcome import thread_text
 from .agents.agent import Agent
 from .agents.answers import MAX_STEPS, BallotAnswer, change_form, change_of, objections
 from .agents.model_config import (
@@ -51,7 +51,7 @@ from .core.machine.events import AnyEvent
 from .core.machine.explain.story import sentence
 from .core.machine.state import RunState
 from .core.machine.studies.opening import terms_of
-from .core.runs.spending import Spending
+from .core.runs.attempt import Spending
 from .core.votes.ballot import Ballot
 from .core.votes.proposal import Proposal
 from .lab import Run

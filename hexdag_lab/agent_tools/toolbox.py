@@ -36,8 +36,7 @@ from ..core.votes.ballot import Ballot
 from ..core.votes.proposal import ProposalState, run_of
 from ..core.votes.study import parent_of
 from ..lab import Lab, ProposalHandle, Run
-from ..lab.agents.invitation import Guest
-from ..lab.agents.shared_catalog import shared_catalog
+from ..lab.agents.invitation import Guest, shared_catalog
 from ..lab.lab import connection_of
 from ..lab.question import QuestionHandle
 from ..lab.run_index import GOING_ON
@@ -48,9 +47,8 @@ from ..worker.question_node import question as ask_node
 from .assistant_view import AssistantView
 from .fixes import for_tools, problem_of, with_fix
 from .node_text import NodePart, metrics_text, node_text
-from .outcome import OutcomeText, outcome_of, receipt_of
+from .outcome import OutcomeText, outcome_of, receipt_of, rivals_of, thread_text
 from .pages import WHOLE, compact, size_of
-from .reviews import rivals_of, thread_text
 from .source_text import experiment_text, source_text
 from .studies import hidden_code, hidden_nodes, study_for
 

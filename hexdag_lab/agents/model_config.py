@@ -16,7 +16,7 @@ from urllib.parse import urlsplit
 
 from ..core.base.errors import HexdagError, SchemaError
 from ..core.dag.options import exact
-from ..core.runs.spending import Spending
+from ..core.runs.attempt import Spending
 from ..core.votes.calls import Call, CallOutcome
 from .prompt_context import TOKENS
 

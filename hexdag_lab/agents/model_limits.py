@@ -10,7 +10,7 @@ import threading
 from fractions import Fraction
 from typing import NamedTuple
 
-from ..core.runs.spending import Spending
+from ..core.runs.attempt import Spending
 from .model_config import Mind
 
 

@@ -1,4 +1,4 @@
-"""Whether this process is a notebook's kernel, and when that kernel handles clicks on widgets."""
+"""The program that hosts this process: a notebook's kernel, which handles clicks on widgets, or a Panel server."""
 
 from __future__ import annotations
 
@@ -42,3 +42,27 @@ def deaf_in_cells() -> bool:
 
     This is so in ipykernel 6. Later versions have subshells, on which JupyterLab sends clicks beside a busy cell."""
     return in_kernel() and getattr(sys.modules.get("ipykernel"), "version_info", (7,))[0] < 7
+
+
+# -- Keeps the functions of a Panel app usable after the session that defined them has ended.
+# `panel serve` runs the app's file once for each visitor, and empties that copy's globals when the visitor has left. A
+# lab that is shared with `pn.state.as_cached` still calls the agents and policies of that copy.
+
+
+def keep_app_globals() -> None:
+    """Let the globals of the current Panel session live for as long as something refers to them."""
+    state = getattr(sys.modules.get("panel"), "state", None)
+    document = None if state is None else state.curdoc
+    if document is None or document.session_context is None:
+        return
+    modules = getattr(document.modules, "_modules", [])  # Bokeh has no public way to give a module back
+    names = [module.__name__ for module in modules]
+    if not names:
+        return
+    modules.clear()
+
+    def forget(_context: object) -> None:
+        for name in names:
+            sys.modules.pop(name, None)
+
+    document.on_session_destroyed(forget)

@@ -57,20 +57,19 @@ from .connection import registry
 from .connection.client import LabClient
 from .connection.connect import LeaderOptions
 from .connection.connection import Connection
-from .connection.discovery import Announcement
 from .connection.followed_by import following_notebook
 from .connection.launch import Launch
 from .connection.paths import address_of, key_of, login
+from .connection.registry import Announcement
 from .drafts.draft import SharedDraft
 from .file_check import check_files
 from .inputs import check_start
-from .kernel import current_shell, in_kernel
+from .kernel import current_shell, in_kernel, keep_app_globals
 from .notebook.defining_file import defining_file, this_notebook
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of, shell_here, stop_following
 from .notebook.live_inputs import LiveInputs
 from .notebook.own_run import own_run
 from .notifiers import Notifiers
-from .panel_apps import keep_app_globals
 from .plumbing import public_names
 from .proposal import BallotOptions, ProposalHandle, Voted
 from .question import QuestionHandle

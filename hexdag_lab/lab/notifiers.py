@@ -6,9 +6,8 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from ..core.machine.state import RunState
-from ..runtime.agents.messenger import Messenger
 from ..runtime.agents.notices import chosen_notices, linked
-from ..runtime.agents.notifier import Notifier
+from ..runtime.agents.notifier import Messenger, Notifier
 from ..runtime.agents.webhook import Webhook
 
 

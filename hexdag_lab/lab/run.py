@@ -71,8 +71,7 @@ from .plumbing import public_names
 from .proposal import ProposalHandle, ProposalOptions, submit
 from .question import QuestionHandle
 from .results import STORED_WITHIN, has_all_results, outcome, remake_lost, results_of, warn_of_outdated
-from .run_changes import changeset_of, state_after
-from .source_change import TextEditor, source_of, stored_functions
+from .source_change import TextEditor, changeset_of, source_of, state_after, stored_functions
 from .study.opening import agents_for, open_study
 from .study.study import Study, studies_of
 from .study.terms import StudyRequest

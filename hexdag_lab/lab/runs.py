@@ -26,13 +26,12 @@ from ..core.votes.trust import Lesson, Standing, Trust, standing
 from ..runtime.follower import Remote
 from ..runtime.journal import store_schema
 from ..runtime.journal.run_list import check_not_being_deleted, deletions
-from .agents.invitation import seat_guests
+from .agents.invitation import seat_guests, share_catalog
 from .agents.seats import seats_of
-from .agents.shared_catalog import share_catalog
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
 from .file_check import check_files
-from .panel_apps import keep_app_globals
+from .kernel import keep_app_globals
 from .run_index import GOING_ON, checked_id, free_id, lessons_of, summary_of
 
 

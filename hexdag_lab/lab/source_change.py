@@ -1,4 +1,4 @@
-"""Gives nodes code as text: joins the rules in `core/dag/code/proposed_text` with the stored code that it replaces."""
+"""Turns what a person or an agent gives into a change: code as text, an edited graph or a function."""
 
 from __future__ import annotations
 
@@ -10,9 +10,10 @@ from itertools import takewhile
 from textwrap import dedent
 from typing import Any
 
-from ..core.base.errors import HexdagError, SchemaError
+from ..core.base.errors import HexdagError, SchemaError, StaleBase
 from ..core.base.frozen import FrozenDict
 from ..core.base.limits import limited_nesting
+from ..core.base.persistent.overlay import Overlay
 from ..core.dag.changeset import Changeset
 from ..core.dag.code.display.text_diff import FunctionText
 from ..core.dag.code.proposed_text.changes import (
@@ -33,10 +34,12 @@ from ..core.dag.code.source.capture import definitions_of
 from ..core.dag.code.source.definitions import Definition, GlobalName, NodeSource, needed
 from ..core.dag.code.source.text_nodes import is_text, own_params, undecorated
 from ..core.dag.code.syntax import Function, names_in, parsed
-from ..core.dag.code_change import reloaded
+from ..core.dag.code_change import reloaded, with_code_of
+from ..core.dag.conflict import Conflict
 from ..core.dag.dag import Dag
 from ..core.dag.node import CALLBACKS, MODELS, REPLACED, SOURCE, NodeSpec
 from ..core.machine.state import RunState
+from ..core.runs.run import is_set_by_hand
 from ..pickling.pickler import Classes
 from ..pickling.ship import source_in
 from ..runtime.artifacts.shipping import Shipping
@@ -269,3 +272,41 @@ def _in_place_of(
     definitions = tuple({part.place: part for part in (*of_options, *used)}.values())
     source = before._replace(module=module, call=code.entry, definitions=definitions)
     return old.but(fn=code, params=params, preview=loaded.preview, sample=loaded.sample, source=source, **live)
+
+
+# -- Turns a change that a person gives, such as an edited graph or a function, into a changeset or a state to fork.
+
+
+def changeset_of(state: RunState, change: Changeset | Dag, given: Dag | None) -> Changeset:
+    """Return the changeset from the version that a graph was made from to that graph.
+
+    `given` is the graph that `lab.start` got, if its code had changed by then. Raises `StaleBase`."""
+    if isinstance(change, Changeset):
+        return change
+    if not isinstance(change, Dag):
+        raise TypeError(f"propose a Changeset or a Dag, not {type(change).__name__}")
+    for version in reversed(state.versions):
+        if change.descends_from(version.digest):
+            return Changeset.between(version.dag, change)
+    if given is not None and change.descends_from(given.digest):
+        return with_code_of(Changeset.between(given, change), state.versions[0].dag)
+    text = "this graph was not made from a version of this run"
+    raise StaleBase(text, rule="stale-base", fix="edit run.dag, or use Changeset.on(run.dag)")
+
+
+def state_after(state: RunState, change: Changeset) -> RunState:
+    """Return a state to fork from, in which the nodes that a change touches, and all below them, have to run.
+
+    Values that people have set stay, and are stale."""
+    fitting = change.rebase(state.dag)
+    if isinstance(fitting, Conflict):
+        raise StaleBase(f"this change does not fit: {fitting}", rule="stale-base", fix="make it on that version")
+    dag = state.dag.apply(fitting)
+    touched = {name for name in fitting.touches if name in dag}
+    by_hand = {name for name, rec in state.nodes.items() if name not in touched and is_set_by_hand(rec)}
+    again = touched | dag.below(*touched, without=by_hand)
+    nodes = {name: rec for name, rec in state.nodes.items() if name in dag and name not in again}
+    for name in by_hand & nodes.keys():
+        if ups := sorted(dag.dependencies(name) & again):
+            nodes[name] = nodes[name]._replace(stale=f"its input {ups[0]} ran again")
+    return state._replace(dag=dag, nodes=Overlay(nodes))

@@ -8,8 +8,7 @@ from typing import Any
 from ..core.base.errors import RunFailed
 from ..core.base.safe_text import safe_line
 from ..core.machine.state import RunState
-from ..core.runs.run import NodeState
-from ..core.runs.trial import Trial, Tried
+from ..core.runs.run import NodeState, Trial, Tried
 from ..runtime.publish.run_view import preview
 from ..worker.results.preview import Preview
 from .connection.connection import Connection

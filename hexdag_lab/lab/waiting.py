@@ -27,7 +27,7 @@ from ..core.votes.question import Question
 from ..runtime.artifacts.results import Tell
 from ..runtime.publish.feed import Feed
 from ..runtime.thread import result
-from ..worker.results.pending import awaited_for
+from ..worker.results.preview import awaited_for
 from .kernel import deaf_in_cells, in_main_thread
 
 POLL_INTERVAL = 0.2  #: seconds between looks whether only people are missing

@@ -35,8 +35,7 @@ from .journal.hmac_key import HmacKey
 from .journal.journal import Past
 from .journal.run_list import Deletion
 from .journal.store_schema import LeaderRequest
-from .leader.health import health
-from .leader.leader_lease import LEASE_SECONDS, holding, led
+from .leader.leader_lease import LEASE_SECONDS, health, holding, led
 from .leader.regions import regions_seen
 from .publish.feed import Feed
 from .publish.followed_runs import FollowedRuns

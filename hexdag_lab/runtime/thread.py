@@ -7,16 +7,18 @@ All are daemons, so that a node or an agent that never returns does not keep the
 from __future__ import annotations
 
 import asyncio
+import ctypes
+import gc
 import os
+import sys
 import threading
 from collections.abc import Callable, Coroutine, Iterable
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any, Generic, TypeVar
 from weakref import WeakValueDictionary
 
 from ..core.base.errors import HexdagError
-from . import interpreter_tuning
 
 T = TypeVar("T")
 
@@ -56,8 +58,8 @@ class LoopThread:
         _threads[id(self.loop)] = self
 
     def start(self) -> None:
-        interpreter_tuning.turns.take()
-        interpreter_tuning.garbage.take()
+        turns.take()
+        garbage.take()
         self._thread.start()
 
     def _main(self) -> None:
@@ -101,8 +103,8 @@ class LoopThread:
         self.loop.call_soon_threadsafe(self.loop.stop)
         self._thread.join(5)
         if not self._thread.is_alive():
-            interpreter_tuning.turns.give_back()
-            interpreter_tuning.garbage.give_back()
+            turns.give_back()
+            garbage.give_back()
 
 
 async def _cancel_all() -> None:
@@ -153,3 +155,55 @@ async def on_thread(call: Callable[[], T], name: str) -> T:
 
     threading.Thread(target=run, name=name, daemon=True).start()
     return await result
+
+
+# -- Tunes thread switching and garbage collection while the controller runs, and returns free memory to the system.
+# These settings are shared by the whole process. So they are only changed in one direction, the last loop restores
+# them, and a value that other code sets in between stays.
+
+
+TURN = 0.0005  #: seconds that a thread computes on while others wait; Python's own is ten times that
+YOUNG = 10_000  #: objects between two looks for garbage; Python's own is 700, in some releases 2,000
+
+
+class Borrowed(Generic[T]):
+    """A setting that is changed while it is needed: `ours` computes the wanted value from the current one."""
+
+    def __init__(self, read: Callable[[], T], write: Callable[[T], None], ours: Callable[[T], T]) -> None:
+        self._read, self._write, self._ours = read, write, ours
+        self._lock = threading.Lock()
+        self._users = 0
+
+    def take(self) -> None:
+        """One more needs it."""
+        with self._lock:
+            self._users += 1
+            if self._users == 1:
+                self._before = self._read()
+                self._write(self._ours(self._before))
+                self._set = self._read()
+
+    def give_back(self) -> None:
+        """One less needs it."""
+        with self._lock:
+            self._users -= 1
+            if not self._users and self._read() == self._set:
+                self._write(self._before)
+
+
+def _rarer(thresholds: tuple[int, int, int]) -> tuple[int, int, int]:
+    young, older, oldest = thresholds
+    return max(YOUNG, young) if young else 0, older, oldest  # 0: other code has switched it off
+
+
+#: a change waits for other threads half a dozen times until it is dispatched
+turns = Borrowed(sys.getswitchinterval, sys.setswitchinterval, lambda seconds: min(TURN, seconds))
+#: the state of a run is many objects that stay and no cycles, through which Python would look again and again
+garbage = Borrowed(gc.get_threshold, lambda thresholds: gc.set_threshold(*thresholds), _rarer)
+
+
+def return_free_memory() -> None:
+    """glibc keeps the gaps that freed objects leave, so a process that reads run after run would grow. Other C
+    libraries do not need this, and have no such function."""
+    with suppress(AttributeError, OSError, TypeError):
+        ctypes.CDLL(None).malloc_trim(0)

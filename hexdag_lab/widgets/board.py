@@ -1,4 +1,4 @@
-"""The board of a study as a widget."""
+"""The board of a study as a widget, and the choice of the component that `pn.panel` returns for a value."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any, ClassVar
 import param
 
 from ..agents import Agent
-from ..lab import Study
+from ..lab import Run, Study
 from ..lab.lab import lab_of
 from ..views.component import Component
 from ..views.model.messages import GoMessage
@@ -17,7 +17,7 @@ from ..views.session.updates import Bench
 from ..views.session.user_session import UserSession, study_named
 from ..views.session.workbench import SendToPage
 from .base import check_type
-from .deciding import WidgetVoter
+from .deciding import RunPanel, WidgetVoter
 
 
 class StudyBoard(Component):
@@ -71,3 +71,11 @@ class StudyPanel(StudyBoard):
     """The board that `pn.panel(study)` returns. In a notebook it acts as the lab's owner."""
 
     _owner_acts_in_cells: ClassVar = True
+
+
+# -- Chooses the component that `pn.panel` returns for a value.
+
+
+def panel_of(value: Run | Study) -> Component:
+    """Return the component of a run or a study."""
+    return StudyPanel(value) if isinstance(value, Study) else RunPanel(value)

@@ -41,7 +41,7 @@ from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend, enter
 from .failures import failure_of
 from .files.watch import Watch
 from .metrics import Metrics
-from .process.import_clock import ImportClock, clock
+from .process.import_hooks import ImportClock, clock
 from .process.stdout_capture import Output, printing
 from .process.thread_limits import ThreadLimits
 from .process.timeout import Helper, RunningCall, call_with_timeout, plain_thread

@@ -27,8 +27,7 @@ from .process.open_figures import pyplot_state
 from .process.timeout import RunningCall, Stopped
 from .results import values
 from .results.original import Handle, Original
-from .results.pending import placeholder
-from .results.preview import NONE, Preview, is_plain, preview_by
+from .results.preview import NONE, Preview, is_plain, placeholder, preview_by
 
 BUDGET = 0.5  #: seconds that a result waits for its preview
 LIMIT, LIMIT_AT_CELL = 3.0, 8.0  #: seconds until a preview is cut off; at a cell, together with the result's display

@@ -16,7 +16,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.cli.commands import doctor
 from hexdag_lab.runtime.pools.dask import packages
-from hexdag_lab.runtime.stores import network_disk
+from hexdag_lab.runtime.stores import sqlite_file
 from tests.cli.conftest import Shell, shell
 
 __all__ = ["shell"]  # the fixture
@@ -135,7 +135,7 @@ def test_a_store_on_a_network_disk_gets_a_warning(shell: Shell, monkeypatch: pyt
     assert f"is on a network file system ({kind})" in " ".join(shell("doctor", "--port", "0", code=1).split())
     with pytest.warns(UserWarning, match="network file system .* put it on a local disk"):
         hx.Lab(pool="inline", store=f"sqlite:///{home}/lab.db").close()
-    assert not network_disk.network_problem(home / "local" / "lab.db")
+    assert not sqlite_file.network_problem(home / "local" / "lab.db")
 
 
 def test_it_needs_no_screen_no_cluster_and_no_browser() -> None:

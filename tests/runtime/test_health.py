@@ -11,7 +11,7 @@ import pytest
 from hexdag_lab.core.runs.worker import Worker, WorkerState
 from hexdag_lab.ports import Lease, Store
 from hexdag_lab.runtime.journal import store_schema
-from hexdag_lab.runtime.leader import health
+from hexdag_lab.runtime.leader import leader_lease
 from hexdag_lab.runtime.stores import store_of
 from hexdag_lab.runtime.thread import cancelled
 
@@ -27,7 +27,7 @@ def played(work: Callable[[Store], Any]) -> Any:
 
 async def told(store: Store, lease: Lease | None, rows: list[Worker]) -> None:
     """A leader tells of its workers, once."""
-    keeping = asyncio.create_task(health.keep_health(store, lambda: rows, lambda: lease))
+    keeping = asyncio.create_task(leader_lease.keep_health(store, lambda: rows, lambda: lease))
     await asyncio.sleep(0.05)
     await cancelled([keeping])
 
@@ -43,7 +43,7 @@ def test_other_processes_see_the_workers_of_the_leader() -> None:
         await told(
             store, await lead(store, "anna"), [Worker("w1"), Worker("w2", state=WorkerState.FAILED, why="it died")]
         )
-        return await health.health(store)
+        return await leader_lease.health(store)
 
     assert [(w.id, w.state, w.why) for w in played(work)] == [("w1", "idle", ""), ("w2", "failed", "it died")]
 
@@ -53,7 +53,7 @@ def test_with_its_lease_the_record_of_a_leader_ends() -> None:
         lease = await lead(store, "anna")
         await told(store, lease, [Worker("w1")])
         await store.release(lease)
-        return await health.health(store)
+        return await leader_lease.health(store)
 
     assert played(work) == []
 
@@ -64,11 +64,11 @@ def test_the_workers_of_the_leader_before_are_not_those_of_the_new_one() -> None
         await told(store, old, [Worker("w1")])
         await store.release(old)
         new = await lead(store, "bert")
-        between = await health.health(store)
+        between = await leader_lease.health(store)
         await told(store, old, [Worker("w1")])
-        late = await health.health(store)
+        late = await leader_lease.health(store)
         await told(store, new, [Worker("w9")])
-        return [between, late, await health.health(store)]
+        return [between, late, await leader_lease.health(store)]
 
     between, late, now = played(work)
     assert (between, late) == ([], []), "also what the old one says too late is refused"

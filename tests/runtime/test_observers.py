@@ -11,8 +11,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine import events as ev
-from hexdag_lab.runtime.publish import observers
-from hexdag_lab.runtime.publish.observers import Observer
+from hexdag_lab.runtime.publish import feed as feed_module
+from hexdag_lab.runtime.publish.feed import Observer
 from tests.runtime.kit import until
 
 
@@ -39,7 +39,7 @@ def test_events_and_notes_come_in_the_order_in_which_they_were_told() -> None:
 def test_what_a_slow_one_does_not_keep_up_with_is_left_out_last_first_and_counted(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(observers, "MOST_NOTES", 5)
+    monkeypatch.setattr(feed_module, "MOST_NOTES", 5)
     seen, go_on = list[Any](), threading.Event()
 
     def slow(item: Any) -> None:

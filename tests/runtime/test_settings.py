@@ -9,9 +9,8 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from hexdag_lab.runtime import interpreter_tuning
-from hexdag_lab.runtime.interpreter_tuning import TURN, YOUNG, Borrowed
-from hexdag_lab.runtime.thread import LoopThread
+from hexdag_lab.runtime import thread
+from hexdag_lab.runtime.thread import TURN, YOUNG, Borrowed, LoopThread
 
 
 class Setting(NamedTuple):
@@ -36,8 +35,8 @@ SETTINGS = {
 def _no_other_loop(monkeypatch: pytest.MonkeyPatch) -> None:
     """Loops that earlier tests have left running do not count."""
     for name in ("turns", "garbage"):
-        shared = getattr(interpreter_tuning, name)
-        monkeypatch.setattr(interpreter_tuning, name, Borrowed(shared._read, shared._write, shared._ours))
+        shared = getattr(thread, name)
+        monkeypatch.setattr(thread, name, Borrowed(shared._read, shared._write, shared._ours))
 
 
 @pytest.fixture(params=SETTINGS)

@@ -9,9 +9,9 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.views.model import run_panel
-from hexdag_lab.views.session import run_list
+from hexdag_lab.views.session import lab_pages
 from hexdag_lab.views.session.expired import MOST_RUNS
-from hexdag_lab.views.session.run_list import RunList
+from hexdag_lab.views.session.lab_pages import RunList
 
 
 def model(depth: int = 2) -> int:
@@ -91,5 +91,5 @@ def test_older_runs_are_read_as_time_allows(lab: hx.Lab, monkeypatch: pytest.Mon
         finished(lab, model)
     runs = RunList(lab, "dana")
     for seconds, unread in ((0.0, ["run-1"]), (60.0, []), (0.0, [])):
-        monkeypatch.setattr(run_list, "READ_FOR", seconds)
+        monkeypatch.setattr(lab_pages, "READ_FOR", seconds)
         assert [row["id"] for row in runs.page(lab.runs())["rows"] if row["facts"] is None] == unread

@@ -165,7 +165,7 @@ def test_on_a_server_with_logins_by_does_not_count(
 
     settings = SimpleNamespace(**{"basic_auth": None, "oauth_provider": None, **config})
     panel = SimpleNamespace(config=settings, state=SimpleNamespace(user=user))
-    monkeypatch.setattr("hexdag_lab.views.web.logins.pn", panel)
+    monkeypatch.setattr("hexdag_lab.views.web.sign_in.pn", panel)
     assert WidgetVoter("dana", logins).identity(served=True, owner="dana") == expected
 
 

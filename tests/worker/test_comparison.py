@@ -8,7 +8,7 @@ import pytest
 from scipy import sparse, stats
 
 import hexdag_lab as hx
-from hexdag_lab.core.runs.fingerprint import EXACT, ROUNDED
+from hexdag_lab.core.runs.experiment import EXACT, ROUNDED
 from hexdag_lab.worker.results import plain
 from hexdag_lab.worker.scores.comparison import compared
 from hexdag_lab.worker.scores.fingerprint import fingerprint_of

@@ -11,7 +11,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.worker import showing
-from hexdag_lab.worker.results import pending
+from hexdag_lab.worker.results.preview import PENDING_TEXT, awaited_for
 from tests.worker.attempts import attempt
 
 GO = threading.Event()
@@ -60,7 +60,7 @@ def test_the_result_its_metrics_and_the_nodes_below_do_not_wait(lab):
     run = lab.start(hx.Dag.of(model, hx.NodeSpec("used", lambda model: model["score"])))
     assert run.wait(20)["used"] == 0.5
     assert run.metrics["model"] == {"loss": 0.25, "score": 0.5}
-    assert run.view.result_preview("model").text == pending.TEXT
+    assert run.view.result_preview("model").text == PENDING_TEXT
     GO.set()
     shown = run.result_preview("model")
     assert ("slow of 1" in shown.text, shown.metrics, list(shown.curves)) == (True, run.metrics["model"], ["loss"])
@@ -106,7 +106,7 @@ def test_a_late_preview_reaches_earlier_versions_and_the_cache(lab):
 def test_closing_the_lab_keeps_a_late_preview(tmp_path, monkeypatch):
     def release(preview):
         GO.set()
-        return pending.awaited_for(preview)
+        return awaited_for(preview)
 
     monkeypatch.setattr("hexdag_lab.runtime.artifacts.results.awaited_for", release)
     monkeypatch.chdir(tmp_path)

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from hexdag_lab.worker.dask import start_log
-from hexdag_lab.worker.dask.start_log import Trail, begun, trail_of
+from hexdag_lab.worker.dask import board
+from hexdag_lab.worker.dask.board import Trail, begun, trail_of
 
 ADDRESS = "tcp://127.0.0.1:4711"
 
@@ -18,7 +18,7 @@ ADDRESS = "tcp://127.0.0.1:4711"
 def test_it_has_what_began_however_the_process_ends(tmp_path: Path) -> None:
     code = f"""
 import os, signal
-from hexdag_lab.worker.dask.start_log import Trail
+from hexdag_lab.worker.dask.board import Trail
 trail = Trail({str(tmp_path)!r}, "lab", {ADDRESS!r}, "w0")
 trail.mark(("run-1", "a", 1)); trail.mark(("run-1", "b\\tc", 2))
 os.kill(os.getpid(), signal.SIGKILL)
@@ -35,7 +35,7 @@ def test_the_next_process_at_an_address_begins_anew(tmp_path: Path) -> None:
 
 
 def test_a_long_one_is_cut_and_what_was_last_is_always_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(start_log, "MAX_BYTES", 200)
+    monkeypatch.setattr(board, "MAX_BYTES", 200)
     made = Trail(str(tmp_path), "lab", ADDRESS, "w0")
     for number in range(1000):
         made.mark(("run", f"n{number}", 1))

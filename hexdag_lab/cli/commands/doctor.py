@@ -22,7 +22,8 @@ from ...ports import Store
 from ...runtime.journal import missing_blobs, store_schema
 from ...runtime.journal.run_list import listed_runs
 from ...runtime.pools.dask import packages
-from ...runtime.stores import network_disk, store_of, where
+from ...runtime.stores import store_of, where
+from ...runtime.stores.sqlite_file import NETWORK_FIX, network_problem
 from ...worker.sandbox.confine import obstacle
 from ..parser import Commands, screen
 
@@ -183,8 +184,8 @@ def _stored(url: str) -> Iterator[CheckResult]:
         file = Path(url.removeprefix("sqlite:///"))
         folder = file.absolute().parent
         yield _disk(folder)
-        if problem := network_disk.network_problem(file):
-            yield CheckResult("disk", problem, network_disk.FIX)
+        if problem := network_problem(file):
+            yield CheckResult("disk", problem, NETWORK_FIX)
         if not file.exists():
             yield CheckResult("store", f"there is no lab in {url} yet; the first run creates it")
             return

@@ -12,8 +12,8 @@ from functools import partial
 
 from ...core.base.errors import HexdagError
 from ...lab.connection.connect import LeaderOptions
-from ...lab.connection.discovery import Announcement
 from ...lab.connection.paths import login
+from ...lab.connection.registry import Announcement
 from ...lab.connection.service import Service, end, leader_of
 from ...lab.notifiers import Notifiers
 from ...lab.study.stand_in import StandIn

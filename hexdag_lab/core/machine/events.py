@@ -17,8 +17,7 @@ from ..dag.dag import Dag
 from ..runs.files import Files
 from ..runs.region import Reach
 from ..runs.reuse import Made
-from ..runs.run import Bookmark, Failure, Outcome, RunStatus
-from ..runs.trial import Tried
+from ..runs.run import Bookmark, Failure, Outcome, RunStatus, Tried
 from ..runs.value import Kept
 from ..runs.worker import WorkerState
 from ..votes.agent import Seat

@@ -13,8 +13,7 @@ from typing import Any
 from ..base.frozen import FrozenDict
 from ..runs.rank import ranked
 from ..runs.reuse import UNUSED
-from ..runs.run import SETTLED, NodeRecord, NodeState, RunStatus
-from ..runs.trial import Trial, Tried
+from ..runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Trial, Tried
 from ..votes.budget import budget_of
 from ..votes.question import Question
 from . import events as ev

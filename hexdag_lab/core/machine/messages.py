@@ -13,9 +13,8 @@ from ..base.frozen import FrozenDict
 from ..dag.catalog import Listed
 from ..dag.changeset import Changeset
 from ..dag.dag import Dag
-from ..runs.experiment import Evaluation
+from ..runs.experiment import Evaluation, Fingerprint
 from ..runs.files import Files, Stamp
-from ..runs.fingerprint import Fingerprint
 from ..runs.region import Reach
 from ..runs.reuse import Found
 from ..runs.run import Bookmark, Failure, Outcome

@@ -13,12 +13,11 @@ from ..base.speedups import wide
 from ..dag.catalog import Listed
 from ..dag.dag import Dag
 from ..dag.node import NodeSpec
+from ..runs.attempt import Spending
 from ..runs.files import Files
 from ..runs.rank import Ranks, ranked
 from ..runs.region import Reach
-from ..runs.run import RESTING, SETTLED, Claim, NodeRecord, NodeState, RunStatus
-from ..runs.spending import Spending
-from ..runs.trial import Trial
+from ..runs.run import RESTING, SETTLED, Claim, NodeRecord, NodeState, RunStatus, Trial
 from ..runs.value import Kept
 from ..votes.agent import Seat
 from ..votes.budget import Budget

@@ -1,7 +1,8 @@
-"""`Task`: the data that a pool needs to run one attempt of a node."""
+"""`Task`: the data that a pool needs to run one attempt of a node, such as its inputs and its agent's `Spending`."""
 
 from __future__ import annotations
 
+from fractions import Fraction
 from typing import Any, NamedTuple
 
 from ..base.canon import hash_of
@@ -10,7 +11,6 @@ from ..dag.changeset import Changeset
 from .files import Site
 from .run import Bookmark, Failure
 from .sandbox import Confined
-from .spending import Spending
 from .value import Kept
 
 AttemptId = tuple[str, str, int]
@@ -89,3 +89,28 @@ def content_of(change: Changeset) -> bytes:
     """Identify a change across attempts. `Changeset.digest` cannot: it covers pickles, which differ by process."""
     nodes = sorted((name, node.new and node.new.digest) for name, node in change.nodes.items())
     return hash_of((nodes, sorted((edge, wire.new) for edge, wire in change.edges.items()), sorted(change.results)))
+
+
+# -- `Spending`: what an agent's calls of language models have taken in a run.
+
+
+class Spending(NamedTuple):
+    """An agent's totals, as far as they are journaled. The default stands for calls outside of a run.
+
+    Attributes:
+        run: The run's id.
+        started: When the run started, which tells it from runs with the same id in other labs.
+        agent: The agent's id.
+        tokens: The tokens of its calls, in and out together.
+        cost: The cost of its calls.
+        last_answer: The tokens of its latest answer.
+        budget: The cost that the run's budget has left; None if there is no limit.
+    """
+
+    run: str = ""
+    started: float = 0.0
+    agent: str = ""
+    tokens: int = 0
+    cost: Fraction = Fraction(0)
+    last_answer: int = 0
+    budget: Fraction | None = None

@@ -7,7 +7,7 @@ from dataclasses import replace
 from ..base.codec import record
 from ..base.frozen import FrozenDict
 from ..base.wording import listed, span
-from ..runs.fingerprint import Fingerprint
+from ..runs.experiment import Fingerprint
 from ..runs.metrics import Direction
 from ..runs.sandbox import Measure, Sandbox
 from ..runs.value import Kept

@@ -13,7 +13,7 @@ from ...runtime.agents.agent_runner import Functions
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.journal.agent_keys import Keys
 from ..connection.connection import Connection
-from ..panel_apps import keep_app_globals
+from ..kernel import keep_app_globals
 
 EXECUTOR = "executor"  #: the lab's own agent, which proposes for nodes that do not name one
 

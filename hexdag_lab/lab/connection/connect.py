@@ -31,7 +31,8 @@ from ...runtime.journal.hmac_key import HmacKey
 from ...runtime.leader.controller import Controller
 from ...runtime.leader.leader_lease import led
 from ...runtime.pools import pool_of
-from ...runtime.stores import network_disk, owner_id, store_of
+from ...runtime.stores import owner_id, store_of
+from ...runtime.stores.sqlite_file import NETWORK_FIX, network_problem
 from ...runtime.temporary_folders import remove_abandoned
 from .blob_place import BlobPlace, initial_blobs
 from .blob_users import sqlite_path
@@ -82,8 +83,8 @@ class LeaderOptions(NamedTuple):
     ) -> LeaderOptions:  # fmt: skip
         """As `Lab` is given them. Raises `ValueError` for a store or blobs that there are not."""
         opened = store_of(store)
-        if isinstance(store, str) and (file := sqlite_path(store)) and (problem := network_disk.network_problem(file)):
-            warnings.warn_explicit(f"{problem}; {network_disk.FIX}", UserWarning, "hx.Lab", 0)
+        if isinstance(store, str) and (file := sqlite_path(store)) and (problem := network_problem(file)):
+            warnings.warn_explicit(f"{problem}; {NETWORK_FIX}", UserWarning, "hx.Lab", 0)
         home, temporary = home_of(store)
         if temporary is None:
             ignore_keys(home)

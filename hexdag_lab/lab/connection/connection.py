@@ -40,10 +40,10 @@ from ..run_index import summary_of
 from ..waiting import answer
 from .client import LabClient
 from .connect import LeaderOptions, refuse_unled
-from .discovery import Announcement
 from .held_runs import HeldRuns
 from .owner_names import OwnerNames
 from .paths import remove
+from .registry import Announcement
 from .shared_surroundings import SharedSurroundings
 from .succession import Succession
 

@@ -25,8 +25,8 @@ from ...runtime.stores import open_store
 from ..run_index import GOING_ON, run_rows
 from ..waiting import told_left
 from .connect import LeaderOptions
-from .discovery import Announcement
 from .launch import LEADS
+from .registry import Announcement
 
 POLL_INTERVAL = 0.2  #: seconds between two checks for a leader
 TIMEOUT = 20.0  #: seconds for a service to end that was told to

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from ...core.base.errors import HexdagError, Refused, SchemaError
 from ...core.dag.dag import Dag
 from ...core.machine.studies.holdout import holdout_direction, too_small, unchecked
-from ...core.runs.fingerprint import Fingerprint
+from ...core.runs.experiment import Fingerprint
 from ...core.runs.sandbox import Measure
 from ...core.votes.study import StudyTerms
 from ...runtime.artifacts.shipping import Shipping

@@ -13,8 +13,8 @@ from ...core.machine.state import RunState
 from ...core.votes.study import parent_of
 from ..connection.connect import LeaderOptions
 from ..connection.connection import Connection
-from ..connection.discovery import Announcement
 from ..connection.paths import address_of
+from ..connection.registry import Announcement
 from .experimenters import POLL_INTERVAL, keep_experimenting
 
 _log = logging.getLogger(__name__)

@@ -19,7 +19,7 @@ from ...core.runs.attempt import AttemptId
 from ...core.runs.run import NodeState
 from ...core.runs.value import Kept
 from ...ports import Pool, Writing
-from ...worker.results.pending import awaited_for
+from ...worker.results.preview import awaited_for
 from ..thread import submitted
 from .shipping import Shipping
 

@@ -43,15 +43,13 @@ from .admission import ProposedCode, admit
 from .batch import Batch
 from .commands import Consumer, drained, serve
 from .effect_handlers import DiscardBlobs, EffectHandlers
-from .health import keep_health, tell_health
 from .housekeeping import Housekeeping
-from .inbox import Inbox, Item, settle
-from .leader_lease import GuardFailed, Lead
+from .inbox import Inbox, Item, Timers, settle
+from .leader_lease import GuardFailed, Lead, keep_health, tell_health
 from .led_runs import LedRuns, RunLoader
 from .locks import Locks, claims_of, results_of
 from .regions import RegionReporter
 from .run_surroundings import RunSurroundings
-from .timers import Timers
 
 BATCH_WINDOW = 0.016  #: seconds that reports wait for others while the workers are busy anyway
 LAST_STEP = 5.0  #: seconds that closing waits for the current step

@@ -12,13 +12,15 @@ import asyncio
 import json
 import logging
 import time
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
 from math import inf
 from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError, LabInUse, StoreUnavailable
 from ...core.base.serial import dumps, loads
+from ...core.runs.worker import Worker
 from ...ports import CommitRefused, Lease, Store, StoreAway
 from ..journal import store_schema
 from ..thread import cancelled
@@ -273,3 +275,32 @@ async def said_by_leader(store: Store, key: str) -> list[Any]:
         return []
     owner, rows = loads(found.data)
     return list(rows) if owner == leader else []
+
+
+# -- How the workers of a lab are, as its other processes see it: a record in the store, which counts while its leader
+# leads.
+
+
+HEALTH_INTERVAL = 1.0  #: seconds between two writes of changes
+HEALTH_REPEAT = 5.0  #: seconds between two records, if nothing but memory and heartbeats has changed
+
+
+async def keep_health(store: Store, workers: Callable[[], Sequence[Worker]], lease: Callable[[], Lease | None]) -> None:
+    """Write the state of the workers to the store for other processes, endlessly."""
+    note = Repetition(HEALTH_REPEAT)
+    while True:
+        rows = tuple(replace(row, heartbeat=row.heartbeat or time.time()) for row in workers())
+        states = [(row.id, row.state, row.nodes, row.why) for row in rows]
+        if note.due(states) and await tell_health(store, rows, lease()):
+            note.done(states)
+        await asyncio.sleep(HEALTH_INTERVAL)
+
+
+async def tell_health(store: Store, rows: Sequence[Worker], lease: Lease | None) -> bool:
+    """Write down how the workers are now; whether that was possible."""
+    return await say_as_leader(store, store_schema.WORKERS, rows, lease)
+
+
+async def health(store: Store) -> list[Worker]:
+    """The workers of the leader; none if there is no leader, or a new one has not written them yet."""
+    return await said_by_leader(store, store_schema.WORKERS)

@@ -21,11 +21,10 @@ from ...core.machine.state import RunState
 from ...core.votes.study import parent_of
 from ...ports import Store
 from ..artifacts.shipping import Shipping
-from ..interpreter_tuning import return_free_memory
 from ..journal import store_schema
 from ..journal.journal import Damaged, Journal, Past, folded
 from ..journal.run_list import Deletion
-from ..thread import submitted
+from ..thread import return_free_memory, submitted
 from .feed import Feed
 from .node_output import kept_log
 

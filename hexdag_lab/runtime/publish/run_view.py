@@ -29,8 +29,7 @@ from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.proposals.other_results import stale
 from ...core.machine.state import RunState, Version
 from ...core.machine.studies.opening import evidence_now
-from ...core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus
-from ...core.runs.trial import Tried
+from ...core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Tried
 from ...core.runs.value import DATA_CODECS, Kept
 from ...core.votes.agent import Seat
 from ...core.votes.budget import Budget

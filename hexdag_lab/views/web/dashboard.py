@@ -26,8 +26,7 @@ from ..session.user_session import Identity
 from ..session.workbench import START, PageAddress, SendToPage, Workbench
 from . import api
 from .access import GUEST, Access, checked_options, is_local, tokens_for
-from .logins import passwords
-from .sign_in import FORGET_TOKEN, cookies_of, exchange_token, request_of
+from .sign_in import FORGET_TOKEN, cookies_of, exchange_token, passwords, request_of
 
 __all__ = ["TITLE", "in_cell", "run", "serve", "session", "tokens_for"]
 

@@ -19,8 +19,10 @@ from importlib.metadata import version
 from typing import Any
 
 import distributed
+from distributed import Scheduler
 from distributed.batched import BatchedSend
 from distributed.comm.core import CommClosedError
+from distributed.diagnostics.plugin import SchedulerPlugin
 from tornado.ioloop import IOLoop
 
 from ..process.timeout import THREAD_NAME
@@ -266,3 +268,25 @@ def leave_at_once(comm: Any) -> None:
 
     The messages are small here, and the check takes longer than writing them. Dask's scheduler turns it off as well."""
     comm.allow_offload = False
+
+
+# -- `PreferredHosts`: lets any worker take a task that has waited for one, on a scheduler that is not the lab's own.
+# Short tasks name the cluster's hosts, so that Dask sends them ahead. If such a task finds no worker at all, Dask only
+# gives it to a new worker on one of those hosts, in spite of `allow_other_workers`.
+
+
+MARK = "-hexdag-"  #: part of the key of each task of a lab
+
+
+class PreferredHosts(SchedulerPlugin):
+    """Drops the preferred hosts of a lab's task that has no worker. All labs of a scheduler share one."""
+
+    name = "hexdag-preferred-hosts"
+    idempotent = True
+
+    async def start(self, scheduler: Scheduler) -> None:
+        self._scheduler = scheduler
+
+    def transition(self, key: Any, start: str, finish: str, *_: Any, **__: Any) -> None:
+        if finish == "no-worker" and MARK in str(key) and (task := self._scheduler.tasks[key]).loose_restrictions:
+            task.host_restrictions = None

@@ -35,9 +35,9 @@ from ..safepoint import Answers
 from ..versions import OVER, Versions, VersionWanted
 from . import internals
 from .attempt_runner import AttemptRunner
+from .board import Trail
 from .lab_worker import LabWorker, executing, pause
 from .outbox import Outbox
-from .start_log import Trail
 from .unstarted import Rerun, hold, holding, pending
 
 POLL_INTERVAL = 0.1  #: seconds between checks whether other tasks still run on this worker

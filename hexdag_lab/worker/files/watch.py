@@ -18,7 +18,6 @@ from ...core.runs.attempt import Task
 from ...core.runs.files import NO_FILES, PATTERNS, Files, Site, Stamp, StampKind
 from ...core.runs.surroundings import RunNotice
 from .audit_hook import Accesses
-from .ignored import is_ignored
 from .mentions import Mentions, mentions_of
 from .stamps import (
     MOST_STAMPS,
@@ -26,6 +25,7 @@ from .stamps import (
     Disk,
     fixed_part,
     is_below,
+    is_ignored,
     signature,
     signature_of,
     status,

@@ -1,12 +1,19 @@
-"""`on_import`: adapts a library without importing it before the user does."""
+"""Hooks into imports: adapts a library without importing it before the user does, and measures the time of imports."""
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Sequence
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext
+from contextvars import ContextVar
+from functools import cache
 from importlib import import_module
 from importlib.machinery import ModuleSpec
 from types import ModuleType
+from typing import Any
+
+from ...pickling.ship import is_own
 
 
 def on_import(name: str, patch: Callable[[ModuleType], None]) -> None:
@@ -43,3 +50,72 @@ class _PatchOnImport:
 
         spec.loader.exec_module = execute_and_patch  # type: ignore[method-assign]
         return spec
+
+
+# -- `ImportClock`: measures how long an attempt imports installed libraries, which is not the node's work.
+# Python has no public hook for the end of an import, so `install_clock` wraps the lock that it holds during each. A
+# lock adds no frame below the module, so a library's warning still names the line that imports it.
+
+
+class ImportClock:
+    """The imports of one attempt, while it is entered. `loaded` is called on the importing thread after each."""
+
+    def __init__(self, loaded: Callable[[], None]) -> None:
+        self._loaded = loaded
+        self._ended = 0.0
+        self._current: tuple[str, float] | None = None
+
+    def __enter__(self) -> None:
+        self._token = clock.set(self)
+
+    def __exit__(self, *_: object) -> None:
+        clock.reset(self._token)
+
+    def seconds(self) -> float:
+        """Return the seconds of importing so far; from any thread."""
+        current = self._current
+        if current is None or _is_users(current[0]):
+            return self._ended
+        return self._ended + time.perf_counter() - current[1]
+
+    @contextmanager
+    def timing(self, name: str) -> Iterator[None]:
+        """Count the time of one module's import."""
+        outer = self._current
+        if outer is not None and not _is_users(outer[0]):  # a part of a library's import
+            yield
+            return
+        module_count = len(sys.modules)
+        self._current = (name, time.perf_counter())
+        try:
+            yield
+            if len(sys.modules) != module_count:
+                self._loaded()
+            self._ended, self._current = self.seconds(), None
+        finally:
+            self._current = outer
+
+
+clock: ContextVar[ImportClock | None] = ContextVar("hexdag_lab_import_clock", default=None)
+
+
+def _is_users(name: str) -> bool:
+    """A module of the user's may do real work when it is imported."""
+    module = sys.modules.get(name)
+    return module is not None and is_own(name, module)
+
+
+@cache
+def install_clock() -> None:
+    """Let the clocks of this process run. Only for processes that belong to the lab."""
+    bootstrap: Any = sys.modules["_frozen_importlib"]
+    lock: Any = getattr(bootstrap, "_ModuleLockManager", None)
+
+    @contextmanager
+    def timed_lock(name: str) -> Iterator[None]:
+        running = clock.get()
+        with running.timing(name) if running else nullcontext(), lock(name):
+            yield
+
+    if lock is not None:
+        bootstrap._ModuleLockManager = timed_lock

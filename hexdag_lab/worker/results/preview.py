@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import reprlib
 import threading
+import time
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
 from dataclasses import fields, is_dataclass
@@ -20,6 +21,7 @@ from typing import Any, NamedTuple
 from ...core.base.field_types import DirectedNumber
 from ...core.base.safe_text import safe
 from ...core.base.wording import and_more
+from ...core.runs.value import Kept
 from ..metrics import metrics_of
 from ..process.timeout import Stopped
 from . import preview_tables
@@ -318,3 +320,24 @@ def fitted(shown: Preview, room: int) -> Preview:
     if shown.kind in ("table", "image", "chart"):
         return Preview("none", f"{shortened(shown.text, 200)} ({size:,} bytes, too large for a preview)")
     return shown._replace(text=shortened(shown.text, max(room, CELL)))
+
+
+# -- The placeholder that a result is reported with while its preview is still being made.
+
+
+PATIENCE = 30.0  #: seconds after which readers stop waiting for a preview, because its worker may be gone
+PENDING_TEXT = "no preview yet: it was not ready with the result"
+_START = f'{{"kind":"none","text":"{PENDING_TEXT}"'.encode()
+
+
+def placeholder() -> Preview:
+    """Return a new placeholder. Its time also tells it from all others."""
+    return Preview("none", PENDING_TEXT, {"since": time.time()})
+
+
+def awaited_for(preview: Kept | None) -> float:
+    """Return how many more seconds a reader should wait for a stored preview to be replaced; 0 if it is final."""
+    if preview is None or preview.inline is None or not preview.inline.startswith(_START):
+        return 0.0
+    age = time.time() - float(json.loads(preview.inline)["data"]["since"])
+    return max(0.0, PATIENCE - abs(age))  # the worker's clock may be ahead

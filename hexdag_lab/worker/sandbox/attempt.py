@@ -22,8 +22,8 @@ from ...core.base.safe_text import safe
 from ...core.dag.node import SOURCE
 from ...core.machine import messages as ms
 from ...core.runs.attempt import Input, Task
+from ...core.runs.experiment import Fingerprint
 from ...core.runs.files import NO_FILES, Files, Stamp
-from ...core.runs.fingerprint import Fingerprint
 from ...core.runs.run import Failure
 from ...core.runs.sandbox import Denial, Measure, Sandbox, ScoreComparison, explain_denials
 from ...core.runs.surroundings import Surroundings
@@ -42,14 +42,12 @@ from .access import LAB_FOLDER, Readable, absolute
 from .confine import obstacle
 from .denials import LoggedRequest, Restrictions, requests_in, written
 from .displays import checked_output, checked_preview
-from .exchange import Exchanged, exchange
-from .job import SMALL, Job
+from .exchange import Exchanged, LiveOutput, exchange
+from .job import SMALL, Job, SharedInput, sealed_input, shared
 from .libraries import well_known
 from .limits import default_memory
-from .live_output import LiveOutput
 from .reply import ChildReply, failure_without_reply, reply_of, with_disk_hint
 from .servers import variables_for, warm_server
-from .shared_inputs import SharedInput, sealed_input, shared
 
 _MAY_BE_DENIED = (
     "the sandbox may have denied that program a file, a variable or the network, which hx.Sandbox(…) can allow; "

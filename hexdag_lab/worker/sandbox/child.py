@@ -33,7 +33,7 @@ from ...core.runs.value import Kept
 from ...pickling.ship import Loaded, RunCode, run_code, source_in
 from ..execute import Services, execute
 from ..failures import failure_of
-from ..process import import_clock
+from ..process.import_hooks import install_clock
 from ..process.thread_limits import ALL, ThreadLimits
 from ..results import plain, preview, values
 from ..results.original import Handle
@@ -44,13 +44,12 @@ from ..unnamed_code import compile_without_files
 from . import landlock, libraries, private_folders, seccomp
 from .access import EditableFinder, path_rules
 from .confine import PACKAGE, confine_files
-from .job import CRASH, REQUESTS, SIZES, SMALL, Job
+from .job import CRASH, REQUESTS, SIZES, SMALL, Job, SharedInputs
 from .landlock import WRITE, PathRule
 from .libc import PR_SET_PDEATHSIG, prctl
 from .limits import MOST_FILE, MOST_RESULT
 from .observer import RequestLog, RequestObserver, log_missing_variables, log_writes, stop_logging_variables
 from .project_modules import ProjectFinder, SentFinder
-from .shared_inputs import SharedInputs
 from .stand_in import StandInFolder
 
 CHANNEL = 3  #: the descriptor on which the job arrives and the reply leaves
@@ -214,7 +213,7 @@ class _Reply:
     def run(self) -> None:
         if self._confined.look:
             preview.show_more()
-        import_clock.install()
+        install_clock()
         run_code.set(RunCode("", _remember_source))
         world = Services("", self._blobs.__getitem__, self._keep, _no_graph, lambda work: None, hold=self._hold)
         world = world._replace(recent=self._shared)

@@ -17,8 +17,7 @@ from typing import NamedTuple
 from pydantic import TypeAdapter
 
 from ...core.runs.sandbox import Denial, Sandbox
-from ..files.ignored import is_ignored
-from ..files.stamps import is_below
+from ..files.stamps import is_below, is_ignored
 from .access import Readable, lineage
 from .observer import MOST_REQUESTS, RequestKind
 from .private_folders import SHARED_FOLDER

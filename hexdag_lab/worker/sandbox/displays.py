@@ -10,8 +10,7 @@ from pydantic import AfterValidator, BaseModel, ConfigDict, Field, TypeAdapter
 from ...core.base.field_types import Direction
 from ...core.base.safe_text import safe
 from ..cell.recording import EDGE
-from ..results import pending
-from ..results.preview import DEPTH, Preview
+from ..results.preview import DEPTH, PENDING_TEXT, Preview
 
 MOST_PREVIEW, MOST_OUTPUT = 1_500_000, 12_000_000  #: bytes that are parsed
 MOST_TEXT, MOST_PICTURES = 3 * EDGE, 1_000_000  #: characters of an output that are kept
@@ -113,7 +112,7 @@ def checked_preview(data: bytes) -> dict[str, Any]:
 
 def _shown(part: _ShownPart, depth: int) -> dict[str, Any]:
     if part.kind not in _DATA or (part.kind == "parts" and not depth):
-        awaited = part.text.startswith(pending.TEXT)  # readers would wait for another preview
+        awaited = part.text.startswith(PENDING_TEXT)  # readers would wait for another preview
         return {"kind": "none", "text": "" if awaited else part.text, "data": None}
     valid = _DATA[part.kind].validate_python(part.data)
     data = _DATA[part.kind].dump_python(valid, exclude_unset=True)

@@ -12,7 +12,10 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from ...core.base.safe_text import safe
+from ...core.runs.attempt import Task
 from ..cell.recording import Recording
+from ..context import Note, Say
 from .job import CRASH, REQUESTS
 from .limits import MOST_PRINTED, MOST_RESULT, Limit
 from .servers import DESCRIPTORS, WarmServer, kill_group, remove_tree
@@ -194,3 +197,31 @@ def _head(file: Path) -> bytes:
             return opened.read(MOST_LOG)
     except OSError:
         return b""
+
+
+# -- `LiveOutput`: passes on what a confined attempt prints while it runs.
+
+
+INTERVAL = 0.5  #: seconds between two notes, so that short attempts send none
+MOST = 4000  #: characters of one note
+
+
+class LiveOutput:
+    """Sends the latest whole lines as notes. The attempt's report has all of its output."""
+
+    def __init__(self, task: Task, say: Say) -> None:
+        self._task, self._say = task, say
+        self._text, self._sent_at = "", time.monotonic()
+
+    def write(self, text: str) -> None:
+        """Take printed text, or "" if only time has passed."""
+        self._text = (self._text + text)[-MOST:]
+        if time.monotonic() - self._sent_at < INTERVAL:
+            return
+        end = max(self._text.rfind("\n"), self._text.rfind("\r"))
+        if end < 0:
+            return
+        lines, self._text = self._text[:end].split("\n"), self._text[end + 1 :]
+        shown = "\n".join(line.rstrip("\r").rpartition("\r")[2] for line in lines)  # a progress bar as it is now
+        self._sent_at = time.monotonic()
+        self._say(Note(time.time(), self._task.node, self._task.fence, safe(shown), stream="stdout"))

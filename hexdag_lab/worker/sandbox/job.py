@@ -2,12 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import os
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
 from typing import NamedTuple
 
 from ...core.runs.attempt import Task
+from ...core.runs.value import Kept
+from ..results import stored
+from ..results.memory import Sealed, sealed_in
+from ..results.original import Original
+from ..results.recent import Recent
 from .access import Readable
-from .shared_inputs import SharedInput
+from .limits import default_memory
 
 SMALL = 2048  #: bytes; a larger result, preview or output goes to the blob store
 #: A reply begins with the sizes of its parts: the `ChildReport` as JSON, the preview, the output, the `Numbers` of
@@ -43,3 +52,61 @@ class Job(NamedTuple):
     home: str
     threads: int
     shared: tuple[SharedInput, ...] = ()
+
+
+# -- Hands large inputs to a child without a copy: the worker keeps them in sealed memory, which the child maps.
+# The child opens that memory through /proc before it is confined. Nobody can change it, and the worker unpickles
+# nothing.
+
+
+SMALLEST = 4 * 2**20  #: bytes; a smaller input is sent faster than it is sealed
+
+
+class SharedInput(NamedTuple):
+    """An input whose buffers are in a sealed file of the worker: each with its offset and its size."""
+
+    kept: Kept
+    data: bytes
+    path: str
+    buffers: tuple[tuple[int, int], ...]
+
+
+@cache
+def _own_recent() -> Recent:
+    return Recent(default_memory() / 4)
+
+
+def sealed_input(kept: Kept | None, fetch: stored.ReadBlob, recent: Recent | None) -> Original | None:
+    """Return a large stored value in sealed memory; None if it is small, or if there is no such memory or no room."""
+    if kept is None or kept.inline is not None or not kept.parts or kept.size < SMALLEST or not Path("/proc").is_dir():
+        return None
+    recent = recent or _own_recent()
+    if recent.get(kept) is None and recent.add(kept, stored.fetched(kept, fetch)):
+        recent.tend()
+    original = recent.get(kept)
+    return original if original and original.buffers and isinstance(original.buffers[0], Sealed) else None
+
+
+def shared(kept: Kept, original: Original) -> SharedInput | None:
+    """Return how a child finds a sealed value while `original` lives; None if /proc would not lead it there."""
+    number = original.buffers[0].file.number
+    path = Path(f"/proc/{os.getpid()}/fd/{number}")
+    with suppress(OSError):
+        if path.parent.stat().st_uid == os.getuid() and os.path.samestat(path.stat(), os.fstat(number)):
+            return SharedInput(kept, original.data, str(path), tuple(buffer[1:] for buffer in original.buffers))
+    return None
+
+
+class SharedInputs(Recent):
+    """In the child: the inputs that the worker has shared. Make it before the child is confined."""
+
+    def __init__(self, inputs: Iterable[SharedInput]) -> None:
+        super().__init__(0)
+        self._originals = {
+            given.kept.blobs: Original(given.kept.codec, given.data, sealed_in(given.path, given.buffers))
+            for given in inputs
+        }
+
+    def get(self, kept: Kept) -> Original | None:
+        """Return a shared input."""
+        return self._originals.get(kept.blobs)

@@ -22,8 +22,7 @@ from types import FrameType
 from typing import Any, Literal
 
 from ...core.dag.code.own_code import is_library_file
-from ..files.ignored import is_ignored
-from ..files.stamps import is_below
+from ..files.stamps import is_below, is_ignored
 from .access import Readable
 from .confine import PACKAGE
 from .stand_in import StandInFolder

@@ -12,7 +12,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.invariants import violations
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.progress import NEVER
-from hexdag_lab.core.runs.fingerprint import Fingerprint
+from hexdag_lab.core.runs.experiment import Fingerprint
 from hexdag_lab.core.runs.run import Failure, NodeState, Outcome
 from hexdag_lab.core.runs.sandbox import Measure, Sandbox
 from hexdag_lab.core.runs.value import Kept

@@ -14,9 +14,8 @@ from hexdag_lab.core.machine.explain.story import sentence, story
 from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.runs.experiment import Control, Evaluation, ExperimentRecord
 from hexdag_lab.core.runs.reuse import Made
-from hexdag_lab.core.runs.run import Failure, NodeState, RunStatus
+from hexdag_lab.core.runs.run import Failure, NodeState, RunStatus, Tried
 from hexdag_lab.core.runs.sandbox import Measure
-from hexdag_lab.core.runs.trial import Tried
 from hexdag_lab.core.runs.worker import WorkerState
 from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.ballot import Ballot, Choice

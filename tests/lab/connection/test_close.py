@@ -14,7 +14,7 @@ from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.errors import NotFinished, StoreUnavailable
 from hexdag_lab.lab import waiting
 from hexdag_lab.lab.connection.connect import LeaderOptions
-from hexdag_lab.lab.connection.discovery import Announcement
+from hexdag_lab.lab.connection.registry import Announcement
 from hexdag_lab.lab.connection.service import Service
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.worker.results.values import INLINE

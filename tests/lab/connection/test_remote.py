@@ -19,11 +19,11 @@ import hexdag_lab as hx
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.lab.connection import held_runs
 from hexdag_lab.ports import StoreAway
-from hexdag_lab.runtime.interpreter_tuning import return_free_memory
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.runtime.journal.journal import Journal
 from hexdag_lab.runtime.publish import followed_runs
 from hexdag_lab.runtime.stores.sqlite import SqliteStore
+from hexdag_lab.runtime.thread import return_free_memory
 from hexdag_lab.views.session.workbench import Workbench
 from tests.lab import gates
 from tests.lab.conftest import leading, two_labs

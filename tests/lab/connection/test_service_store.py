@@ -11,7 +11,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.lab.connection import service
 from hexdag_lab.lab.connection.connect import LeaderOptions
-from hexdag_lab.lab.connection.discovery import Announcement
+from hexdag_lab.lab.connection.registry import Announcement
 from hexdag_lab.ports import Row, StoreAway, Value
 from hexdag_lab.runtime.leader import led_runs
 from hexdag_lab.runtime.stores.sqlite import SqliteStore

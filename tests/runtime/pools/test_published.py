@@ -11,7 +11,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.base.serial import loads
-from hexdag_lab.runtime.pools.dask.graph_versions import GraphVersions
+from hexdag_lab.runtime.pools.dask.worker_commands import GraphVersions
 from hexdag_lab.worker.versions import OVER
 from tests.runtime.kit import open_gate, pass_gate, until
 

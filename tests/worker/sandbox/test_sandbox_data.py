@@ -13,8 +13,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base import serial
-from hexdag_lab.worker.results import pending
-from hexdag_lab.worker.results.preview import Preview, preview_of
+from hexdag_lab.worker.results.preview import PENDING_TEXT, Preview, preview_of
 from hexdag_lab.worker.sandbox.displays import checked_output, checked_preview
 
 
@@ -66,13 +65,13 @@ def test_an_honest_preview_passes_unchanged(value: Any) -> None:
         Preview("image", "t", {"type": "text/html", "base64": "PGI+"}),
         Preview("chart", "a chart", {"type": "vega-lite", "specification": {"data": {"url": "data.csv"}}}),
         Preview("number", "1", 1.0, {"loss": "text"}),
-        Preview("none", pending.TEXT, {"since": "never"}),
+        Preview("none", PENDING_TEXT, {"since": "never"}),
     ],
 )
 def test_a_preview_of_another_shape_is_dropped(shown: Preview) -> None:
     found = Preview(**checked_preview(json.dumps(shown._asdict()).encode()))
     assert (found.kind, found.data) == ("none", None)
-    assert found.text != pending.TEXT
+    assert found.text != PENDING_TEXT
 
 
 def test_output_keeps_only_text_and_pictures_within_limits() -> None:

@@ -14,8 +14,7 @@ from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
 from ...dag.changeset import Changeset
 from ...dag.dag import Dag
-from ...runs.run import NodeRecord, NodeState
-from ...runs.trial import Tried
+from ...runs.run import NodeRecord, NodeState, Tried
 from ...runs.value import Kept
 from ...votes.agent import Role
 from .. import events as ev

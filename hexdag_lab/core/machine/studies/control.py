@@ -9,8 +9,7 @@ from statistics import stdev
 
 from ...base.wording import listed
 from ...dag.changeset import Changeset
-from ...runs.experiment import BASELINE, CONTROL, Control, ControlOutcome, ExperimentRecord
-from ...runs.fingerprint import EXACT, ROUNDED, Fingerprint
+from ...runs.experiment import BASELINE, CONTROL, EXACT, ROUNDED, Control, ControlOutcome, ExperimentRecord, Fingerprint
 from ...runs.run import Failure, NodeState
 from ...runs.sandbox import explain_denials
 from ...votes.digits import rounded, rounded_pair

@@ -11,8 +11,7 @@ from typing import NamedTuple
 
 from ...base.canon import hash_of
 from ...dag.node import SOURCE
-from ...runs.experiment import BASELINE, Evaluation, ExperimentRecord
-from ...runs.fingerprint import EXACT
+from ...runs.experiment import BASELINE, EXACT, Evaluation, ExperimentRecord
 from ...runs.run import NodeState
 from ...runs.sandbox import Denial, Measure, ScoreComparison, explain_denials
 from ...votes.digits import rounded_pair

@@ -14,8 +14,7 @@ from typing import Any
 from ...base.errors import AlreadyDecided, NotAllowed, Refused
 from ...dag.conflict import Conflict
 from ...runs.reuse import Made
-from ...runs.run import SETTLED, Failure, NodeState
-from ...runs.trial import Trial, Tried
+from ...runs.run import SETTLED, Failure, NodeState, Trial, Tried
 from ...votes.agent import Role
 from ...votes.ballot import Ballot, Choice
 from ...votes.budget import Budget

@@ -20,10 +20,9 @@ from ....blobs import FileBlobs
 from ....core.base.errors import HexdagError, PoolUnavailable
 from ....core.runs.attempt import AttemptId
 from ....worker.dask import internals
-from ....worker.dask.board import Board, MemoryKill
+from ....worker.dask.board import Board, MemoryKill, begun, trail_of
 from ....worker.dask.connect import nobody_at
-from ....worker.dask.preferred_hosts import PreferredHosts
-from ....worker.dask.start_log import begun, trail_of
+from ....worker.dask.internals import PreferredHosts
 from ....worker.dask.tasks import probe
 from ...thread import cancelled
 from ..local.cluster import OwnCluster

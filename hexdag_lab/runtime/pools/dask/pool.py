@@ -49,10 +49,8 @@ from ..local.libraries import FIRST_WORKER
 from ..priority import Priorities
 from .attempts import AttemptRecord, Attempts
 from .connection import DaskConnection
-from .graph_versions import GraphVersions
-from .pool_surroundings import PoolSurroundings
-from .tasks import Bundler, TaskBuilder, with_blobs
-from .worker_commands import WorkerCommands
+from .tasks import Bundler, PoolSurroundings, TaskBuilder, with_blobs
+from .worker_commands import GraphVersions, WorkerCommands
 from .worker_table import Holders, WorkerTable
 
 #: attempts per slot that are submitted before they can start. With fewer, short nodes take longer; with more, a change

@@ -30,8 +30,8 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from ...interpreter_tuning import garbage
 from ...temporary_folders import remove_folder
+from ...thread import garbage
 
 PARENT_POLL_INTERVAL = 1.0  #: seconds between two checks for the parent
 
@@ -238,13 +238,13 @@ async def _worker(
     from distributed import Worker
 
     from hexdag_lab.worker.dask.lab_worker import LabWorker
-    from hexdag_lab.worker.process import import_clock
+    from hexdag_lab.worker.process.import_hooks import install_clock
     from hexdag_lab.worker.process.system_memory import Memory
 
     from .libraries import FIRST_WORKER
     from .preload import Preloader
 
-    import_clock.install()
+    install_clock()
     preloader = Preloader(Path(directory), Memory(groups), own_environment=nthreads == 1, first=name == FIRST_WORKER)
     worker: Worker = LabWorker(
         scheduler, name=name, nthreads=nthreads, local_directory=directory, resources=resources, host="127.0.0.1",
