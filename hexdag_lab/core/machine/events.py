@@ -225,11 +225,17 @@ class ResultsMissed(Event):
 
 
 @record
-class NodeReused(Event):
-    """A node got a result without running: an earlier one of the same code and inputs."""
+class _OfNode(Event):
+    """An event about a node, in a version of the graph."""
 
     node: str
     version: int
+
+
+@record
+class NodeReused(_OfNode):
+    """A node got a result without running: an earlier one of the same code and inputs."""
+
     made: Made
     why: str
     files: Files | None = None
@@ -296,7 +302,7 @@ class AttemptsWithdrawn(Event):
 
 
 @record
-class NodeStarted(Event):
+class NodeStarted(_OfNode):
     """An attempt started on a worker.
 
     Attributes:
@@ -304,8 +310,6 @@ class NodeStarted(Event):
         why: The reason for the repetition.
     """
 
-    node: str
-    version: int
     fence: int
     worker: str = ""
     why: str = ""
@@ -313,7 +317,7 @@ class NodeStarted(Event):
 
 
 @record
-class NodeRepeated(Event):
+class NodeRepeated(_OfNode):
     """The pool ran an attempt whose result does not count.
 
     Attributes:
@@ -321,8 +325,6 @@ class NodeRepeated(Event):
             result, which stays.
     """
 
-    node: str
-    version: int
     fence: int
     worker: str
     why: str
@@ -331,11 +333,9 @@ class NodeRepeated(Event):
 
 
 @record
-class NodeSucceeded(Event):
-    """The result of the current attempt counts from now on."""
+class _Result(_OfNode):
+    """The result of an attempt."""
 
-    node: str
-    version: int
     fence: int
     seconds: float
     result: Kept
@@ -346,18 +346,13 @@ class NodeSucceeded(Event):
 
 
 @record
-class ResultHeld(Event):
-    """A result arrived before the reports of its upstreams. It counts once they have arrived."""
+class NodeSucceeded(_Result):
+    """The result of the current attempt counts from now on."""
 
-    node: str
-    version: int
-    fence: int
-    seconds: float
-    result: Kept
-    worker: str = ""
-    preview: Kept | None = None
-    files: Files | None = None
-    output: Kept | None = None
+
+@record
+class ResultHeld(_Result):
+    """A result arrived before the reports of its upstreams. It counts once they have arrived."""
 
 
 @record
@@ -368,21 +363,19 @@ class FilesMarked(Event):
 
 
 @record
-class NodeKept(Event):
+class NodeKept(_OfNode):
     """A result that was only in the memory of workers is now in a blob.
 
     Attributes:
         fence: The attempt that made it, if another result has replaced it meanwhile. Earlier versions still have it.
     """
 
-    node: str
-    version: int
     result: Kept
     fence: int = 0
 
 
 @record
-class NodePreviewed(Event):
+class NodePreviewed(_OfNode):
     """The preview of a result, which was reported without it, is ready.
 
     Attributes:
@@ -390,8 +383,6 @@ class NodePreviewed(Event):
         output: The cell's output, now with the result.
     """
 
-    node: str
-    version: int
     replaces: str
     preview: Kept | None
     output: Kept | None = None
@@ -409,7 +400,7 @@ class ResultsLost(Event):
 
 
 @record
-class NodeRetrying(Event):
+class NodeRetrying(_OfNode):
     """An attempt failed or was lost, or its result was lost, and the node is retried.
 
     Attributes:
@@ -417,8 +408,6 @@ class NodeRetrying(Event):
         rescue: If true, it is not retried, and the return value of its `on_error` will replace its result.
     """
 
-    node: str
-    version: int
     why: str
     due: float | None = None
     failure: Failure | None = None
@@ -426,34 +415,27 @@ class NodeRetrying(Event):
 
 
 @record
-class RetryDue(Event):
+class RetryDue(_OfNode):
     """The backoff of a node is over."""
-
-    node: str
-    version: int
 
 
 @record
-class NodeFailed(Event):
+class NodeFailed(_OfNode):
     """The last attempt of a node failed. It is not retried."""
 
-    node: str
-    version: int
     failure: Failure
     seconds: float = 0.0
 
 
 @record
-class NodesBlocked(Event):
+class NodesBlocked(_OfNode):
     """Nodes will not run, because `node` failed."""
 
-    node: str
-    version: int
     nodes: tuple[str, ...]
 
 
 @record
-class NodeCheckpointed(Event):
+class NodeCheckpointed(_OfNode):
     """A running node reached a safe point.
 
     Attributes:
@@ -461,8 +443,6 @@ class NodeCheckpointed(Event):
         saved: The saved state; None if there is no new one.
     """
 
-    node: str
-    version: int
     fence: int
     number: int
     saved: Kept | None = None
@@ -470,22 +450,20 @@ class NodeCheckpointed(Event):
 
 
 @record
-class NodeMoving(Event):
+class NodeMoving(_OfNode):
     """A running node will move at its next safe point.
 
     Attributes:
         due: When it moves at the latest, in unix seconds.
     """
 
-    node: str
-    version: int
     to: str
     due: float
     proposal: str = ""
 
 
 @record
-class NodeMoved(Event):
+class NodeMoved(_OfNode):
     """A node moved to another worker, with the state that it saved last.
 
     Attributes:
@@ -493,49 +471,39 @@ class NodeMoved(Event):
         why: Why the move was possible.
     """
 
-    node: str
-    version: int
     to: str
     why: str
     afresh: bool = False
 
 
 @record
-class NodeSkipped(Event):
+class NodeSkipped(_OfNode):
     """A node skipped itself, or its condition was false. It has no result, and its downstreams continue without."""
 
-    node: str
-    version: int
     fence: int
     why: str
     seconds: float = 0.0
 
 
 @record
-class NodesSkipped(Event):
+class NodesSkipped(_OfNode):
     """Nodes have no result because they need that of `node`, which was skipped, or failed and is optional."""
 
-    node: str
-    version: int
     nodes: tuple[str, ...]
 
 
 @record
-class NodeSuspended(Event):
+class NodeSuspended(_OfNode):
     """A node waits for a decision. Its attempt has ended; the node is called again with its saved state."""
 
-    node: str
-    version: int
     waits_for: str
     saved: Kept | None = None
 
 
 @record
-class NodeResumed(Event):
+class NodeResumed(_OfNode):
     """A node got the decision that it waited for, such as "APPLIED" or "REJECTED"."""
 
-    node: str
-    version: int
     decision: str
 
 
@@ -568,19 +536,14 @@ class LeasesClaimed(Event):
 
 
 @record
-class LeaseHeld(Event):
+class LeaseHeld(_OfNode):
     """The node holds the lease that it claimed."""
-
-    node: str
-    version: int
 
 
 @record
-class LeaseAwaited(Event):
+class LeaseAwaited(_OfNode):
     """Another lab or node holds the lease."""
 
-    node: str
-    version: int
     holder: str
 
 
@@ -748,25 +711,21 @@ class ProposalJudged(Event):
 
 
 @record
-class QuestionAsked(Event):
+class QuestionAsked(_OfNode):
     """A node asks people or agents for a value, and waits for it without a worker."""
 
-    node: str
-    version: int
     question: str
     ask: Ask
 
 
 @record
-class QuestionAnswered(Event):
+class QuestionAnswered(_OfNode):
     """A question was answered. The first answer counts.
 
     Attributes:
         value: The answer as JSON; None if there was none in time, so that the default counts.
     """
 
-    node: str
-    version: int
     question: str
     value: str | None
     by: str
@@ -775,11 +734,9 @@ class QuestionAnswered(Event):
 
 
 @record
-class AnswerMissing(Event):
+class AnswerMissing(_OfNode):
     """An agent was asked and has no answer. Others may still have one."""
 
-    node: str
-    version: int
     question: str
     agent: str
     why: str

@@ -397,22 +397,25 @@ class PoolChanged:
 
 
 @record
-class Started:
-    """An attempt begins. `repeat`: how often the pool has already run this attempt on its own; `why` it did."""
+class _OfAttempt:
+    """A report on one attempt of a node, which its fence identifies."""
 
     at: float
     node: str
     fence: int
+
+
+@record
+class Started(_OfAttempt):
+    """An attempt begins. `repeat`: how often the pool has already run this attempt on its own; `why` it did."""
+
     worker: str = ""
     repeat: int = 0
     why: str = ""
 
 
 @record
-class Succeeded:
-    at: float
-    node: str
-    fence: int
+class Succeeded(_OfAttempt):
     seconds: float
     result: Kept
     worker: str = ""
@@ -427,10 +430,7 @@ class Succeeded:
 
 
 @record
-class Failed:
-    at: float
-    node: str
-    fence: int
+class Failed(_OfAttempt):
     seconds: float
     failure: Failure
     worker: str = ""
@@ -438,34 +438,24 @@ class Failed:
 
 
 @record
-class Skipped:
+class Skipped(_OfAttempt):
     """An attempt ended immediately, because the node's condition was false. `why` is a sentence."""
 
-    at: float
-    node: str
-    fence: int
     seconds: float
     why: str
 
 
 @record
-class Lost:
+class Lost(_OfAttempt):
     """An attempt ended without an answer: its worker died, or the pool forgot it. Of an attempt that has succeeded:
     its result is not in the pool any more."""
 
-    at: float
-    node: str
-    fence: int
     why: str
 
 
 @record
-class Unbegun:
+class Unbegun(_OfAttempt):
     """An attempt that was held did not begin, and will not; or it did not begin again, on another worker."""
-
-    at: float
-    node: str
-    fence: int
 
 
 @record
@@ -479,14 +469,11 @@ class WorkerSeen:
 
 
 @record
-class Suspended:
+class Suspended(_OfAttempt):
     """An attempt ended to wait for a proposal, or for an answer to its question `asks`; the id is that of either.
 
     `saved`: the state that the node gets back when it is called again."""
 
-    at: float
-    node: str
-    fence: int
     seconds: float
     proposal: str
     saved: Kept | None = None
@@ -494,7 +481,7 @@ class Suspended:
 
 
 @record
-class Checkpointed:
+class Checkpointed(_OfAttempt):
     """A running attempt is at a safe point, and waits there to be told whether to continue.
 
     number  counts its safe points: 0 before its function is called, to say that it will have some
@@ -502,9 +489,6 @@ class Checkpointed:
     bookmark  the answers and proposals that `saved` accounts for; None if the node has none
     """
 
-    at: float
-    node: str
-    fence: int
     number: int
     saved: Kept | None = None
     worker: str = ""
@@ -523,12 +507,9 @@ class PreviewMade:
 
 
 @record
-class ResultKept:
+class ResultKept(_OfAttempt):
     """A result that was only in workers' memory is now kept."""
 
-    at: float
-    node: str
-    fence: int
     result: Kept
 
 
@@ -541,8 +522,8 @@ class LookedUp:
 
 
 @record
-class LeaseTaken:
-    """A node's lease is held for it; `claim` is the seq of the event that claimed it."""
+class _OfClaim:
+    """A report on a node's claim to a lease."""
 
     at: float
     node: str
@@ -550,22 +531,20 @@ class LeaseTaken:
 
 
 @record
-class LeaseBusy:
+class LeaseTaken(_OfClaim):
+    """A node's lease is held for it; `claim` is the seq of the event that claimed it."""
+
+
+@record
+class LeaseBusy(_OfClaim):
     """Another lab or node holds the lease that a node claims: `holder`, in words."""
 
-    at: float
-    node: str
-    claim: int
     holder: str
 
 
 @record
-class LeaseLost:
+class LeaseLost(_OfClaim):
     """A lease that a node held was interrupted, and another node may have had it."""
-
-    at: float
-    node: str
-    claim: int
 
 
 @record

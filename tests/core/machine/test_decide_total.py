@@ -184,7 +184,7 @@ def test_every_message_has_a_handler_and_every_event_an_evolver() -> None:
     kinds = {
         kind
         for kind in vars(ev).values()
-        if isinstance(kind, type) and issubclass(kind, ev.Event) and kind not in (ev.Event, ev._Moved)
+        if isinstance(kind, type) and issubclass(kind, ev.Event) and kind is not ev.Event and kind.__name__[0] != "_"
     }
     assert set(_EVOLVERS) == kinds == set(ev.AnyEvent.__args__)
     assert set(ev.UNHOOKED) < kinds

@@ -189,7 +189,7 @@ def test_every_kind_of_event_has_words_of_its_own() -> None:
     made = {type(event) for event, _ in SENTENCES}
     moved = {kind for kind in vars(ev).values() if isinstance(kind, type) and issubclass(kind, ev._Moved)}
     every = {kind for kind in vars(ev).values() if isinstance(kind, type) and issubclass(kind, ev.Event)}
-    assert every - made - moved == {ev.Event}
+    assert every - made - moved == {ev.Event, ev._OfNode, ev._Result}
 
 
 def test_with_a_node_only_what_concerns_it() -> None:
