@@ -14,9 +14,8 @@ from contextlib import suppress
 from contextvars import ContextVar
 from typing import Any, NamedTuple
 
-from ..process.stdout_capture import overwritten
+from ..process.stdout_capture import StreamText
 
-EDGE = 10_000  #: characters that are kept at the start and at the end of a long text
 MOST_TURNS, MOST_ORDERED = 500, 100_000  #: items and characters up to which stdout and stderr are kept in order
 MOST_DISPLAYS = 50
 MOST_SIZE = 10_000_000  #: characters of all displays
@@ -27,48 +26,9 @@ OutputItem = dict[str, Any]
 current: ContextVar[Recording | None] = ContextVar("hexdag_lab_recording", default=None)
 
 
-class _StreamText:
-    """The start and the end of what was written to a stream."""
-
-    def __init__(self, stream: str) -> None:
-        self.stream = stream
-        self.in_line = False  #: whether the last line is incomplete
-        self._head, self._left_out = "", 0
-        self._parts: list[str] = []
-        self._size = 0
-
-    def add(self, text: str) -> None:
-        self.in_line = not text.endswith("\n")
-        self._parts.append(text)
-        self._size += len(text)
-        if self._size > 8 * EDGE:
-            self._compact()
-
-    def _compact(self) -> None:
-        text = overwritten("".join(self._parts))
-        if not self._head and len(text) > 2 * EDGE:
-            end = text.rfind("\n", 0, EDGE) + 1 or EDGE
-            self._head, text = text[:end], text[end:]
-        if self._head and len(text) > EDGE:
-            start = text.find("\n", len(text) - EDGE, -1) + 1 or len(text) - EDGE
-            self._left_out, text = self._left_out + start, text[start:]
-        self._parts, self._size = [text], len(text)
-
-    def json(self) -> str:
-        text = overwritten("".join(self._parts)).rstrip("\r")
-        if len(text) > (EDGE if self._head else 2 * EDGE):
-            self._compact()
-            text = self._parts[0].rstrip("\r")
-        gap = f"… {self._left_out:,} characters are not shown …\n" if self._left_out else ""
-        return _json({"stream": self.stream, "text": f"{self._head}{gap}{text}"})
-
-
 class _Display(NamedTuple):
     id: str | None
     encoded: str
-
-    def json(self) -> str:
-        return self.encoded
 
 
 class Recording:
@@ -76,8 +36,8 @@ class Recording:
 
     def __init__(self, on_display: Callable[[], None]) -> None:
         self._on_display = on_display
-        self._items: list[_StreamText | _Display] = []
-        self._texts: dict[str, _StreamText] = {}  # the last of each stream since the last display
+        self._items: list[StreamText | _Display] = []
+        self._texts: dict[str, StreamText] = {}  # the last of each stream since the last display
         self._count = self._size = self._left_out = self._written = 0
         self._clear_next = self._closed = False
         self._lock = threading.RLock()
@@ -91,7 +51,7 @@ class Recording:
             if self._clear_next:
                 self.clear()
             if not self._continues(stream):
-                self._texts[stream] = _StreamText(stream)
+                self._texts[stream] = StreamText(stream)
                 self._items.append(self._texts[stream])
             self._texts[stream].add(text)
             self._written += len(text)
@@ -173,10 +133,18 @@ class Recording:
     def json(self, most: int | None = None) -> str:
         """Return the stored form; with `most`, of the latest items that fit in that many characters."""
         with self._lock:
-            items = [item.json() for item in self._items]
+            items = [_encoded(item) for item in self._items]
         while most is not None and sum(map(len, items)) > most:
             items.pop(0)
         return f"[{','.join(items)}]"
+
+
+def _encoded(item: StreamText | _Display) -> str:
+    if isinstance(item, _Display):
+        return item.encoded
+    head, left_out, tail = item.kept()
+    gap = f"… {left_out:,} characters are not shown …\n" if left_out else ""
+    return _json({"stream": item.stream, "text": f"{head}{gap}{tail}"})
 
 
 def _json(item: OutputItem) -> str:

@@ -25,6 +25,7 @@ from typing import Any, NamedTuple
 INTERVAL = 0.2  #: seconds between two notes with the output of an attempt; the first is sent at once
 MAX_LINES = 40  #: lines in a note; if there are more, the last ones are kept
 MAX_LENGTH = 1000  #: characters of a line
+EDGE = 10_000  #: characters that are kept at the start and at the end of a long text
 STREAMS = ("stdout", "stderr")
 _MOVES = re.compile(r"(\n|\r|\x1b\[A)")
 
@@ -48,7 +49,8 @@ class Printed:
         self._tell, self._copy = tell, copy
         self._lines: deque[tuple[str, str]] = deque()
         self._left_out = 0
-        self._open: dict[str, _Open] = {}  # filled on the first write, because most attempts print nothing
+        self._open: dict[str, StreamText] = {}  # the incomplete lines; filled on the first write
+        self._unsent: set[str] = set()  # the streams whose incomplete line has changed
         self._lock = threading.RLock()  # `tell` may print
         self._next = 0.0
         self._timer: threading.Timer | None = None
@@ -66,9 +68,11 @@ class Printed:
             self._copy(stream, text)
         with self._lock:
             if not self._open:
-                self._open = {name: _Open() for name in STREAMS}
+                self._open = {name: StreamText(name) for name in STREAMS}
             if "\n" not in text:  # `print` writes each argument separately
                 self._open[stream].add(text)
+                if text:
+                    self._unsent.add(stream)
                 if self._timer is None:
                     self._flush_or_schedule()
                 return
@@ -76,16 +80,19 @@ class Printed:
             if "\n" in parts[0]:  # more lines than one note can have
                 self._left_out += len(self._lines) + parts.pop(0).count("\n") + 1
                 self._lines.clear()
-                self._open[stream] = _Open()
+                self._open[stream] = StreamText(stream)
             for number, part in enumerate(parts):
                 if number:
                     self._end_line(stream)
                 self._open[stream].add(part)
+            if parts[-1]:
+                self._unsent.add(stream)
             self._flush_or_schedule()
 
     def _end_line(self, stream: str) -> None:
-        self._lines.append((stream, self._open[stream].text))
-        self._open[stream] = _Open()
+        self._lines.append((stream, self._open[stream].as_line()))
+        self._unsent.discard(stream)
+        self._open[stream] = StreamText(stream)
         if len(self._lines) > MAX_LINES:
             self._lines.popleft()
             self._left_out += 1
@@ -114,9 +121,9 @@ class Printed:
                 self._send(Output("\n".join(text for _, text in group), stream, left_out))
                 left_out = 0
             for stream, line in self._open.items():
-                if line.fresh:
-                    line.fresh = False
-                    self._send(Output(line.text, stream, left_out, passing=True))
+                if stream in self._unsent:
+                    self._unsent.remove(stream)
+                    self._send(Output(line.as_line(), stream, left_out, passing=True))
                     left_out = 0
 
     def _send(self, output: Output) -> None:
@@ -141,7 +148,7 @@ class Printed:
                 with suppress(Exception):
                     getattr(sys, name).flush()
             for stream, line in self._open.items():
-                if line.text:
+                if line.as_line():
                     self._end_line(stream)
             self.flush()
 
@@ -164,29 +171,47 @@ def overwritten(text: str) -> str:
     return "\n".join(lines) + "\r" * text.endswith("\r")
 
 
-class _Open:
-    """A line that is not complete yet."""
+class StreamText:
+    """What was written to a stream, as a terminal shows it. Of a long text, only the start and the end are kept."""
 
-    __slots__ = ("_cut", "_text", "fresh")
+    def __init__(self, stream: str) -> None:
+        self.stream = stream
+        self.in_line = False  #: whether the last line is incomplete
+        self._head, self._left_out = "", 0
+        self._parts: list[str] = []
+        self._size = 0
 
-    def __init__(self) -> None:
-        self._text, self._cut, self.fresh = "", 0, False
+    def add(self, text: str) -> None:
+        self.in_line = not text.endswith("\n")
+        self._parts.append(text)
+        self._size += len(text)
+        if self._size > 8 * EDGE:
+            self._compact()
 
-    def add(self, more: str) -> None:
-        text = self._text + more
-        if "\r" in text:
-            text, self._cut = overwritten(text), 0
-        if len(text) > MAX_LENGTH:
-            self._cut += len(text) - MAX_LENGTH
-            text = text[:MAX_LENGTH]
-        self._text = text
-        if more:
-            self.fresh = True
+    def _compact(self) -> None:
+        text = overwritten("".join(self._parts))
+        if not self._head and len(text) > 2 * EDGE:
+            end = text.rfind("\n", 0, EDGE) + 1 or EDGE
+            self._head, text = text[:end], text[end:]
+        if self._head and len(text) > EDGE:
+            start = text.find("\n", len(text) - EDGE, -1) + 1 or len(text) - EDGE
+            self._left_out, text = self._left_out + start, text[start:]
+        self._parts, self._size = [text], len(text)
 
-    @property
-    def text(self) -> str:
-        shown = self._text.rstrip("\r")
-        return f"{shown}… ({self._cut:,} more characters)" if self._cut else shown
+    def kept(self) -> tuple[str, int, str]:
+        """Return the start, the number of characters that are left out after it, and the rest."""
+        text = overwritten("".join(self._parts)).rstrip("\r")
+        if len(text) > (EDGE if self._head else 2 * EDGE):
+            self._compact()
+            text = self._parts[0].rstrip("\r")
+        return self._head, self._left_out, text
+
+    def as_line(self) -> str:
+        """Return a text without line ends, cut to `MAX_LENGTH`."""
+        head, left_out, tail = self.kept()
+        line = head + tail
+        more = len(line) + left_out - MAX_LENGTH
+        return f"{line[:MAX_LENGTH]}… ({more:,} more characters)" if more > 0 else line
 
 
 # -- replacing the streams

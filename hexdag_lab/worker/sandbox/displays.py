@@ -9,7 +9,7 @@ from pydantic import AfterValidator, BaseModel, ConfigDict, Field, TypeAdapter
 
 from ...core.base.field_types import Direction
 from ...core.base.safe_text import safe
-from ..cell.recording import EDGE
+from ..process.stdout_capture import EDGE
 from ..results.preview import DEPTH, PENDING_TEXT, Preview
 
 MOST_PREVIEW, MOST_OUTPUT = 1_500_000, 12_000_000  #: bytes that are parsed

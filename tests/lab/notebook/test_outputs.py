@@ -13,6 +13,7 @@ from hexdag_lab.lab.notebook.live_graph import live_graph_of
 from hexdag_lab.views.notebook.node_outputs import Bundle, fitted, outputs_of
 from hexdag_lab.worker import showing
 from hexdag_lab.worker.cell import recording
+from hexdag_lab.worker.process.stdout_capture import EDGE
 
 PAGE = "@hx.node\ndef page():\n    from IPython.display import HTML\n    print('{0}')\n    return HTML('<b>{0}</b>')"
 
@@ -82,7 +83,7 @@ def test_of_100_mb_of_prints_the_start_and_the_end_are_kept():
     for number in range(100_000):
         made.write("stdout", f"line {number} {'.' * 1000}\n")
     kept = made.json()
-    assert len(kept) < 3 * recording.EDGE
+    assert len(kept) < 3 * EDGE
     assert ["line 0 " in kept, kept.count("not shown"), "line 99999 " in kept] == [True, 1, True]
 
 
