@@ -22,6 +22,7 @@ from ...runtime.journal import store_schema
 from ...runtime.leader.controller import Controller
 from ...runtime.leader.leader_lease import SERVICE_SECONDS, holding
 from ...runtime.stores import open_store
+from ...runtime.thread import set_within
 from ..run_index import GOING_ON, run_rows
 from ..waiting import told_left
 from .connect import LeaderOptions
@@ -84,7 +85,7 @@ class Service:
                 if controller is not None and (why := await self._lead(controller)) is not None:
                     self._say(f"{why}")
                     if not isinstance(why, LabInUse):
-                        await self._pause(AGAIN)
+                        await set_within(self._stopping, AGAIN)
         finally:
             await store.close()
 
@@ -105,16 +106,8 @@ class Service:
                     if not away:
                         self._say(f"{error}")
                     away = True
-                await self._pause(POLL_INTERVAL)
+                await set_within(self._stopping, POLL_INTERVAL)
         return None
-
-    async def _pause(self, seconds: float) -> None:
-        """Wait, but not after `stop`."""
-        try:
-            async with asyncio.timeout(seconds):
-                await self._stopping.wait()
-        except TimeoutError:
-            pass
 
     async def _lead(self, controller: Controller) -> Exception | None:
         """Lead until the end. Returns None if that was requested, otherwise the error."""
@@ -186,7 +179,7 @@ class Service:
             if time.monotonic() - busy_at > self._idle:
                 self._say(f"nothing to do for {self._idle:g} s")
                 return
-            await self._pause(min(1.0, self._idle / 4))
+            await set_within(self._stopping, min(1.0, self._idle / 4))
 
 
 async def leader_of(store: str) -> str | None:

@@ -41,7 +41,7 @@ from ...worker.failures import message_of
 from ..artifacts.shipping import Shipping
 from ..publish.question_view import QuestionView
 from ..publish.run_view import ProposalView, RunView
-from ..thread import on_thread
+from ..thread import on_thread, started
 
 T = TypeVar("T")
 VOTE_SECONDS = 120.0
@@ -173,7 +173,7 @@ class AgentRunner:
 
     def ask(self, run: str, proposal: str, agent: str) -> None:
         """Ask an agent for its ballot; the answer comes as a command."""
-        self._start(self._ask(run, proposal, agent))
+        started(self._ask(run, proposal, agent), self._tasks)
 
     async def _ask(self, run: str, proposal: str, agent: str) -> None:
         own = await self._ours(run, agent, lambda state: _has_voted(state, proposal, agent))
@@ -207,7 +207,7 @@ class AgentRunner:
 
     def ask_answer(self, run: str, question: str, agent: str) -> None:
         """Ask an agent for its answer to a question of a node; it comes as a command."""
-        self._start(self._ask_answer(run, question, agent))
+        started(self._ask_answer(run, question, agent), self._tasks)
 
     async def _ask_answer(self, run: str, question: str, agent: str) -> None:
         own = await self._ours(run, agent, lambda state: bool(state.questions[question].by))
@@ -250,7 +250,7 @@ class AgentRunner:
                 pending.extend(news)
             else:
                 self._queues[run, agent] = deque(news)
-                self._start(self._show(run, agent))
+                started(self._show(run, agent), self._tasks)
 
     async def _show(self, run: str, agent: str) -> None:
         pending = self._queues[run, agent]
@@ -346,11 +346,6 @@ class AgentRunner:
                 return calling.result()
             finally:
                 calling.cancel()
-
-    def _start(self, work: Any) -> None:
-        task = asyncio.create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
 
 
 class _Seen(NamedTuple):

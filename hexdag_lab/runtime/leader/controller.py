@@ -38,7 +38,7 @@ from ..journal.journal import Journal
 from ..publish.feed import Feed
 from ..publish.node_output import keep_logs
 from ..publish.run_view import RunView
-from ..thread import cancelled, submitted
+from ..thread import cancelled, started, submitted
 from .admission import ProposedCode, admit
 from .batch import Batch
 from .commands import Consumer, drained, serve
@@ -134,10 +134,7 @@ class Controller:
         return True
 
     def _task(self, work: Any) -> asyncio.Task[None]:
-        task = asyncio.create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-        return task
+        return started(work, self._tasks)
 
     async def _open_pool(self) -> None:
         try:

@@ -17,6 +17,7 @@ from ...core.machine.messages import Message
 from ...core.machine.state import RunState
 from ...worker.context import Note, Notes
 from ..journal.store_schema import LeaderRequest
+from ..thread import set_within
 
 
 class Item(NamedTuple):
@@ -62,12 +63,8 @@ class Inbox:
         if not self._items:
             self._woken = False  # the order matters: later puts wake the loop, earlier ones are seen below
             self._there.clear()
-            if not self._items:
-                try:
-                    async with asyncio.timeout(timeout):
-                        await self._there.wait()
-                except TimeoutError:
-                    return []
+            if not self._items and not await set_within(self._there, timeout):
+                return []
         return self.drain()
 
     async def linger(self, seconds: float, patient: Callable[[Item], bool]) -> list[Item]:
@@ -77,10 +74,7 @@ class Inbox:
         found = self.drain()
         try:
             if all(map(patient, found)):
-                async with asyncio.timeout(seconds):
-                    await self._there.wait()
-        except TimeoutError:
-            pass
+                await set_within(self._there, seconds)
         finally:
             self._patient = _none  # the order matters: later puts wake the loop, earlier ones are drained below
         return found + self.drain()

@@ -21,7 +21,7 @@ from ...core.machine.state import RunState
 from ...core.runs.run import Claim
 from ...ports import CommitRefused, Lease, Store
 from ..journal import store_schema
-from ..thread import cancelled
+from ..thread import cancelled, set_within, started
 from .leader_lease import GuardFailed
 
 TTL = 15.0  #: seconds that a dead holder keeps others out
@@ -53,9 +53,7 @@ class Locks:
         """The new state of a run: take the leases that it claims, and release the others."""
         claimed = {(run, node, claim.seq): claim for node, claim in state.claims.items()}
         for key in [key for key in self._tasks if key[0] == run and key not in claimed]:
-            leaving = asyncio.create_task(self._leave(key, self._tasks.pop(key)))
-            self._leaving.add(leaving)
-            leaving.add_done_callback(self._leaving.discard)
+            started(self._leave(key, self._tasks.pop(key)), self._leaving)
         for key, claim in claimed.items():
             if key not in self._tasks:
                 self._tasks[key] = asyncio.create_task(self._keep(key, claim))
@@ -130,7 +128,7 @@ class Locks:
             if holder != told:
                 self._put(run, ms.LeaseBusy(time.time(), node, seq, holder))
                 told = holder
-            await _within(freed, POLL_INTERVAL)
+            await set_within(freed, POLL_INTERVAL)
 
     def _lose_others(self, key: ClaimKey, name: str) -> None:
         """An earlier holder in this process has lost the lease, perhaps without noticing, because the process slept."""
@@ -166,14 +164,6 @@ def in_words(holder: str | None) -> str:
     host, _, rest = (holder or "").partition(":")
     what = rest.rpartition(":")[2]
     return f"{what} of {host}" if what and host else holder or "somebody"
-
-
-async def _within(event: asyncio.Event, seconds: float) -> None:
-    try:
-        async with asyncio.timeout(seconds):
-            await event.wait()
-    except TimeoutError:
-        return
 
 
 def results_of(events: Mapping[str, list[AnyEvent]]) -> dict[str, list[str]]:

@@ -24,7 +24,7 @@ from ....worker.dask.board import Board, MemoryKill, begun, trail_of
 from ....worker.dask.connect import nobody_at
 from ....worker.dask.internals import PreferredHosts
 from ....worker.dask.tasks import probe
-from ...thread import cancelled
+from ...thread import cancelled, started
 from ..local.cluster import OwnCluster
 from . import packages
 
@@ -120,7 +120,7 @@ class DaskConnection:
             self.address, asynchronous=True, timeout=timeout, security=self._security, name="hexdag-lab",
             set_as_default=False,  # the user's own Dask code keeps its default client
         )  # fmt: skip
-        connecting, give_up = asyncio.ensure_future(_ready(client)), time.monotonic() + timeout
+        connecting, give_up = asyncio.ensure_future(client), time.monotonic() + timeout
         try:
             while not connecting.done():
                 await asyncio.wait([connecting], timeout=0.2)
@@ -282,10 +282,7 @@ class DaskConnection:
                 ours = await asyncio.to_thread(FileBlobs(self.blobs).put, secrets.token_bytes(16))
             except HexdagError:
                 self.blobs = None
-        probes = [asyncio.create_task(self._probe_worker(address, ours)) for address in addresses]
-        for task in probes:
-            self._probes.add(task)
-            task.add_done_callback(self._probes.discard)
+        probes = [started(self._probe_worker(address, ours), self._probes) for address in addresses]
         await asyncio.wait(probes, timeout=ANSWER_TIMEOUT)
 
     async def _probe_worker(self, address: str, ours: str) -> None:
@@ -306,7 +303,3 @@ class DaskConnection:
                 if address not in said or await asyncio.to_thread(FileBlobs(url).has, said[address]):
                     return
             self.blobs = None
-
-
-async def _ready(client: Any) -> None:
-    await client

@@ -44,7 +44,7 @@ from ....worker.dask.resources import needed
 from ....worker.dask.tasks import held_keys, picked, version_keys
 from ....worker.dask.unstarted import Rerun
 from ....worker.versions import VersionWanted
-from ...thread import cancelled
+from ...thread import cancelled, set_within
 from ..local.libraries import FIRST_WORKER
 from ..priority import Priorities
 from .attempts import AttemptRecord, Attempts
@@ -392,9 +392,7 @@ class DaskPool:
         """Detect failures that no worker can report: dead workers, lost attempts, and a dead scheduler."""
         while True:
             boots = not self._connection.shared and not (self._offered and self._offered[0])
-            with suppress(TimeoutError):
-                async with asyncio.timeout(FAST_POLL_INTERVAL if boots else POLL_INTERVAL):
-                    await self._news.wait()
+            await set_within(self._news, FAST_POLL_INTERVAL if boots else POLL_INTERVAL)
             self._news.clear()
             self._connection.echo()  # output of subprocesses and threads is not reported
             try:

@@ -24,6 +24,7 @@ from ....worker.dask.tasks import hear_answers, held_keys, unwritten, version_ke
 from ....worker.dask.unstarted import hold, take_back
 from ....worker.sandbox.confine import obstacle
 from ....worker.versions import OVER
+from ...thread import started
 from .connection import DaskConnection
 from .worker_table import WorkerTable
 
@@ -106,9 +107,7 @@ class WorkerCommands:
 
     def begin(self, telling: Coroutine[Any, Any, Any]) -> None:
         """Send a command in the background."""
-        task = asyncio.create_task(telling)
-        self.under_way.add(task)
-        task.add_done_callback(self.under_way.discard)
+        started(telling, self.under_way)
 
     async def _tell(self, what: Callable[[], Any], addresses: list[str] | None = None) -> dict[str, Any]:
         """Run a function on some workers, or on all. Returns the results by address; empty if a worker does not
