@@ -9,7 +9,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from hexdag_lab.views.render.module import workbench_module
+from hexdag_lab.views.render.module import bundle_text
 
 from .conftest import Pages
 
@@ -50,7 +50,7 @@ def shown(pages: Pages, home: Path, style: str = "", **options: Any) -> Any:
     file = home / "page.html"
     file.write_text(f"<!doctype html><style>{style}</style><body><div id=graph></div><div style='height:3000px'></div>")
     page = pages.open(file.as_uri(), **options)
-    page.add_script_tag(type="module", content=HOST % json.dumps(workbench_module()))
+    page.add_script_tag(type="module", content=HOST % json.dumps(bundle_text("workbench")))
     page.wait_for_function("window.said?.length")
     tell(page, graph())
     page.wait_for_function("stats().frames > 0")

@@ -12,7 +12,7 @@ from playwright.sync_api import expect
 
 import hexdag_lab as hx
 from hexdag_lab.views.model import board
-from hexdag_lab.views.render.module import workbench_module
+from hexdag_lab.views.render.module import bundle_text
 from tests.lab.study.conftest import DAG, improved, slope
 from tests.plain_files.samples import NEIGHBOURS, write_notebook
 
@@ -192,7 +192,7 @@ def test_components_stand_in_any_element_and_a_long_ledger_draws_only_rows_in_si
 ) -> None:
     run, study = opened(served[0])
     page = pages.open("about:blank")
-    page.evaluate(MOUNT, [workbench_module(), board.head(run.feed.state, study.feed.state, study.id)])
+    page.evaluate(MOUNT, [bundle_text("workbench"), board.head(run.feed.state, study.feed.state, study.id)])
     page.locator(".diff-row").last.scroll_into_view_if_needed()
     expect(page.locator(".diff-line.added mark")).to_have_text(["2", "2"])
     rows = page.locator("tbody tr[aria-rowindex]")

@@ -13,11 +13,6 @@ NOT_SIGNED_IN = (
 )
 
 
-def clock(seconds: float) -> str:
-    """Seconds as minutes and seconds: "01:58"."""
-    return f"{int(seconds) // 60:02d}:{int(seconds) % 60:02d}"
-
-
 def number(value: float) -> str:
     """A metric in a few characters: "0.96", "1,797", "3.1e-05"."""
     if not math.isfinite(value):

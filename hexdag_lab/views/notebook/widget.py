@@ -18,7 +18,7 @@ from ...lab.kernel import deaf_in_cells
 from ...lab.lab import lab_of
 from ..model.drafts import SETTLED, offered
 from ..model.messages import DoChoose, HelloMessage, ToPage, ToServer
-from ..render.module import draft_module, workbench_module
+from ..render.module import bundle_text
 from ..session.lab_pages import draft_data
 from ..session.proposal_card import ProposalPart
 from ..session.updates import Bench, Gone
@@ -30,7 +30,7 @@ from .kernel import NEEDS_IPYKERNEL_7, heard_beside_cells
 class BenchWidget(anywidget.AnyWidget):
     """A screen in a cell. `open_bench(send)` makes its server's side, and `heard` gives it the page's messages."""
 
-    _esm = workbench_module()
+    _esm = bundle_text("workbench")
     cell = traitlets.Bool(True).tag(sync=True)
     kind = traitlets.Unicode().tag(sync=True)  # its view in static/widgets/views.js
     hides = traitlets.Unicode().tag(sync=True)  # the CSS class of a picture that stands for it in a saved notebook
@@ -92,7 +92,7 @@ class ProposalWidget(BenchWidget):
 class DraftWidget(anywidget.AnyWidget):
     """A draft, edited by the notebook's owner. `problem` says why the last choice was refused."""
 
-    _esm = draft_module()
+    _esm = bundle_text("draft")
     shown = traitlets.Dict().tag(sync=True)
     problem = traitlets.Unicode().tag(sync=True)
 

@@ -4,30 +4,16 @@ from __future__ import annotations
 
 from functools import cache
 from pathlib import Path
+from typing import Literal
 
 STATIC = Path(__file__).parents[1] / "static"
 
 
-def workbench_module() -> str:
-    """Return the workbench as an ES module for anywidget."""
-    return _bundle("workbench")
-
-
-def first_script() -> str:
-    """Return the workbench as the script of a served page: see static/workbench/first.js."""
-    return _bundle("first")
-
-
-def draft_module() -> str:
-    """Return a draft's view as an ES module for anywidget."""
-    return _bundle("draft")
-
-
-def report_script() -> str:
-    """Return the script of a report."""
-    return _bundle("report")
-
-
 @cache
-def _bundle(name: str) -> str:
+def bundle_text(name: Literal["workbench", "draft", "first", "report"]) -> str:
+    """Return a bundle.
+
+    `workbench` and `draft` are ES modules for anywidget. `first` is the workbench as the script of a served page (see
+    static/workbench/first.js), and `report` the script of a report.
+    """
     return (STATIC / "bundles" / f"{name}.js").read_text("utf-8")

@@ -35,7 +35,7 @@ from ..model.messages import LabelsMessage
 from ..model.node_panel import failure_of, shown_as_data
 from ..model.shown_diff import between
 from ..model.spans import spans_of
-from .module import report_script
+from .module import bundle_text
 from .versions import side_by_side
 
 MOST_FRAMES = 1500  #: steps of the slider
@@ -194,7 +194,7 @@ def _page(title: str, data: Mapping[str, Any]) -> str:
 <title>{escape(title)}</title></head>
 <body><noscript>{escape(title)}. Allow JavaScript to see this report.</noscript>
 <script type="application/json" id="data">{to_json(data)}</script>
-<script type="module">{report_script()}</script></body></html>
+<script type="module">{bundle_text("report")}</script></body></html>
 """
 
 

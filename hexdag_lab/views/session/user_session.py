@@ -15,6 +15,7 @@ from ...core.votes.proposal import run_of
 from ...core.votes.study import parent_of
 from ...lab import Lab, Run, SharedDraft, Study
 from ...lab.proposal import Voted
+from ...lab.run_index import GOING_ON
 from ..model import messages, tally
 from ..model.drafts import SETTLED, offered
 from ..model.wording import NOT_SIGNED_IN
@@ -23,7 +24,6 @@ from .editing import edited, literal
 _log = logging.getLogger(__name__)
 VERBS = ("pause", "resume", "cancel", "finish")
 DRAIN_TIMEOUT = 0.5  #: seconds to wait for a refusal; after that the drain continues in the background
-ACTIVE = ("RUNNING", "PAUSED")
 
 
 class Identity(NamedTuple):
@@ -58,7 +58,7 @@ class UserSession:
             return None
         agent, rows = self.identity.agent, self.lab.runs()
         for row in reversed(rows):
-            if row is rows[-1] or row.status in ACTIVE:
+            if row is rows[-1] or row.status in GOING_ON:
                 seat = self.lab.open_run(row.id).feed.state.seats.get(agent)
                 if seat is not None:
                     return Role(seat.role)
@@ -75,59 +75,40 @@ class UserSession:
     def vote(self, proposal: str, choice: str, reason: str, seen: str, most_lost: float | None = None) -> str:
         """Cast a ballot on the proposal in the state that the user has seen. `most_lost`: the seconds of work that may
         be thrown away at most."""
-        found = self.identity
-        if found is None:
-            return NOT_SIGNED_IN.format("vote")
-        try:
+
+        def cast(user: Identity) -> Voted | None:
             said = choice_of(choice)
-            notice = self.lab.vote(proposal, found.agent, said, reason, found.via, seen=seen, most_lost=most_lost)
-        except HexdagError as error:
-            return str(error)
-        if said is Choice.REQUEST_CHANGES and notice and not notice.waits and self.lab.proposal(proposal).answer:
-            return ""  # the card shows the study's answer, and keeps it up to date
-        return str(notice or "")
+            notice = self.lab.vote(proposal, user.agent, said, reason, user.via, seen=seen, most_lost=most_lost)
+            if said is Choice.REQUEST_CHANGES and notice and not notice.waits and self.lab.proposal(proposal).answer:
+                return None  # the card shows the study's answer, and keeps it up to date
+            return notice
+
+        return self._as_user("vote", cast)
 
     def renew(self, proposal: str, choice: str, reason: str, seen: str, most_lost: float | None = None) -> str:
         """Renew an expired proposal and cast a ballot on it, as `vote` does."""
-        found = self.identity
-        if found is None:
-            return NOT_SIGNED_IN.format("vote")
-        try:
+
+        def cast(user: Identity) -> object:
             expired, said = self.lab.proposal(proposal), choice_of(choice)
-            answer = expired.renew(found.agent, said, reason, via=found.via, seen=seen, most_lost=most_lost)
-        except HexdagError as error:
-            return str(error)
-        return str(answer) if isinstance(answer, Voted) else ""
+            return expired.renew(user.agent, said, reason, via=user.via, seen=seen, most_lost=most_lost)
+
+        return self._as_user("vote", cast)
 
     def answer(self, question: str, value: Any, seen: int) -> str:
         """Answer a question, as the user has seen it."""
-        found = self.identity
-        if found is None:
-            return NOT_SIGNED_IN.format("answer")
-        try:
-            notice = self.lab.answer(question, found.agent, value, found.via, seen)
-        except HexdagError as error:
-            return str(error)
-        return str(notice or "")
+        return self._as_user("answer", lambda user: self.lab.answer(question, user.agent, value, user.via, seen))
 
     def propose(self, run: Run, changeset: Callable[[], Changeset], reason: str) -> str:
         """Propose the change that `changeset()` returns; its `HexdagError` becomes the message."""
-        found = self.identity
-        if found is None:
-            return NOT_SIGNED_IN.format("propose a change")
-        return self._done(lambda: run.propose(changeset(), by=found.agent, reason=reason))
+        return self.act("propose a change", lambda by: run.propose(changeset(), by=by, reason=reason))
 
     def steer(self, run: Run, verb: str) -> str:
         """Pause, resume or cancel a run."""
-        found = self.identity
-        if found is None:
-            return NOT_SIGNED_IN.format(f"{verb} a run")
-        return self._done(lambda: getattr(run, verb)(by=found.agent))
+        return self.act(f"{verb} a run", lambda by: getattr(run, verb)(by=by))
 
     def act(self, what: str, do: Callable[[str], object]) -> str:
         """Do something in the user's name, which `do` gets."""
-        found = self.identity
-        return NOT_SIGNED_IN.format(what) if found is None else self._done(lambda: do(found.agent))
+        return self._as_user(what, lambda user: do(user.agent))
 
     def choose(self, draft: SharedDraft, choice: Resolution) -> str:
         """Settle a conflict of a draft. That is for members who may propose, and for the draft's own authors."""
@@ -141,17 +122,19 @@ class UserSession:
         if (role := self.role()) is not Role.ORCHESTRATOR:
             return self._refusal("drain a worker", role)
         try:
-            return self._done(lambda: self.lab.drain(worker, DRAIN_TIMEOUT))
+            return self.act("drain a worker", lambda _: self.lab.drain(worker, DRAIN_TIMEOUT))
         except TimeoutError:
             return f"{worker} gets no new nodes, and stops when its running nodes have finished."
 
-    @staticmethod
-    def _done(act: Callable[[], object]) -> str:
+    def _as_user(self, what: str, do: Callable[[Identity], object]) -> str:
+        """Call `do` if the user is signed in. Returns the reason of a refusal, the notice of a vote, or ""."""
+        if self.identity is None:
+            return NOT_SIGNED_IN.format(what)
         try:
-            act()
+            answer = do(self.identity)
         except HexdagError as error:
             return str(error)
-        return ""
+        return str(answer) if isinstance(answer, Voted) else ""
 
 
 # -- the actions of a page, by name

@@ -18,14 +18,14 @@ from ...core.machine.state import RunState
 from ...core.votes.signed import LIFETIME
 from ...lab import Lab, Run
 from ...lab.run import reopener
-from ...lab.run_index import RunRow
+from ...lab.run_index import GOING_ON, RunRow
 from ..model.messages import DoMessage, GoMessage, ShownParts, ToPage, ToServer
 from ..model.shown_diff import without_known
 from .lab_pages import LabPages
 from .review_pages import ReviewPages
 from .run_screen import PANES, RunScreen
 from .updates import Gone, Updates
-from .user_session import ACTIVE, Identity, UserSession, outcome_of
+from .user_session import Identity, UserSession, outcome_of
 
 AGAIN = 0.5  #: seconds between two attempts to open the run of a cell
 FIRST_WITHIN = 2.0  #: seconds that a page waits for its first messages
@@ -299,7 +299,7 @@ class Workbench:
         except HexdagError as error:
             return self._show(notice=str(error))
         alone = self._run is not None and any(
-            row.id == self._run.run.id and row.status in ACTIVE and not row.led for row in self._rows
+            row.id == self._run.run.id and row.status in GOING_ON and not row.led for row in self._rows
         )
         return self._show(notice=ORPHANED.format(self._place.run) if alone else "")
 
@@ -307,7 +307,7 @@ class Workbench:
         names = [row.id for row in reversed(self._rows)]
         return {
             "drafts": bool(self._lab.drafts()),
-            "waiting": sum(row.open for row in self._rows if row.status in ACTIVE),
+            "waiting": sum(row.open for row in self._rows if row.status in GOING_ON),
             "runs": names[:200],
         }
 
@@ -318,7 +318,7 @@ class Workbench:
             known = {row.id for row in self._rows}
             self._open(self._place.run if self._place.run in known else self._rows[-1].id)
         if not self._place.page:
-            waits = not named and any(row.open for row in self._rows if row.status in ACTIVE)
+            waits = not named and any(row.open for row in self._rows if row.status in GOING_ON)
             self._place = self._place._replace(page="Decide" if waits else "Run")
         self._show(place=self._place._asdict())
 

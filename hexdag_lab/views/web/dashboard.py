@@ -20,7 +20,7 @@ from tornado.ioloop import IOLoop
 from ...lab import Lab
 from ..component import Component, on_loop, packed
 from ..model.messages import ToPage
-from ..render.module import first_script
+from ..render.module import bundle_text
 from ..session.updates import Bench
 from ..session.user_session import Identity
 from ..session.workbench import START, PageAddress, SendToPage, Workbench
@@ -121,7 +121,7 @@ def _whole_page(document: Document, lab: Lab, identity: Identity | None, place: 
     # Panel only sets `dist_url` when it renders a page. A page that reconnects after its session has expired gets a new
     # session without that, and would load its styles from Panel's CDN.
     document.template_variables.update(
-        workbench=first_script(), first=first, dist_url=get_dist_path(), forget_token=FORGET_TOKEN
+        workbench=bundle_text("first"), first=first, dist_url=get_dist_path(), forget_token=FORGET_TOKEN
     )
     pane.receive = bench.receive
 
