@@ -12,6 +12,7 @@ import inspect
 import threading
 import time
 from collections.abc import AsyncGenerator, Callable, Generator
+from contextlib import aclosing, closing
 from typing import Any, Protocol
 
 from ..core.base.errors import HexdagError
@@ -140,22 +141,18 @@ def driven(fn: Callable[..., Any], value: Any, ctx: Yielding) -> Any:
 
 def _exhaust(generator: Generator[Any, Any, Any], yielded: _Yielded) -> Any:
     """The result of a generator: its return value, or else the items that it yielded."""
-    try:
+    with closing(generator):
         while True:
             try:
                 item = next(generator)
             except StopIteration as end:
                 return yielded.result if end.value is None else end.value
             yielded.add(item)
-    finally:
-        generator.close()
 
 
 async def _exhaust_async(generator: AsyncGenerator[Any, Any], yielded: _Yielded) -> Any:
     """The result of an async generator: the items that it yielded."""
-    try:
+    async with aclosing(generator):
         async for item in generator:
             yielded.add(item)
-    finally:
-        await generator.aclose()
     return yielded.result

@@ -38,7 +38,7 @@ from .attempt_runner import AttemptRunner
 from .board import Trail
 from .lab_worker import LabWorker, executing, pause
 from .outbox import Outbox
-from .unstarted import Rerun, hold, holding, pending
+from .unstarted import Rerun, held, hold, pending
 
 POLL_INTERVAL = 0.1  #: seconds between checks whether other tasks still run on this worker
 VERSION_POLL_INTERVAL = 0.005  #: seconds between checks whether a requested graph version has arrived
@@ -85,13 +85,13 @@ def run_bundle(topic: str, payload: bytes, codes: list[bytes]) -> Outcomes:
     reporter, made = _reporter(topic, blobs_url, get_worker()), {}
     attempts = [(task.run, task.node, task.fence) for task, *_ in tasks]
     if reporter.has_begun(tasks[0][0].run, key):
-        reporter.say(attempts[0][0], Rerun(key))
+        reporter.outbox.say(attempts[0][0], Rerun(key))
         return Outcomes({})
     pending.arrive(attempts)
     for attempt, (task, number, surroundings) in zip(attempts, tasks, strict=True):
         if pending.begins(attempt):
             made[attempt[1:]] = _attempt(reporter, task, codes[number], (), surroundings, hurry=False)
-    reporter.flush()
+    reporter.outbox.flush()
     return Outcomes(made)
 
 
@@ -104,7 +104,7 @@ def _attempt(
     hurry: bool = True,
 ) -> AttemptOutcome:
     say = reporter.sayer(task, hurry)
-    if holding.holds((reporter.topic, task.run, task.node, task.fence)):
+    if held.take((reporter.topic, task.run, task.node, task.fence)):
         say(Unbegun(time.time(), task.node, task.fence))
         return NOTHING
     try:
@@ -169,14 +169,14 @@ class _Reporter:
 
     def __init__(self, topic: str, blobs_url: str | None, worker: Worker) -> None:
         self.topic, self.worker = topic, worker
-        self._outbox = Outbox(self._send, self._soon)
+        self.outbox = Outbox(self._send, self._soon)
         self._rows = deque[tuple[str, bytes]]()  # from other threads, for the worker's loop
         self._last: tuple[Any, list[tuple[str, bytes]]] = (None, [])  # the last message: Dask's send buffer, its rows
         folder = worker.trails if isinstance(worker, LabWorker) else ""
         self._trail = Trail(folder, topic, worker.address, str(worker.name)) if folder else None
         self._lock = threading.Lock()
         self._restarting = False
-        self._keeping: ThreadPoolExecutor | None = None
+        self._keeping = ThreadPoolExecutor(1, thread_name_prefix="hexdag-keep")  # its thread starts on first use
         self.unwritten = 0  #: large results that still have to be saved
         self._versions = Versions(self._fetch_version)
         blobs = _blobs_at(blobs_url)
@@ -208,12 +208,12 @@ class _Reporter:
         return True
 
     def _begins(self) -> None:
-        self._outbox.expect()
+        self.outbox.expect()
         if isinstance(self.worker, LabWorker):
             self.worker.pace(busy=True)
 
     def _ended(self) -> None:
-        self._outbox.flush()
+        self.outbox.flush()
         if isinstance(self.worker, LabWorker):
             self.worker.pace(busy=False)  # if another task starts, `_begins` runs before anything is sent
 
@@ -225,19 +225,13 @@ class _Reporter:
         def say(message: Any) -> None:
             if self._trail is not None and isinstance(message, Started):
                 self._trail.mark((task.run, task.node, task.fence))
-            self._outbox.say(task.run, message, hurry and not (self._hears_ends and isinstance(message, ENDS)))
+            self.outbox.say(task.run, message, hurry and not (self._hears_ends and isinstance(message, ENDS)))
 
         return say
 
-    def say(self, run: str, message: Any) -> None:
-        self._outbox.say(run, message)
-
     def ended(self, task: Task, hurry: bool) -> None:
         """Send the remaining messages of an attempt, unless its task ends now or other attempts of a bundle follow."""
-        self._outbox.ended(task.run, task.node, task.fence, hurry and not self._hears_ends)
-
-    def flush(self) -> None:
-        self._outbox.flush()
+        self.outbox.ended(task.run, task.node, task.fence, hurry and not self._hears_ends)
 
     def _send(self, rows: list[tuple[str, bytes]]) -> None:
         self._rows.extend(rows)  # one queue, so that messages from the loop's own thread do not overtake earlier ones
@@ -268,8 +262,6 @@ class _Reporter:
 
     def _later(self, work: Callable[[], None]) -> None:
         with self._lock:
-            if self._keeping is None:
-                self._keeping = ThreadPoolExecutor(1, thread_name_prefix="hexdag-keep")
             self.unwritten += 1
         self._keeping.submit(self._keep, work)
 
@@ -323,7 +315,7 @@ class _Reporter:
                 text = f"the lab did not send version {version} of run {run} within {VERSION_TIMEOUT:g} s"
                 raise HexdagError(f"{text}; check that it is still running")
             if now - requested >= VERSION_RETRY_INTERVAL:
-                self.say(run, VersionWanted(version))
+                self.outbox.say(run, VersionWanted(version))
                 requested = now
             time.sleep(VERSION_POLL_INTERVAL)
         if data == OVER:

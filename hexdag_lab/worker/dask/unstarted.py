@@ -7,7 +7,7 @@ starts, and reports to the lab whether it has started.
 from __future__ import annotations
 
 import threading
-from collections.abc import Hashable, Iterable
+from collections.abc import Collection, Hashable, Iterable
 
 from ...core.base.codec import record
 from ...core.runs.attempt import AttemptId
@@ -42,68 +42,48 @@ class PendingAttempts:
             self._pending.discard(attempt)
             return not self._taken.take(attempt)
 
-    def take_back(self, attempts: Iterable[AttemptId]) -> list[AttemptId]:
+    def take_back(self, attempts: Collection[AttemptId]) -> list[AttemptId]:
         """Cancel attempts, including those that arrive later. Returns the ones that were waiting here."""
         with self._lock:
-            waiting = []
-            for attempt in attempts:
-                if attempt in self._pending:
-                    self._pending.discard(attempt)
-                    waiting.append(attempt)
-                self._taken.add(attempt)
+            waiting = [attempt for attempt in attempts if attempt in self._pending]
+            self._pending.difference_update(waiting)
+            self._taken.add(attempts)
             return waiting
 
 
 def take_back(attempts: list[AttemptId]) -> list[AttemptId]:
-    """Called on a worker: see `Pending.take_back`."""
+    """Called on a worker: see `PendingAttempts.take_back`."""
     return pending.take_back([tuple(attempt) for attempt in attempts])  # type: ignore[misc]  # it has the parts of an AttemptId
 
 
 class Remembered:
-    """A set of limited size that drops its oldest items. Not thread-safe."""
+    """A set of limited size that drops its oldest items. Thread-safe."""
 
     def __init__(self) -> None:
         self._items: dict[Hashable, None] = {}
+        self._lock = threading.Lock()
 
-    def add(self, item: Hashable) -> None:
-        self._items[item] = None
-        while len(self._items) > REMEMBERED:
-            del self._items[next(iter(self._items))]
+    def add(self, items: Iterable[Hashable]) -> None:
+        with self._lock:
+            self._items |= dict.fromkeys(items)
+            while len(self._items) > REMEMBERED:
+                del self._items[next(iter(self._items))]
 
     def take(self, item: Hashable) -> bool:
         """Remove an item. Returns whether it was in the set."""
-        found = item in self._items
-        self._items.pop(item, None)
-        return found
-
-
-class Holding:
-    """The attempts of paused runs that must not start in this process. Thread-safe.
-
-    An attempt is (topic of the lab, run, node, fence)."""
-
-    def __init__(self) -> None:
-        self._held = Remembered()
-        self._lock = threading.Lock()
-
-    def hold(self, attempts: Iterable[tuple[str, str, str, int]]) -> None:
-        """Prevent attempts from starting here. Running ones continue."""
         with self._lock:
-            for attempt in attempts:
-                self._held.add(attempt)
-
-    def holds(self, attempt: tuple[str, str, str, int]) -> bool:
-        """Whether an attempt that is about to start must not."""
-        with self._lock:
-            return self._held.take(attempt)
+            found = item in self._items
+            self._items.pop(item, None)
+            return found
 
 
-holding = Holding()
+#: The attempts of paused runs that must not start in this process, as (topic of the lab, run, node, fence).
+held = Remembered()
 
 
 def hold(topic: str, attempts: Iterable[tuple[str, str, int]]) -> None:
-    """Called on a worker: see `Holding.hold`."""
-    holding.hold((topic, run, node, fence) for run, node, fence in attempts)
+    """Called on a worker: prevent attempts from starting here. Running ones continue."""
+    held.add((topic, run, node, fence) for run, node, fence in attempts)
 
 
 pending = PendingAttempts()

@@ -84,12 +84,12 @@ class Accesses:
     def _open(self, caller: FrameType, path: Any, mode: str | None, flags: int) -> None:
         if flags & _WRITING:
             self.written.add(_absolute(path))
-        elif mode is not None or _module_of(caller) != "shutil":  # `rmtree` opens names relative to a descriptor
+        elif mode is not None or package_of_frame(caller) != "shutil":  # `rmtree` opens names relative to a descriptor
             self._reads(_absolute(path), "file")
 
     def _list(self, caller: FrameType, path: Any) -> None:
         folder = _absolute(os.curdir if path is None else path)
-        globs = _module_of(caller) in ("glob", "pathlib") and caller.f_code.co_name != "iterdir"
+        globs = package_of_frame(caller) in ("glob", "pathlib") and caller.f_code.co_name != "iterdir"
         if not (globs and any(is_below(folder, top) for top in tuple(self._globbed))):
             self._reads(folder, "listing")
 
@@ -197,7 +197,7 @@ def _wrap(cls: type, name: str, handler: Callable[..., None]) -> None:
 def _observe(handler: Callable[..., None], arguments: tuple[Any, ...]) -> None:
     with suppress(Exception):  # an error would fail the node's call; a descriptor in place of a path raises one
         caller = sys._getframe(2)
-        if _module_of(caller) not in _LOADERS:
+        if package_of_frame(caller) not in _LOADERS:
             for accesses in _of_this_thread(caller):
                 handler(accesses, caller, *arguments)
 
@@ -210,10 +210,10 @@ def _of_this_thread(caller: FrameType) -> list[Accesses]:
         return [starter]
     # A thread pool outlives the attempt or the import that has started it, and then works for later attempts.
     running = [accesses for accesses in tuple(_active) if starter or accesses.own_process]
-    return [] if running and any(_module_of(frame) in _WORKERS for frame, _ in walk_stack(caller)) else running
+    return [] if running and any(package_of_frame(frame) in _WORKERS for frame, _ in walk_stack(caller)) else running
 
 
-def _module_of(frame: FrameType) -> str:
+def package_of_frame(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__")).partition(".")[0]
 
 

@@ -5,6 +5,7 @@ The limit is that of the machine, or that of a control group, as in a container,
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import cache
@@ -79,3 +80,14 @@ def be_killed_first() -> None:
     file = Path("/proc/self/oom_score_adj")
     with suppress(OSError):
         file.write_text(str(min(1000, int(file.read_bytes()) + _PREFERENCE)), "ascii")
+
+
+def group_members(group: int) -> list[int]:
+    """The ids of the processes in a process group."""
+    import psutil
+
+    members = []
+    for pid in psutil.pids():
+        with suppress(OSError):  # it has ended meanwhile
+            members += [pid] if os.getpgid(pid) == group else []
+    return members

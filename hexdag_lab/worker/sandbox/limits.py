@@ -12,7 +12,7 @@ from typing import Literal
 import psutil
 
 from ...core.runs.sandbox import GB
-from ..process.system_memory import Memory, control_groups
+from ..process.system_memory import Memory, control_groups, group_members
 
 MOST_PROCESSES, MOST_THREADS = 64, 4096
 MOST_FILE, MOST_DISK, MOST_FILES = 2 * GB, 4 * GB, 100_000  #: bytes of one file and of all, and their number
@@ -47,17 +47,14 @@ class GroupUsage:
             if limit := self._of_processes():
                 return limit
         if now >= self._next_disk:
-            on_disk, self._unnamed_memory = _unnamed_files(self._members(), self._folder)
+            on_disk, self._unnamed_memory = _unnamed_files(group_members(self._group), self._folder)
             if _is_too_large(self._folder, on_disk):
                 return "disk"
             self._next_disk = now + max(DISK_INTERVAL, 10 * (time.monotonic() - now))
         return None
 
-    def _members(self) -> list[int]:
-        return [pid for pid in psutil.pids() if _group_of(pid) == self._group]
-
     def _of_processes(self) -> Limit | None:
-        members = self._members()
+        members = group_members(self._group)
         if len(members) > MOST_PROCESSES:
             return "processes"
         resident, threads = {}, 0
@@ -76,13 +73,6 @@ class GroupUsage:
         shares = [_share_of(process, size) for process, size in resident.items()]  # shared pages must count once
         mapped = sum(shared for _, shared in shares)
         return "memory" if sum(own for own, _ in shares) + max(mapped, in_files) > self._memory else None
-
-
-def _group_of(pid: int) -> int | None:
-    try:
-        return os.getpgid(pid)
-    except OSError:
-        return None
 
 
 def _resident_of_threads(process: psutil.Process) -> int:

@@ -22,6 +22,7 @@ from types import FrameType
 from typing import Any, Literal
 
 from ...core.dag.code.own_code import is_library_file
+from ..files.audit_hook import package_of_frame
 from ..files.stamps import is_below, is_ignored
 from .access import Readable
 from .confine import PACKAGE
@@ -109,15 +110,11 @@ def log_writes(log: RequestLog) -> None:
 
 
 def _asker(frame: FrameType | None) -> Asker:
-    while frame is not None and (_module_of(frame) in _MESSENGERS or frame.f_code.co_filename == __file__):
+    while frame is not None and (package_of_frame(frame) in _MESSENGERS or frame.f_code.co_filename == __file__):
         frame = frame.f_back
-    if frame is None or _module_of(frame) in _LOADERS or is_below(frame.f_code.co_filename, str(PACKAGE)):
+    if frame is None or package_of_frame(frame) in _LOADERS or is_below(frame.f_code.co_filename, str(PACKAGE)):
         return "nobody"
     return "library" if is_library_file(frame.f_code.co_filename) else "code"
-
-
-def _module_of(frame: FrameType) -> str:
-    return str(frame.f_globals.get("__name__")).partition(".")[0]
 
 
 class _NotAllowed(Exception):

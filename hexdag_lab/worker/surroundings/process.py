@@ -19,6 +19,7 @@ from types import ModuleType
 
 import psutil
 
+from ...core.dag.code.own_code import package_of
 from ...core.runs.surroundings import RunNotice, Surroundings
 from ...pickling.ship import is_own
 from . import settings
@@ -203,10 +204,14 @@ class OwnModules:
         self._seen = set(sys.modules)
         own = {name: module for name, module in new.items() if is_own(name, module) and _file(module)}
         # Compiled modules cannot be imported twice, so their packages stay.
-        compiled = {_package(name) for name, module in own.items() if _file(module).endswith(tuple(EXTENSION_SUFFIXES))}
-        packages = {_package(name) for name in own if _package(name) in new or _package(name) in self._imported}
+        compiled = {
+            package_of(name) for name, module in own.items() if _file(module).endswith(tuple(EXTENSION_SUFFIXES))
+        }
+        packages = {package_of(name) for name in own if package_of(name) in new or package_of(name) in self._imported}
         self._imported |= {
-            name: (module, _changed_at(module)) for name, module in new.items() if _package(name) in packages - compiled
+            name: (module, _changed_at(module))
+            for name, module in new.items()
+            if package_of(name) in packages - compiled
         }
 
     def _swap(self, imported: Imported) -> None:
@@ -215,10 +220,6 @@ class OwnModules:
         self._seen = self._seen - self._imported.keys() | imported.keys()
         sys.modules.update({name: module for name, (module, _) in imported.items()})
         self._imported = imported
-
-
-def _package(name: str) -> str:
-    return name.partition(".")[0]
 
 
 def _file(module: ModuleType) -> str:

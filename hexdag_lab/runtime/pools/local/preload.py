@@ -19,6 +19,7 @@ from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
 
+from ....core.dag.code.own_code import package_of
 from ....worker.process.system_memory import Memory
 from ....worker.surroundings.process import set_environment
 from ....worker.surroundings.settings import BACKEND
@@ -86,7 +87,7 @@ class Preloader:
                 return
             self._tried.add(name)
             with suppress(BaseException):  # a node that needs the library gets the error
-                if _package(name) not in self._deadly():
+                if package_of(name) not in self._deadly():
                     step()
             with self._changed:
                 if self._unused:  # later, the garbage may hold large arrays
@@ -101,7 +102,7 @@ class Preloader:
             if not self._is_idle():
                 return False
             mark = self._folder / f"{_MARK}{os.getpid()}"
-            mark.write_text(_package(name), "utf-8")
+            mark.write_text(package_of(name), "utf-8")
             undo.callback(mark.unlink, missing_ok=True)
             undo.callback(set_environment, before := dict(os.environ))
             variables = {**(environment if self._own_environment else before), "MPLBACKEND": BACKEND}
@@ -126,13 +127,9 @@ class Preloader:
         return {mark.read_text("utf-8") for mark in marks if not Child(int(mark.name.removeprefix(_MARK)), 0.0).alive}
 
 
-def _package(name: str) -> str:
-    return name.partition(".")[0]
-
-
 def _import(name: str, file: str) -> None:
     """Import a module, unless its name means another one here, such as a file of the user's."""
-    if (spec := find_spec(_package(name))) is not None and str(spec.origin) == file:
+    if (spec := find_spec(package_of(name))) is not None and str(spec.origin) == file:
         import_module(name)
 
 

@@ -23,6 +23,7 @@ from typing import Any, NamedTuple
 
 import psutil
 
+from ....worker.process.system_memory import group_members
 from ...temporary_folders import owned
 
 FORKS = sys.platform == "linux"
@@ -68,7 +69,7 @@ class Child(NamedTuple):
         give_up = time.monotonic() + GRACE
         with suppress(ProcessLookupError, PermissionError):
             os.killpg(self.pid, 0)  # raises if none is left
-            rest = [Child(pid, 0.0) for pid in psutil.pids() if _group_of(pid) == self.pid]
+            rest = [Child(pid, 0.0) for pid in group_members(self.pid)]
             while any(child.alive for child in rest) and time.monotonic() < give_up:
                 time.sleep(0.005)
             self.kill()
@@ -148,12 +149,6 @@ class Processes:
 def cluster_folder() -> Path:
     """Make a folder for the files of a cluster. Raises `OSError`."""
     return owned(tempfile.mkdtemp(prefix="hexdag-cluster-"))
-
-
-def _group_of(pid: int) -> int | None:
-    with suppress(OSError):
-        return os.getpgid(pid)
-    return None
 
 
 def _write(process: subprocess.Popen[bytes], line: str) -> None:
