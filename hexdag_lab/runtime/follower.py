@@ -35,8 +35,7 @@ from .journal.hmac_key import HmacKey
 from .journal.journal import Past
 from .journal.run_list import Deletion
 from .journal.store_schema import LeaderRequest
-from .leader.leader_lease import LEASE_SECONDS, health, holding, led
-from .leader.regions import regions_seen
+from .leader.leader_lease import LEASE_SECONDS, health, holding, led, said_by_leader
 from .publish.feed import Feed
 from .publish.followed_runs import FollowedRuns
 from .publish.run_view import RunView
@@ -255,7 +254,7 @@ class Remote:
 
     def regions(self) -> list[Region]:
         """The regions, as the leader has last written them down; not on our own loop."""
-        return submitted(regions_seen(self._store), self._loop).result(TIMEOUT)
+        return submitted(said_by_leader(self._store, store_schema.REGIONS), self._loop).result(TIMEOUT)
 
     def drain(self, worker: str) -> Future[Any]:
         """Ask the leader to let a worker leave; the future ends when it has, or with a `Refused` as its result."""

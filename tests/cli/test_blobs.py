@@ -93,7 +93,7 @@ def test_compact_puts_rows_where_the_lab_looks_and_refuses_another_place(
 ) -> None:
     work(".hexdag", blobs="bucket")
     monkeypatch.setattr(compaction.Compaction.compact, "__defaults__", (None, 0))
-    monkeypatch.setattr(compaction, "Compaction", partial(compaction.Compaction, least=2))
+    monkeypatch.setattr("hexdag_lab.cli.commands.storage.Compaction", partial(compaction.Compaction, least=2))
     assert "leave out --blobs" in shell("compact", "--blobs", "typo", code=2)
     assert "r: 0 rows" not in shell("compact")
     assert (result(".hexdag"), Path(".hexdag/blobs").exists(), Path("typo").exists()) == (large("x"), False, False)

@@ -25,10 +25,10 @@ from hexdag_lab.core.votes.policies.weights import Majority
 from hexdag_lab.core.votes.policy import Deadline
 from hexdag_lab.core.votes.proposal import TRANSITIONS
 from hexdag_lab.testing import crowd
-from hexdag_lab.testing.mutants import no_fence, no_result_guard
 from hexdag_lab.testing.outcome import SimulatedRun
 from hexdag_lab.testing.world import World, WorldBroken
 from tests.depth import either
+from tests.simulation.mutants import no_fence, no_result_guard
 
 ALL = (*range(330), 449, 518)  #: the last two have transitions that no other has
 SEEDS = either(ALL[:24], ALL)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
+from ...runtime.journal.agent_keys import public_half
+from ...runtime.journal.hmac_key import make_secret, secret_of
 from ..parser import Commands, must_exist, screen
 
 
@@ -22,8 +24,6 @@ def add(commands: Commands) -> None:
 
 
 def _key(options: argparse.Namespace) -> int:
-    from ...runtime.journal.agent_keys import public_half
-    from ...runtime.journal.hmac_key import make_secret, secret_of
 
     path = Path(options.file)
     if not path.exists():

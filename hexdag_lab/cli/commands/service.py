@@ -28,10 +28,16 @@ MIN_TTL = 1.0  #: seconds of a lease
 
 def add(commands: Commands) -> None:
     """Add them to the parser."""
-    up = commands.add("up", _up, "run the lab as a service, which notebooks and dashboards reach through the store")
+    up = commands.add(
+        "up",
+        partial(_served, how="up"),
+        "run the lab as a service, which notebooks and dashboards reach through the store",
+    )
     up.add_argument("--idle", type=float, default=None, metavar="SECONDS", help="stop after being idle for this long")
     standby = commands.add(
-        "standby", _standby, "wait, and replace the leader if it is killed, hangs or becomes unreachable"
+        "standby",
+        partial(_served, how="standby"),
+        "wait, and replace the leader if it is killed, hangs or becomes unreachable",
     )
     for command in (up, standby):
         command.add_argument(
@@ -96,14 +102,6 @@ def _down(options: argparse.Namespace) -> int:
     asyncio.run(end(options.store, holder))
     print(f"the service has ended ({holder})")
     return 0
-
-
-def _up(options: argparse.Namespace) -> int:
-    return _served(options, "up")
-
-
-def _standby(options: argparse.Namespace) -> int:
-    return _served(options, "standby")
 
 
 def _served(options: argparse.Namespace, how: str) -> int:

@@ -8,13 +8,19 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from ...core.base.errors import Refused, SchemaError, StoreUnavailable
+from ...core.base.errors import NotAllowed, Refused, SchemaError, StoreUnavailable
 from ...core.base.wording import size
 from ...core.machine.execution.pruning import KEEP
 from ...lab.lab import connection_of
 from ...lab.runs import refuse_study
 from ...lab.tools import disk
+from ...lab.tools.disk_usage import LabUsage, usage
+from ...lab.tools.storage_admin import check_not_own, storage_of, storages_of
+from ...runtime.journal.blob_collection import swept
+from ...runtime.journal.compaction import Compaction
+from ...runtime.journal.export_import import exported, imported
 from ...runtime.journal.missing_blobs import Reference, listed
+from ...runtime.journal.run_list import listed_runs
 from ..parser import Commands, must_exist, watched
 
 
@@ -60,8 +66,6 @@ def add(commands: Commands) -> None:
 
 
 def _export(options: argparse.Namespace) -> int:
-    from ...lab.tools.storage_admin import check_not_own, storage_of
-    from ...runtime.journal.export_import import exported
 
     async def work() -> str:
         async with storage_of(options.store, options.blobs) as storage:
@@ -84,8 +88,6 @@ def _warn_of(missing: Sequence[Reference]) -> None:
 
 
 def _import(options: argparse.Namespace) -> int:
-    from ...lab.tools.storage_admin import storage_of
-    from ...runtime.journal.export_import import imported
 
     async def work() -> str:
         async with storage_of(options.store, options.blobs) as storage:
@@ -101,10 +103,6 @@ def _import(options: argparse.Namespace) -> int:
 
 
 def _compact(options: argparse.Namespace) -> int:
-    from ...core.base.errors import NotAllowed
-    from ...lab.tools.storage_admin import storage_of
-    from ...runtime.journal.compaction import Compaction
-    from ...runtime.journal.run_list import listed_runs
 
     async def work() -> None:
         async with storage_of(options.store, options.blobs) as storage:
@@ -124,8 +122,6 @@ def _compact(options: argparse.Namespace) -> int:
 
 
 def _gc(options: argparse.Namespace) -> int:
-    from ...lab.tools.storage_admin import storages_of
-    from ...runtime.journal.blob_collection import swept
 
     async def work() -> str:
         labs = storages_of(options.store, options.blobs, options.also, gone=options.forget, dry=options.dry_run)
@@ -151,8 +147,6 @@ def _versions(text: str) -> int:
 
 
 def _du(options: argparse.Namespace) -> int:
-    from ...lab.tools.disk_usage import LabUsage, usage
-    from ...lab.tools.storage_admin import storage_of
 
     async def work() -> LabUsage:
         async with storage_of(options.store) as storage:

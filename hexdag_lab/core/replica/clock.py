@@ -27,6 +27,14 @@ class Dot(NamedTuple):
 namedtuple(Dot)
 
 
+def covers(clock: Mapping[str, int], other: Mapping[str, int]) -> bool:
+    """Return whether a clock includes every write of `other`."""
+    for replica, number in other.items():  # noqa: SIM110  # a generator takes twice as long
+        if number > clock.get(replica, 0):
+            return False
+    return True
+
+
 class Clock(FrozenDict[int]):
     """The number of writes seen of each replica; 0 for a missing replica."""
 
@@ -35,13 +43,6 @@ class Clock(FrozenDict[int]):
     def has(self, dot: Dot) -> bool:
         """Return whether the clock includes the write with this id."""
         return dot.number <= self.get(dot.replica, 0)
-
-    def covers(self, other: Mapping[str, int]) -> bool:
-        """Return whether the clock includes every write of `other`."""
-        for replica, number in other.items():  # noqa: SIM110  # a generator takes twice as long
-            if number > self.get(replica, 0):
-                return False
-        return True
 
     def joined(self, other: Mapping[str, int]) -> Clock:
         """Return the union: all writes that either clock includes."""
@@ -72,6 +73,8 @@ class Clock(FrozenDict[int]):
 
     def __reduce__(self) -> tuple[type[Clock], tuple[dict[str, int]]]:
         return Clock, (dict(self),)
+
+    covers = covers
 
 
 NOTHING = Clock()

@@ -28,7 +28,7 @@ from ..base.codec import signable
 from ..base.errors import SchemaError
 from ..base.frozen import FrozenDict
 from ..base.persistent.overlay import Overlay
-from .clock import NOTHING, Clock, Dot
+from .clock import NOTHING, Clock, Dot, covers
 
 MAX_WAITING = 10_000  #: writes that wait for earlier ones
 NOBODY = FrozenDict[Clock]()  #: no status from any replica
@@ -178,7 +178,7 @@ class Replica(NamedTuple):
                 if number <= known:
                     place = str(w.dot)
                     _check_same(logged.get(place) or self.log.get(place), w)
-                elif number == known + 1 and _covered(w.seen, seen):
+                elif number == known + 1 and covers(seen, w.seen):
                     slots[w.key] = _applied(slots.get(w.key) or self.slots.get(w.key), w)
                     logged[str(w.dot)] = w
                     seen[author] = number
@@ -256,13 +256,6 @@ class Replica(NamedTuple):
 
 
 _order = attrgetter("order")
-
-
-def _covered(clock: Mapping[str, int], seen: Mapping[str, int]) -> bool:
-    for replica, number in clock.items():  # noqa: SIM110  # a generator takes twice as long
-        if number > seen.get(replica, 0):
-            return False
-    return True
 
 
 def _check_same(known: Write | None, w: Write) -> None:

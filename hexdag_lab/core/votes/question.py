@@ -10,6 +10,7 @@ from typing import Any
 
 from ..base.codec import record
 from ..base.limits import MOST_ANSWER
+from ..base.wording import shortened
 
 MOST_FAULTS = 5  #: that a refusal names
 
@@ -77,11 +78,11 @@ def misfit(ask: Ask, text: str) -> str:
         return f"it is not JSON: {error}"
     if ask.options:
         fits = any(type(option) is type(value) and option == value for option in ask.options)
-        return "" if fits else f"{_short(value)} is none of {', '.join(map(str, ask.options))}"
+        return "" if fits else f"{shortened(repr(value), 60)} is none of {', '.join(map(str, ask.options))}"
     if ask.form:
         return _misfit_of_form(json.loads(ask.form), value)
     if not isinstance(value, str):
-        return f"it must be text, not {_short(value)}"
+        return f"it must be text, not {shortened(repr(value), 60)}"
     return "" if value.strip() else "it is empty"
 
 
@@ -94,11 +95,6 @@ def _misfit_of_form(schema: Any, value: Any) -> str:
         f"{'.'.join(map(str, error.absolute_path)) or 'it'}: {error.message}" for error in checker.iter_errors(value)
     ]
     return "; ".join(sorted(faults)[:MOST_FAULTS])
-
-
-def _short(value: Any) -> str:
-    text = repr(value)
-    return text if len(text) <= 60 else text[:59] + "…"
 
 
 def chosen(ask: Ask, value: Any) -> Any:

@@ -18,18 +18,18 @@ from ...core.dag.node import NodeSpec
 from ...core.replica.packing import from_bytes, to_bytes
 from ...core.replica.replica import Replica
 from ...ports import Blobs
+from ...runtime.journal.export_import import add_part
 
 DRAFT, CODE = "draft", "code/"
-_STAMP = (1980, 1, 1, 0, 0, 0)  # equal drafts are equal files
 
 
 def written(replica: Replica, blobs: Blobs, path: Path) -> None:
     """Write a copy into a file. Code that is not available here is left out, because its author has it."""
     with zipfile.ZipFile(path, "w") as archive:
-        _add(archive, DRAFT, to_bytes(replica))
+        add_part(archive, DRAFT, to_bytes(replica))
         for digest in sorted(set(_code(replica))):
             if blobs.has(digest):
-                _add(archive, f"{CODE}{digest}", blobs.get(digest))
+                add_part(archive, f"{CODE}{digest}", blobs.get(digest))
 
 
 def taken_in(path: Path, blobs: Blobs) -> Replica:
@@ -61,10 +61,6 @@ def _code(replica: Replica) -> Iterator[str]:
     for write in replica.log.values():
         if isinstance(write.value, NodeSpec) and write.value.blob:
             yield write.value.blob.partition(".")[0]
-
-
-def _add(archive: zipfile.ZipFile, name: str, data: bytes) -> None:
-    archive.writestr(zipfile.ZipInfo(name, _STAMP), data, zipfile.ZIP_DEFLATED)
 
 
 def _part(archive: zipfile.ZipFile, name: str) -> bytes:

@@ -42,8 +42,7 @@ class Shipping:
     """Prepares code and values of one lab, with its blobs and its key. Any thread may use it."""
 
     def __init__(self, blobs: Blobs, hmac_key: HmacKey) -> None:
-        self.blobs, self._hmac_key = blobs, hmac_key
-        self.key = hmac_key
+        self.blobs, self.key = blobs, hmac_key
         self.previews = True  #: False: only nodes with a `preview` function of their own have previews
         self._known: OrderedDict[Content, tuple[KeptFunctions, str, NodeSource | None]] = OrderedDict()
         self._bytes: OrderedDict[str, bytes] = OrderedDict()
@@ -135,7 +134,7 @@ class Shipping:
         return spec.shipped(self._put(pack_value(tuple(loaded.with_classes(classes)), f"node {spec.name!r}")))
 
     def _put(self, data: bytes) -> str:
-        return self._hmac_key.code(self.accept(data))
+        return self.key.code(self.accept(data))
 
     def accept(self, data: bytes) -> str:
         """Store code from this process or from one of the lab's workers, and return its SHA-256."""
@@ -176,13 +175,13 @@ class Shipping:
         for name, change in changeset.nodes.items():
             new = change.new
             if new is not None and new.blob and "." not in new.blob:
-                new = new.shipped(self._hmac_key.code(new.blob))
+                new = new.shipped(self.key.code(new.blob))
             nodes[name] = NodeChange(change.old, new)
         return Changeset(changeset.base, nodes, changeset.edges, changeset.handling, results=changeset.results)
 
     def code(self, reference: str) -> bytes:
         """The bytes of stored code. Raises `NotAllowed` if the reference is not signed with the lab's key."""
-        digest = self._hmac_key.code_digest(reference)
+        digest = self.key.code_digest(reference)
         data = self._bytes.get(digest)
         if data is None:
             data = self.blobs.get(digest)
@@ -195,15 +194,15 @@ class Shipping:
 
     def check(self, task: Task) -> None:
         """Raises `NotAllowed` if an attempt would run code or load a pickle that is not signed with the lab's key."""
-        self._hmac_key.code_digest(task.code)
+        self.key.code_digest(task.code)
         if task.confined is not None:  # its inputs are only loaded in a sandbox
             return
         for wanted in task.inputs:
             if wanted.kept is not None and wanted.kept.where != "pool":
                 what = f"the result of {wanted.up}" if wanted.up else f"the input {wanted.param!r}"
-                self._hmac_key.check_value(wanted.kept, what)
+                self.key.check_value(wanted.kept, what)
         if task.saved is not None:
-            self._hmac_key.check_value(task.saved, f"what {task.node} gave to checkpoint()")
+            self.key.check_value(task.saved, f"what {task.node} gave to checkpoint()")
 
     def check_python(self, run: str, specs: Iterable[NodeSpec]) -> None:
         """Raises `Refused` if the code of a node is from another minor version of Python, and so cannot run here."""
@@ -255,11 +254,11 @@ class Shipping:
 
     def keep(self, value: Any) -> Kept:
         """Sign a value. A large one is written to the blob store."""
-        return self._hmac_key.value(stored.keep(value, self.blobs.put))
+        return self.key.value(stored.keep(value, self.blobs.put))
 
     def seal(self, kept: Kept) -> Kept:
         """Sign a value from one of the lab's workers."""
-        return self._hmac_key.value(kept)
+        return self.key.value(kept)
 
     def renew(self, kept: Kept) -> bool:
         """Whether a stored value still exists. If so, no collection deletes it before a journal can name it."""
@@ -270,7 +269,7 @@ class Shipping:
         """Read a stored value. Raises `NotAllowed` if it is a pickle that is not signed with the lab's key."""
         if kept.where == PRUNED:
             raise NotFinished(f"{what} was pruned; run.revert(to=…) or run.fork(version=…) recomputes it")
-        self._hmac_key.check_value(kept, what)
+        self.key.check_value(kept, what)
         try:
             return stored.read(kept, self.blobs.get)
         except SchemaError as error:

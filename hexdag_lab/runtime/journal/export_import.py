@@ -33,7 +33,7 @@ from .run_list import check_not_being_deleted, listed_runs, no_such_run
 
 FORMAT = 1
 _WHAT = "hexdag-lab run"
-_STAMP = (1980, 1, 1, 0, 0, 0)  # a fixed time, so that equal runs give equal files
+_STAMP = (1980, 1, 1, 0, 0, 0)  # a fixed time, so that equal contents give equal files
 MOST_ROWS, MOST_BYTES = 500, 256 * 1024  #: per commit of an import
 FIX = "use another copy of the file, or export the run again: hexdag-lab export RUN FILE"
 
@@ -128,12 +128,12 @@ def _write(
     text = json.dumps(manifest, sort_keys=True).encode()
     try:
         with zipfile.ZipFile(aside, "w") as archive:
-            _add(archive, "manifest.json", text)
-            _add(archive, "manifest.sha256", hashlib.sha256(text).hexdigest().encode())
+            add_part(archive, "manifest.json", text)
+            add_part(archive, "manifest.sha256", hashlib.sha256(text).hexdigest().encode())
             for name, data in parts.items():
-                _add(archive, name, data)
+                add_part(archive, name, data)
             for name in named:
-                _add(archive, f"blobs/{name}", blobs.get(name))
+                add_part(archive, f"blobs/{name}", blobs.get(name))
         with aside.open("rb+") as file:  # a power cut must not replace an older backup with an empty file
             os.fsync(file.fileno())
         aside.replace(path)
@@ -141,7 +141,7 @@ def _write(
         aside.unlink(missing_ok=True)
 
 
-def _add(archive: zipfile.ZipFile, name: str, data: bytes) -> None:
+def add_part(archive: zipfile.ZipFile, name: str, data: bytes) -> None:
     archive.writestr(zipfile.ZipInfo(name, _STAMP), data, zipfile.ZIP_DEFLATED)
 
 

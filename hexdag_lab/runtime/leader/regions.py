@@ -21,7 +21,7 @@ from ...core.base.serial import dumps, loads
 from ...core.runs.region import Region, clock
 from ...ports import Lease, Store, StoreAway
 from ..journal import store_schema
-from .leader_lease import Repetition, said_by_leader, say_as_leader
+from .leader_lease import Repetition, say_as_leader
 from .store_retry import LOOK_AGAIN, POLL_INTERVAL, StoreRetry, answered
 
 WRITE_EVERY = 2.0  #: seconds between two notes, if nothing new was seen
@@ -75,11 +75,6 @@ class RegionReporter:
             if rows and note.due(still) and await say_as_leader(self._store, store_schema.REGIONS, rows, lease()):
                 note.done(still)
             await asyncio.sleep(POLL_INTERVAL)
-
-
-async def regions_seen(store: Store) -> list[Region]:
-    """The regions as the leader has written them; none without a leader, or if it has a single pool."""
-    return await said_by_leader(store, store_schema.REGIONS)
 
 
 class Outlook:

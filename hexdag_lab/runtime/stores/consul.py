@@ -286,9 +286,6 @@ class ConsulStore(ServerStore):
 
     # leases
 
-    def _lease(self, name: str) -> str:
-        return self._place("lease", name)
-
     async def _held(self, name: str) -> ServerLease | None:
         entry = await self._entry(self._lease(name))
         if entry is None or not entry.get("Session"):

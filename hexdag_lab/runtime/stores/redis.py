@@ -241,9 +241,6 @@ class RedisStore(ServerStore):
 
     # leases
 
-    def _lease(self, name: str) -> str:
-        return self._place("lease", name)
-
     async def _held(self, name: str) -> ServerLease | None:
         owner, token = await self._ask(self._redis.hmget(self._lease(name), ["owner", "token"]))
         return None if token is None else ServerLease(owner.decode(), int(token))

@@ -162,6 +162,9 @@ class ServerStore(ABC):
         lab = f"{ALL}/" if name.startswith(SHARED) else self._lab
         return f"{lab}{kind}/{name}"
 
+    def _lease(self, name: str) -> str:
+        return self._place("lease", name)
+
     def _closed(self) -> StoreUnavailable:
         return self._unavailable("is not open", "`await store.open()` first")
 

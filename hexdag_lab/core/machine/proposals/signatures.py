@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import lru_cache
-from typing import Any
 
 from ...base.canon import hash_of
 from ...base.codec import signable
 from ...base.errors import NotAllowed, Refused
+from ...base.wording import shortened
 from ...dag.changeset import Changeset
 from ...votes.agent import Seat
 from ...votes.proposal import Proposal, effect_digest
@@ -110,11 +110,14 @@ def _mismatch(wanted: Claims, proof: Proof) -> Refused | None:
     for field in sorted(wanted, key=lambda name: list(_RULES).index(name) if name in _RULES else len(_RULES)):
         if said.get(field) != wanted[field] or type(said[field]) is not type(wanted[field]):
             rule, fix = _RULES.get(field, ("signed-edited", _EDITED))
-            text = f"the {field} that was signed is {_short(said.get(field))}, and here it is {_short(wanted[field])}"
+            signed, here = shortened(repr(said.get(field)), 60), shortened(repr(wanted[field]), 60)
+            text = f"the {field} that was signed is {signed}, and here it is {here}"
             return NotAllowed(text, rule=rule, fix=fix)
     strange = sorted(said.keys() - wanted.keys() - {"counter", "expires"})
     if strange:
-        return NotAllowed(f"a signed text has no field {_short(strange[0])}", rule="signed-edited", fix=_EDITED)
+        return NotAllowed(
+            f"a signed text has no field {shortened(repr(strange[0]), 60)}", rule="signed-edited", fix=_EDITED
+        )
     return None
 
 
@@ -145,11 +148,6 @@ def key_dropped(state: RunState, seat: Seat) -> Refused | None:
     if old is None or not old.key or seat.key:
         return None
     return NotAllowed(f"{seat.id} has a key in this run, and would lose it", rule="key-dropped", fix="give it a key")
-
-
-def _short(value: Any) -> str:
-    text = repr(value)
-    return text if len(text) <= 60 else text[:59] + "…"
 
 
 def with_proof(m: Signable, proof: Proof) -> Signable:

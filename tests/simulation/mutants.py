@@ -9,11 +9,11 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from ..core.machine import decide
-from ..core.machine import effects as ef
-from ..core.machine import messages as ms
-from ..core.machine.state import RunState
-from ..core.runs.run import NodeState
+from hexdag_lab.core.machine import decide
+from hexdag_lab.core.machine import effects as ef
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.runs.run import NodeState
 
 Decided = tuple[RunState, list[Any], list[ef.Effect]]
 
