@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 import threading
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import InteractiveShell
@@ -66,3 +66,36 @@ def keep_app_globals() -> None:
             sys.modules.pop(name, None)
 
     document.on_session_destroyed(forget)
+
+
+# -- Lets a kernel handle clicks on widgets while a cell runs.
+
+
+NEEDS_IPYKERNEL_7 = (
+    "ipykernel 6 handles buttons only while no cell runs. Upgrade to ipykernel 7 to use them at any time."
+)
+
+
+def heard_beside_cells(widget: Any) -> None:
+    """Handle clicks on a widget and its children on the subshell that the page has chosen.
+
+    ipykernel 7.4 instead uses the shell that last updated the widget. That may be the main shell, which can be busy
+    with a cell. The method replaced here is private, so it may be missing; other versions need no change."""
+    if hasattr(widget.comm, "_reply_subshell_for"):
+        widget.comm._reply_subshell_for = _as_sent
+    for child in getattr(widget, "children", ()):
+        heard_beside_cells(child)
+
+
+def _as_sent(data: Any, subshell: str | None) -> str | None:
+    return subshell
+
+
+# -- Hides plumbing and old names from completion. They keep working.
+# A member is marked by `:meta private:` in its docstring, which also keeps it out of the manual.
+
+
+def public_names(value: object) -> list[str]:
+    """Return the names that `dir` lists for an object, without those that are marked."""
+    members = {name: getattr(type(value), name, None) for name in object.__dir__(value)}
+    return [name for name, member in members.items() if ":meta private:" not in (member.__doc__ or "")]

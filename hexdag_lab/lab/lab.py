@@ -64,13 +64,12 @@ from .connection.registry import Announcement
 from .drafts.draft import SharedDraft
 from .file_check import check_files
 from .inputs import check_start
-from .kernel import current_shell, in_kernel, keep_app_globals
+from .kernel import current_shell, in_kernel, keep_app_globals, public_names
 from .notebook.defining_file import defining_file, this_notebook
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of, shell_here, stop_following
 from .notebook.live_inputs import LiveInputs
 from .notebook.own_run import own_run
 from .notifiers import Notifiers
-from .plumbing import public_names
 from .proposal import BallotOptions, ProposalHandle, Voted
 from .question import QuestionHandle
 from .run import Run

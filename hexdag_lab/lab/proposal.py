@@ -29,7 +29,7 @@ from ..runtime.publish.results_shown import Receipt
 from ..runtime.publish.run_view import ProposalView, RunView
 from .connection.connection import Connection, Waits
 from .file_check import checked_state
-from .plumbing import public_names
+from .kernel import public_names
 from .pull.preview import reviewed_diff
 from .run_index import unknown_id
 from .source_change import stored_functions

@@ -12,7 +12,7 @@ from ..core.machine.state import RunState
 from ..core.votes.question import Question
 from ..runtime.publish.question_view import QuestionView
 from .connection.connection import Connection, Waits
-from .plumbing import public_names
+from .kernel import public_names
 from .proposal import Voted
 from .run_index import unknown_id
 from .waiting import awaited, to_answer, wait

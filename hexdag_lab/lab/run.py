@@ -65,9 +65,8 @@ from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
 from .file_check import checked_state
 from .inputs import checked_place, inputs_of
-from .kernel import in_cell
+from .kernel import in_cell, public_names
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of
-from .plumbing import public_names
 from .proposal import ProposalHandle, ProposalOptions, submit
 from .question import QuestionHandle
 from .results import STORED_WITHIN, has_all_results, outcome, remake_lost, results_of, warn_of_outdated

@@ -14,7 +14,7 @@ from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.votes.study import UNCONFINED
 from hexdag_lab.lab.pull.pull import commit_message
-from hexdag_lab.lab.tools.audit import audit
+from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.ports import Row
 from hexdag_lab.runtime.agents.notices import as_message, notices
 from hexdag_lab.runtime.journal.blob_collection import names_in_journal

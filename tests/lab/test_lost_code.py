@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.lab.tools.audit import audit
+from hexdag_lab.lab.tools.storage_admin import audit
 
 
 def defined_in(file: str) -> Any:

@@ -14,8 +14,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import SchemaError, StoreUnavailable
 from hexdag_lab.core.base.serial import dumps
-from hexdag_lab.lab.tools.audit import audit
-from hexdag_lab.lab.tools.storage_admin import LabStorage, storage_of
+from hexdag_lab.lab.tools.storage_admin import LabStorage, audit, storage_of
 from hexdag_lab.runtime.journal import compaction, snapshots, store_schema
 from hexdag_lab.runtime.journal.archive import Archive
 from hexdag_lab.runtime.journal.compaction import Compacted, Compaction

@@ -15,7 +15,7 @@ from typing import Any
 import psutil
 
 import hexdag_lab as hx
-from hexdag_lab.lab.tools.audit import audit
+from hexdag_lab.lab.tools.storage_admin import audit
 
 from .people import Acknowledged
 from .stage import MARK

@@ -33,7 +33,7 @@ def _key(options: argparse.Namespace) -> int:
 
 
 def _audit(options: argparse.Namespace) -> int:
-    from ...lab.tools.audit import audit, save_head
+    from ...lab.tools.storage_admin import audit, save_head
     from ...views.render.audit import as_json, as_text
 
     must_exist(options.store)

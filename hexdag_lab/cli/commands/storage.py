@@ -14,7 +14,7 @@ from ...core.machine.execution.pruning import KEEP
 from ...lab.lab import connection_of
 from ...lab.runs import refuse_study
 from ...lab.tools import disk
-from ...lab.tools.disk_usage import LabUsage, usage
+from ...lab.tools.disk import LabUsage, usage
 from ...lab.tools.storage_admin import check_not_own, storage_of, storages_of
 from ...runtime.journal.blob_collection import swept
 from ...runtime.journal.compaction import Compaction

@@ -35,8 +35,7 @@ from ...core.votes.proposal import ProposalState
 from ..connection.connection import Connection
 from ..proposal import ProposalHandle
 from ..run import Run
-from .draft_file import taken_in, written
-from .draft_link import DraftLink
+from .draft_link import DraftLink, taken_in, written
 
 _log = logging.getLogger(__name__)
 T = TypeVar("T")

@@ -33,7 +33,7 @@ from ...worker.cell.recording import OutputItem
 from ...worker.results.preview import Preview
 from .. import runs
 from ..connection.connection import Connection
-from ..plumbing import public_names
+from ..kernel import public_names
 from ..proposal import ProposalHandle
 from ..pull.preview import diff_in_file
 from ..source_change import stored_functions

@@ -40,8 +40,8 @@ from ...runtime.publish.feed import Feed
 from ...worker.results.preview import Preview
 from .. import runs
 from ..connection.connection import Connection
+from ..kernel import public_names
 from ..notebook.live_graph import keep_out_of_live_runs
-from ..plumbing import public_names
 from ..proposal import ProposalHandle, submit
 from ..waiting import wait
 from .cell_changes import cell_change

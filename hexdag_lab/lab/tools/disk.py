@@ -4,19 +4,25 @@ from __future__ import annotations
 
 import asyncio
 import warnings
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from typing import Any
+from pathlib import Path
+from typing import Any, NamedTuple
 
 from ...core.base.errors import Refused, StoreUnavailable
 from ...core.base.wording import size
+from ...core.machine.execution.pruning import blobs_in, prunable
+from ...core.machine.state import RunState
+from ...core.votes.study import is_study, parent_of
 from ...runtime.artifacts.results import being_stored
 from ...runtime.follower import Remote
 from ...runtime.journal import store_schema
-from ...runtime.journal.blob_collection import GRACE, swept
-from ...runtime.journal.run_list import deletions
+from ...runtime.journal.blob_collection import GRACE, names_in_run, names_outside_runs, swept
+from ...runtime.journal.journal import Damaged
+from ...runtime.journal.run_list import deletions, listed_runs
 from ...runtime.leader.housekeeping import without_leader
 from ...runtime.stores import owner_id
+from ..connection.blob_users import sqlite_path
 from ..connection.connection import Connection
 from ..connection.storage import LabStorage, sharing_with
 from ..run_index import run_rows
@@ -121,3 +127,80 @@ async def _at_work(storages: Sequence[LabStorage]) -> bool:
                 if not state.resting or being_stored(state):
                     return True
     return False
+
+
+# -- Says what takes the room of a lab. A blob that several results or runs share counts once.
+
+
+class RunUsage(NamedTuple):
+    """The bytes of a run with its studies.
+
+    Attributes:
+        current: The results of its latest version.
+        replaced: The results that pruning all runs would free.
+        other: Results that pruning keeps, inputs, code, previews, and archived events.
+        journal: Its events in the store.
+    """
+
+    run: str
+    versions: int
+    current: int
+    replaced: int
+    other: int
+    journal: int
+
+
+class LabUsage(NamedTuple):
+    """The bytes of a lab. `unused`: blobs that this lab does not need; `store`: its SQLite files, if it has any."""
+
+    runs: list[RunUsage]
+    unused: int
+    blobs: int
+    store: int | None
+
+
+class _Names(NamedTuple):
+    versions: int
+    current: set[str]
+    replaced: set[str]
+    other: set[str]
+    journal: int
+
+
+async def usage(storage: LabStorage, keep: int) -> LabUsage:
+    """Measure a lab. Results are replaced if only versions before the latest `keep` have them."""
+    sizes = {blob.sha256: blob.size for blob in await asyncio.to_thread(lambda: list(storage.swept.listed()))}
+    total, ids = sum(sizes.values()), await listed_runs(storage.store)
+    runs = {run: await _names(storage, run, ids, keep) for run in ids if not is_study(run)}
+
+    def take(names: Iterable[str]) -> int:
+        return sum(sizes.pop(name, 0) for name in names)
+
+    current = {run: take(names.current) for run, names in runs.items()}
+    other = {run: take(names.other) for run, names in runs.items()}
+    take(await names_outside_runs(storage.store))
+    rows = [
+        RunUsage(run, names.versions, current[run], take(names.replaced), other[run], names.journal)
+        for run, names in runs.items()
+    ]
+    return LabUsage(rows, sum(sizes.values()), total, _file_size(storage.place.url))
+
+
+async def _names(storage: LabStorage, run: str, ids: list[str], keep: int) -> _Names:
+    store, journal = storage.store, storage.journal
+    try:
+        state, _ = await journal.state(run)
+    except Damaged:  # it cannot be pruned
+        state = RunState()
+    replaced, other, size = set(prunable(state, keep).blobs), set[str](), 0
+    for id_ in (id_ for id_ in ids if parent_of(id_) == run):
+        other |= await names_in_run(store, journal, id_) - (replaced if id_ == run else set())
+        archived = (await journal.archive(id_)).archive.seq
+        size += sum(len(row.data) for row in await journal.rows(id_, archived))
+    return _Names(state.version, blobs_in(rec.result for rec in state.nodes.values()), replaced, other, size)
+
+
+def _file_size(url: str) -> int | None:
+    if (path := sqlite_path(url)) is None:
+        return None
+    return sum(file.stat().st_size for ending in ("", "-wal", "-shm") if (file := Path(f"{path}{ending}")).exists())

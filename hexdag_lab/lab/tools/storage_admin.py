@@ -2,16 +2,23 @@
 
 from __future__ import annotations
 
+import asyncio
+import json
 from collections.abc import AsyncIterator, Iterable
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from typing import Any
 
 from ...core.base.errors import NotAllowed, SchemaError, StoreUnavailable
+from ...core.votes.signed import Proof
 from ...ports import Store, StoreAway
 from ...runtime.journal import store_schema
+from ...runtime.journal.agent_keys import public_half
+from ...runtime.journal.audit import Report, audited
+from ...runtime.journal.hash_chain import packed_head, unpacked_head
 from ...runtime.journal.hmac_key import HmacKey
 from ...runtime.stores import open_store
+from ...text_files import read_text
 from ..connection.blob_place import BlobPlace, initial_blobs
 from ..connection.blob_users import sqlite_path
 from ..connection.paths import home_of, key_of
@@ -84,3 +91,44 @@ async def _seal(store: Store, home: Path) -> HmacKey | None:
         return None
     known = await store.get(store_schema.LAB)
     return hmac_key if hmac_key and (known is None or known.data == hmac_key.fingerprint) else None
+
+
+# -- Audits a run from its store alone, without opening a lab or needing a leader.
+
+
+def audit(store: Any, run: str, head: Path | str | None = None, blobs: Any = None) -> Report:
+    """Whether a run's journal is as it was written, and who approved what.
+
+    head   a file that `save_head` has written, kept where whoever can write the store cannot
+    blobs  where the blobs are; default: the location recorded in the store
+
+    Raises `Refused` if there is no such run, `SchemaError` if the file holds no head, `StoreUnavailable`.
+    """
+    saved = None if head is None else _head_of(Path(head))
+    return asyncio.run(_audit(store, run, saved, blobs))
+
+
+async def _audit(store: Any, run: str, saved: Proof | None, blobs: Any) -> Report:
+    async with storage_of(store, blobs) as storage:
+        lab_key = None if storage.hmac_key is None else public_half(storage.hmac_key.signer)
+        report = await audited(storage.store, run, lab_key, saved, storage.blobs)
+    if storage.unknown_place and report.missing:  # they may well exist where the lab has them
+        findings = tuple(finding for finding in report.findings if finding not in report.missing)
+        note = f"the blobs were not checked: {storage.unknown_place}"
+        return report._replace(findings=findings, missing=(), notes=(*report.notes, note))
+    return report
+
+
+def save_head(report: Report, path: Path | str) -> None:
+    """Write a report's head to a file. Raises `SchemaError` if the journal is not as it was written, or has no head."""
+    if set(report.findings) - set(report.missing) or report.head is None:
+        raise SchemaError(f"the head of {report.run} is not saved: its journal was changed, or has no hash chain")
+    Path(path).write_text(json.dumps(packed_head(report.head), indent=1) + "\n", "utf-8")
+
+
+def _head_of(path: Path) -> Proof:
+    try:
+        return unpacked_head(json.loads(read_text(path)))
+    except (ValueError, RecursionError, OSError) as error:
+        why = str(error).removeprefix(f"{path}: ")
+        raise SchemaError(f"{path}: {why}; `hexdag-lab audit RUN --save FILE` writes such a file") from error

@@ -9,15 +9,21 @@ from __future__ import annotations
 import json
 import pickle
 import secrets
+import socket
+import time
 import zlib
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import NamedTuple
 
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
+from ...core.base.errors import StoreUnavailable
+from ...core.base.field_types import checked
 from ...core.runs.surroundings import RunNotice, Surroundings
-from ...ports import Store
+from ...core.votes.study import parent_of
+from ...ports import Pool, Store, Surrounding
 from ..journal import store_schema
 from ..journal.hmac_key import HmacKey
 
@@ -69,3 +75,65 @@ async def notices_for(store: Store, run: str, process: str) -> list[RunNotice]:
         return [] if value is None else [RunNotice(*row) for row in json.loads(value.data).get(process, ())]
     except (ValueError, TypeError, AttributeError):  # nothing depends on them
         return []
+
+
+# -- `RunSurroundings`: passes the surroundings of each run to the pool, and notices to the process that holds the run.
+
+
+FRESH = 1.0  #: seconds until surroundings are read again, because a follower can attach without a command
+MOST_NOTICES = 40  #: of one run
+LONGEST_TEXT = 600  #: characters of a notice
+
+
+class RunSurroundings:
+    """The leader's side of `artifacts.surroundings`."""
+
+    def __init__(self, store: Store, pool: Pool, hmac_key: HmacKey) -> None:
+        self._store, self._hmac_key = store, hmac_key
+        self._pool = pool if isinstance(pool, Surrounding) else None
+        self._read_at: dict[str, float] = {}
+        self._holders: dict[str, str] = {}
+        self._directories: dict[str, str] = {}
+        self._notices: dict[str, dict[str, RunNotice]] = {}
+        self._unwritten: set[str] = set()
+
+    def expire(self, run: str) -> None:
+        """Read the surroundings of a run again before its next attempt."""
+        self._read_at.pop(run, None)
+
+    async def update(self, run: str) -> None:
+        """Give the pool the current surroundings of a run. If the store is unavailable, the last ones stay."""
+        now = time.monotonic()
+        if self._pool is None or now - self._read_at.get(run, now - FRESH - 1) < FRESH:
+            return
+        self._read_at[run] = now
+        with suppress(StoreUnavailable):
+            holder, _ = await holder_of(self._store, parent_of(run), self._hmac_key)
+            if holder is not None:
+                if self._holders.get(run) != holder.process:
+                    self._holders[run], self._notices[run] = holder.process, {}
+                found = holder.surroundings
+                self._directories[run] = found.directory if found.host == socket.gethostname() else ""
+                self._pool.surround(run, found)
+
+    def directory(self, run: str) -> str:
+        """Return the working directory of a run on this machine; empty if it has none."""
+        return self._directories.get(run, "")
+
+    def add(self, run: str, notice: RunNotice) -> None:
+        """Keep a notice for the holder of a run, unless it has one with that key."""
+        notices, key = self._notices.get(run), checked(notice).key[: LONGEST_TEXT // 3]
+        if notices is not None and key not in notices and len(notices) < MOST_NOTICES:
+            notices[key] = RunNotice(key, notice.text[:LONGEST_TEXT], notice.if_seeded)
+            self._unwritten.add(run)
+
+    def write(self, run: str, puts: dict[str, bytes | None]) -> None:
+        """Add the new notices of a run to a commit, so that they are there when the node's result is."""
+        if run in self._unwritten:
+            self._unwritten.remove(run)
+            puts[store_schema.notices(run)] = pack_notices(self._holders[run], self._notices[run].values())
+
+    def write_again(self, run: str) -> None:
+        """Undo `write`, because its commit has failed."""
+        if self._notices.get(run):
+            self._unwritten.add(run)

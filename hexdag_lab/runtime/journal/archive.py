@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from ...core.base.errors import SchemaError
 from ...ports import Row
-from ..stores.segments import packed, unpacked
+from ..stores.common import packed, unpacked
 
 FORMAT = 1
 _MAGIC = b"hexdag-lab segment 1"

@@ -25,7 +25,7 @@ from ...core.base.limits import MOST_BLOB, MOST_JOURNALS
 from ...core.machine.state import RunState
 from ...core.votes.study import MARK, is_study, parent_of
 from ...ports import Blobs, CommitRefused, Row, Store
-from ..stores.segments import packed, unpacked
+from ..stores.common import packed, unpacked
 from . import missing_blobs, store_schema
 from .blob_collection import names_in_journal
 from .journal import Journal, folded

@@ -31,6 +31,7 @@ from ..agents.agent_runner import AgentRunner, Door, Functions
 from ..artifacts.cache import Cache
 from ..artifacts.results import Results, Tell, previews_made
 from ..artifacts.shipping import Shipping
+from ..artifacts.stored_surroundings import RunSurroundings
 from ..journal import store_schema
 from ..journal.agent_keys import Keys
 from ..journal.compaction import Compaction, keep_compact
@@ -49,7 +50,6 @@ from .leader_lease import GuardFailed, Lead, keep_health, tell_health
 from .led_runs import LedRuns, RunLoader
 from .locks import Locks, claims_of, results_of
 from .regions import RegionReporter
-from .run_surroundings import RunSurroundings
 
 BATCH_WINDOW = 0.016  #: seconds that reports wait for others while the workers are busy anyway
 LAST_STEP = 5.0  #: seconds that closing waits for the current step

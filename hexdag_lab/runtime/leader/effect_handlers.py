@@ -28,8 +28,8 @@ from ...worker.failures import failure_of
 from ..agents.agent_runner import AgentRunner
 from ..artifacts.cache import Cache
 from ..artifacts.shipping import Shipping
+from ..artifacts.stored_surroundings import RunSurroundings
 from ..thread import cancelled
-from .run_surroundings import RunSurroundings
 
 QUICK_TURNS = 10  #: turns of the event loop in which work is done that waits for nothing outside this process
 _log = logging.getLogger(__name__)

@@ -7,12 +7,14 @@ import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from itertools import accumulate
 from pathlib import Path
 from threading import Lock
+from urllib.parse import quote
 
 from ...core.base.errors import SchemaError
 from ...core.base.limits import MOST_CHANGE
-from ...ports import Limits
+from ...ports import Limits, Row
 
 LARGEST = MOST_CHANGE  #: bytes of a value or row, where the store itself has no lower limit
 
@@ -112,3 +114,37 @@ async def woken(event: asyncio.Event, timeout: float) -> None:
     finally:
         timer.cancel()
     event.clear()
+
+
+# -- The format of a log in a key-value store. All rows that one commit appends to a stream form a segment, stored as
+# one value.
+# So a commit of a thousand rows needs only one key, and fits into a transaction. The key of a segment contains its last
+# seq: the first segment whose key is at or after `seq` has the row `seq`. Each stream also has a head with its last
+# seq. Every append updates the head under a guard, so rows are numbered without gaps.
+
+
+DIGITS = 16  #: width of a seq in a key, so that keys sort like numbers
+
+
+def packed(rows: Sequence[bytes]) -> bytes:
+    """Rows as one value: their lengths in a line of text, then their bytes."""
+    return b" ".join(b"%d" % len(row) for row in rows) + b"\n" + b"".join(rows)
+
+
+def unpacked(last: int, data: bytes) -> list[Row]:
+    """The rows of the segment whose last seq is `last`."""
+    lengths, _, body = data.partition(b"\n")
+    ends = list(accumulate(map(int, lengths.split())))
+    starts = [0, *ends[:-1]]
+    first = last - len(ends) + 1
+    return [Row(first + i, body[start:end]) for i, (start, end) in enumerate(zip(starts, ends, strict=True))]
+
+
+def folder(stream: str) -> str:
+    """The prefix of a stream's segments."""
+    return f"log/{quote(stream, safe='')}/"
+
+
+def numbered(seq: int) -> str:
+    """A seq as part of a key."""
+    return f"{seq:0{DIGITS}d}"

@@ -27,8 +27,8 @@ from urllib.parse import quote
 
 from ...core.base.errors import SchemaError, StoreUnavailable
 from ...ports import CommitRefused, Durability, Lease, Limits, Row, Value
+from .common import DIGITS, numbered, packed, unpacked
 from .members import Members, Response
-from .segments import DIGITS, numbered, packed, unpacked
 from .server import WATCH_TIMEOUT, Address, ServerLease, ServerStore, Unclear
 
 LARGEST = 370_000  # bytes

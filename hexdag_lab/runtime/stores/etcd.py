@@ -24,8 +24,8 @@ from typing import Any, NoReturn
 
 from ...core.base.errors import SchemaError, StoreUnavailable
 from ...ports import CommitRefused, Durability, Lease, Limits, Row, Value
+from .common import folder, numbered, packed, unpacked
 from .members import Members, Response
-from .segments import folder, numbered, packed, unpacked
 from .server import BATCH, POLL_INTERVAL, WATCH_TIMEOUT, Address, ServerLease, ServerStore, Unclear
 
 LARGEST = 1_400_000  # bytes; by default, etcd accepts requests up to 1.5 MiB

@@ -9,8 +9,8 @@ from typing import Any
 import ipywidgets
 
 from ...core.base.errors import HexdagError
+from ...lab.kernel import heard_beside_cells
 from ...lab.proposal import ProposalHandle
-from .kernel import heard_beside_cells
 
 
 class AskWidget(ipywidgets.HBox):  # type: ignore[misc]  # ipywidgets has no types

@@ -14,7 +14,7 @@ import traitlets
 
 from ...core.base.errors import HexdagError
 from ...lab import Lab, Run, SharedDraft
-from ...lab.kernel import deaf_in_cells
+from ...lab.kernel import NEEDS_IPYKERNEL_7, deaf_in_cells, heard_beside_cells
 from ...lab.lab import lab_of
 from ..model.drafts import SETTLED, offered
 from ..model.messages import DoChoose, HelloMessage, ToPage, ToServer
@@ -24,7 +24,6 @@ from ..session.proposal_card import ProposalPart
 from ..session.updates import Bench, Gone
 from ..session.user_session import Identity, UserSession
 from ..session.workbench import SendToPage, Workbench
-from .kernel import NEEDS_IPYKERNEL_7, heard_beside_cells
 
 
 class BenchWidget(anywidget.AnyWidget):

@@ -3,16 +3,24 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Mapping
-from typing import Any
+import sys
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from types import FunctionType, ModuleType
+from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
 
+from ...core.dag.code.identity.content_digest import ContentDigest
+from ...core.dag.code.identity.definition_source import functions_in
+from ...core.dag.code.identity.reading import Reading, is_plain
+from ...core.dag.code.references import globals_of, module_of, own_variables
 from ...core.machine.messages import Message, Succeeded
 from ...core.runs.attempt import Task
-from ...pickling.ship import Loaded, RunCode, run_code
+from ...core.runs.surroundings import RunNotice
+from ...pickling.ship import Loaded, RunCode, load, run_code
 from ..context import Say
 from ..execute import AttemptOutcome, Services, execute
 from .generators import DrawWatch, References
-from .variables import VariableWatch, change_notice
 
 MOST_KNOWN = 256  #: functions whose reach is remembered
 _log = logging.getLogger(__name__)
@@ -68,3 +76,109 @@ def _reach(fn: Callable[..., Any], data: bytes) -> References:
             _known.clear()
         known = _known[id(fn)] = fn, reach
     return known[1]
+
+
+# -- Finds out whether an attempt changes the variables that came with its code, as in `frame["price"] *= rate`.
+# The next attempt must not see such a change, or running a node twice would give another value than a fresh kernel.
+
+
+#: Other objects may change just by being used, such as a colour map that fills its table.
+_DATA = frozenset({"dict", "list", "set", "Counter", "OrderedDict", "deque", "ndarray", "DataFrame", "Series"})
+
+
+class _Value(NamedTuple):
+    digest: bytes
+    is_data: bool
+
+
+_Values = dict[tuple[int, str], _Value]  #: by the id of their namespace, and their name
+_as_loaded: WeakKeyDictionary[Callable[..., Any], _Values] = WeakKeyDictionary()
+
+
+class VariableWatch:
+    """Watches the globals, closure variables, defaults and class attributes of the code of one attempt."""
+
+    def __init__(self) -> None:
+        self._watched: list[tuple[Loaded, _Values | None]] = []
+
+    def watch(self, loaded: Loaded) -> None:
+        """Note the variables of some code, before it runs."""
+        before = None
+        with suppress(Exception):  # looking at users' objects runs their code
+            # The nodes of a run share their classes, so loading another node may have changed those.
+            if loaded.brought or (before := _as_loaded.get(loaded.fn)) is None:
+                before = _as_loaded[loaded.fn] = _values(loaded)
+        self._watched.append((loaded, before))
+
+    def end(self) -> list[str]:
+        """Have code loaded again if its variables may have changed. Returns the names of changed data, only once."""
+        names = set[str]()
+        while self._watched:
+            (loaded, before), now = self._watched.pop(), None
+            with suppress(Exception):
+                now = _values(loaded)
+            if before is None or now is None:
+                load.forget(loaded)
+            elif now != before:
+                load.forget(loaded)
+                names |= {key[1] for key, value in now.items() if value.is_data and value != before.get(key)}
+        return sorted(names)
+
+
+def change_notice(node: str, function: str, name: str) -> RunNotice:
+    """Return the warning that a node has changed a variable."""
+    text = (
+        f"node {node!r} changes the variable `{name}`. Each attempt gets its own copy, so cells and other nodes do not "
+        "see the change; return the value from the node, or use functools.cache for a cache"
+    )
+    return RunNotice(f"{function} changes {name}", text)
+
+
+class _Content(ContentDigest):
+    """Hashes a value. Functions, classes and modules count by identity, and are added to `holders`."""
+
+    def __init__(self, value: Any, reading: Reading, holders: dict[int, Any]) -> None:
+        super().__init__(None, reading)
+        self.root, self._holders = value, holders
+
+    def digest(self) -> bytes:
+        return self.reading.digest([self.refer(self.root), *self.described()])
+
+    def describe(self, value: Any) -> list[bytes]:
+        if not isinstance(value, FunctionType | type | ModuleType):
+            return super().describe(value)
+        self._holders[id(value)] = value
+        return [b"%d" % id(value)]
+
+
+def _values(loaded: Loaded) -> _Values:
+    reading, found = Reading(), _Values()
+    holders, seen = dict[int, Any](), dict[int, Any]()
+    _Content([loaded.fn, loaded.when, loaded.on_error], reading, holders).digest()
+    while holders:
+        key, holder = holders.popitem()
+        if key not in seen:
+            seen[key] = holder
+            for space, name, value in _variables_of(holder, loaded):
+                if (id(space), name) not in found:
+                    digest = _Content(value, reading, holders).digest()
+                    found[id(space), name] = _Value(digest, type(value).__name__ in _DATA or is_plain(value))
+    return found
+
+
+def _variables_of(holder: Any, loaded: Loaded) -> Iterator[tuple[object, str, Any]]:
+    """Yield namespace, name and value of each variable, unless the holder is imported and so not part of the code."""
+    if isinstance(holder, type):
+        if holder in loaded.brought.values():
+            yield from _members(holder)
+            yield holder, holder.__name__, (*holder.__bases__, *functions_in(holder))
+    elif isinstance(holder, ModuleType):
+        if sys.modules.get(holder.__name__) is not holder:
+            yield from _members(holder)
+    elif getattr(sys.modules.get(module_of(holder)), "__dict__", None) is not holder.__globals__:
+        yield from ((holder.__globals__, name, value) for name, value in globals_of(holder).items())
+        yield from ((holder, name, value) for name, value in own_variables(holder).items())
+
+
+def _members(holder: type | ModuleType) -> Iterator[tuple[object, str, Any]]:
+    return ((holder, f"{holder.__name__}.{name}", value) for name, value in vars(holder).items() if name[:1] != "_")

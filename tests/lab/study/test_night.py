@@ -3,7 +3,7 @@
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.lab.tools.audit import audit
+from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.runtime.agents.notices import notices
 from hexdag_lab.views.render import terminal
 from tests.lab.conftest import until

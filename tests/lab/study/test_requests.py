@@ -4,7 +4,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
-from hexdag_lab.lab.tools.audit import audit
+from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.runtime.agents.notices import as_message, notices
 from tests.agent_tools.test_tools import caller
 from tests.lab.study.conftest import DAG, improved, slope

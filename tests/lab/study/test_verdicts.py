@@ -8,7 +8,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.agent_tools import study_text
-from hexdag_lab.lab.tools.audit import audit
+from hexdag_lab.lab.tools.storage_admin import audit
 from tests.lab.study.conftest import improved, slope
 from tests.lab.study.test_evidence import started_since
 

@@ -12,7 +12,7 @@ import pytest
 from dask.system import CPU_COUNT
 
 import hexdag_lab as hx
-from hexdag_lab.runtime.pools.local.core_shares import share_of
+from hexdag_lab.runtime.pools.local.scheduler_plugins import share_of
 from hexdag_lab.worker.process.thread_limits import ALL
 from tests.runtime.kit import until
 

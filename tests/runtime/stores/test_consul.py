@@ -11,7 +11,7 @@ import pytest
 from hexdag_lab.core.base.errors import StoreUnavailable
 from hexdag_lab.ports import Row
 from hexdag_lab.runtime.stores import store_of
-from hexdag_lab.runtime.stores.segments import packed
+from hexdag_lab.runtime.stores.common import packed
 from tests import servers
 from tests.runtime.stores.played_servers import play
 

@@ -25,7 +25,7 @@ from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
 from ..budget.limits import Purse, purse
-from ..questions.questions import answered, ask
+from ..questions.questions import answered, ask, resume
 from ..reuse.cache_inputs import first_key, given
 from ..reuse.reuse import index, index_replaced, to_look_up
 from ..state import RunState, Version
@@ -37,7 +37,6 @@ from .locks import to_claim
 from .lost_results import lost as lost_results
 from .lost_results import make_again, needed
 from .readiness import current_wave
-from .suspension import resume
 
 NOTHING = Kept("json", 4, sha256(b"null").hexdigest(), b"null")  #: None, which clean-up gets where there is no result
 EXECUTOR = "executor"  #: the lab's own agent: proposes for nodes that do not name one

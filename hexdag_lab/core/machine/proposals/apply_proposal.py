@@ -21,7 +21,7 @@ from .. import effects as ef
 from .. import events as ev
 from ..execution.readiness import current_wave
 from ..execution.run_control import steer, steer_checks
-from ..execution.suspension import resume
+from ..questions.questions import resume
 from ..state import RunState
 from ..step import Step
 from ..studies.opening import extend_study, extension_checks, open_study, opening_checks, take_over

@@ -9,13 +9,13 @@ from __future__ import annotations
 from itertools import count
 
 from ...base.errors import AlreadyDecided, InvalidAnswer, NotAllowed, Refused
+from ...runs.run import NodeState
 from ...votes.agent import Role
 from ...votes.ballot import BY_DEFAULT
 from ...votes.question import Ask, Question, misfit, same_question
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
-from ..execution.suspension import resume
 from ..proposals import signatures
 from ..state import RunState
 from ..step import Step
@@ -155,3 +155,14 @@ def missing(step: Step, m: ms.AnswererAbsent) -> None:
     if found is not None and m.agent in step.state.seats and all(name != m.agent for name, _ in found.silent):
         about = {"node": found.node, "version": step.state.version, "question": found.id}
         step.emit(ev.AnswerMissing, **about, agent=m.agent, why=m.why)
+
+
+# -- Nodes that wait for people or agents: see `resume`.
+
+
+def resume(step: Step, id_: str, decision: str) -> None:
+    """Resume the nodes that wait for a proposal or an answer."""
+    for name in sorted(set(step.state.waiters.get(id_, ()))):
+        rec = step.record(name)
+        if rec is not None and rec.state is NodeState.SUSPENDED and rec.waits_for == id_:
+            step.emit(ev.NodeResumed, node=name, version=step.state.version, decision=str(decision))

@@ -196,8 +196,7 @@ async def _scheduler(port: int, slots: int, groups: list[str], directory: str) -
     from hexdag_lab.worker.dask.board import Board
     from hexdag_lab.worker.process.system_memory import Memory
 
-    from .core_shares import CoreShares
-    from .memory_guard import MemoryGuard
+    from .scheduler_plugins import CoreShares, MemoryGuard
 
     class Streams(SchedulerPlugin):
         """Sends messages to workers without batching, which makes chains of nodes two to three times as fast."""

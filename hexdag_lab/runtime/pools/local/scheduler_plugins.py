@@ -1,4 +1,6 @@
-"""`MemoryGuard`: the scheduler's plugin that finds out which workers were killed for memory.
+"""The plugins of the lab's own scheduler, which guard the memory and divide the cores.
+
+`MemoryGuard`: the scheduler's plugin that finds out which workers were killed for memory.
 
 It also kills a large worker itself just before memory runs out. The system would first stall for minutes, and in a
 container it may kill all processes, the notebook's too. It writes to the `Board` before Dask gives the tasks of a dead
@@ -15,12 +17,14 @@ from contextlib import suppress
 from typing import Any
 
 import psutil
+from dask.system import CPU_COUNT
 from dask.utils import format_bytes
 from distributed import Scheduler
 from distributed.diagnostics.plugin import SchedulerPlugin
 
 from ....worker.dask.board import Board, MemoryKill
 from ....worker.process.system_memory import Memory, Room
+from ....worker.process.thread_limits import ALL
 from .processes import Child
 
 BUSY_INTERVAL, IDLE_INTERVAL = 0.1, 0.5  #: seconds between two checks
@@ -109,3 +113,35 @@ def _size(pid: int, *, with_children: bool = False) -> int:
             used = each.memory_info()
             size += used.rss - getattr(used, "shared", 0)
     return size
+
+
+# -- `CoreShares`: the scheduler's plugin that divides the cores among the nodes that run side by side.
+# Only the scheduler knows in time that two nodes are about to start: the first of them would find itself alone.
+
+
+class CoreShares(SchedulerPlugin):
+    """`slots`: how many nodes the cluster runs at once. Workers that are still starting count."""
+
+    name = "hexdag-cores"
+
+    def __init__(self, scheduler: Scheduler, board: Board, slots: int) -> None:
+        self._scheduler, self._board, self._slots = scheduler, board, slots
+        self._due = False
+
+    def transition(self, key: Any, start: str, finish: str, *_: Any, **__: Any) -> None:
+        if not self._due:  # once for a batch of transitions, and before their messages are sent
+            self._due = True
+            asyncio.get_running_loop().call_soon(self._publish)
+
+    def _publish(self) -> None:
+        self._due = False
+        ready = len(self._scheduler.queued)
+        for worker in self._scheduler.running:
+            tasks = len(worker.processing)  # idle workers will take over those that wait, unless they need a resource
+            ready += min(tasks, worker.nthreads) if any(worker.used_resources.values()) else tasks
+        self._board.set_share(share_of(CPU_COUNT, min(ready, self._slots)))
+
+
+def share_of(cores: int, nodes: int) -> int:
+    """Return the threads for each of some nodes."""
+    return ALL if nodes <= 1 else max(1, cores // nodes)
