@@ -37,11 +37,17 @@ from ..votes.trust import Trust
 
 
 @record
-class StartRun:
+class _Sent:
+    """The field of every message: when it was sent, in unix seconds."""
+
+    at: float
+
+
+@record
+class StartRun(_Sent):
     """Begin: the first message of every run. `done` are results that a fork takes over, `known` is what else it knows
     of them, `trust` is what earlier runs have taught, `operations` is what the lab's catalogue has."""
 
-    at: float
     run: str
     dag: Dag
     inputs: FrozenDict[Kept]
@@ -60,25 +66,23 @@ class StartRun:
 
 
 @record
-class Join:
+class Join(_Sent):
     """An agent joins, or its settings have changed. `past`: it first hears the events so far."""
 
-    at: float
     seat: Seat
     past: bool = False
 
 
 @record
-class Leave:
+class Leave(_Sent):
     """An agent loses its seat, because `by` has withdrawn its invitation."""
 
-    at: float
     agent: str
     by: str
 
 
 @record
-class Propose:
+class Propose(_Sent):
     """Put a changeset to the vote. `id` is made by the proposer; the same id again is the same proposal.
 
     apply_from   "now", "after:NODE", or "wave": once the wave that is worked on when it is approved is done
@@ -89,7 +93,6 @@ class Propose:
     notebook     the name of the notebook whose cells it follows;  node  the running node that proposes it
     """
 
-    at: float
     id: str
     changeset: Changeset
     by: str
@@ -106,7 +109,7 @@ class Propose:
 
 
 @record
-class CastBallot:
+class CastBallot(_Sent):
     """Vote. `via` says how the voter was identified: "notebook", "token", "key", "rule".
 
     nodes   which ones a request for changes is about
@@ -115,7 +118,6 @@ class CastBallot:
     renews  an expired proposal; `proposal` is the id of its renewal, which this ballot opens if nobody has yet
     """
 
-    at: float
     proposal: str
     by: str
     choice: Choice
@@ -130,10 +132,9 @@ class CastBallot:
 
 
 @record
-class AnswerQuestion:
+class AnswerQuestion(_Sent):
     """Answer a question of a node. `value` is JSON; `seen`: the number of the question that was looked at."""
 
-    at: float
     question: str
     by: str
     value: str
@@ -143,11 +144,10 @@ class AnswerQuestion:
 
 
 @record
-class TryOut:
+class TryOut(_Sent):
     """Let the nodes of a proposal run once before the vote. `seen`: the effect digest that was looked at; `sample`: run
     on a sample those that have one."""
 
-    at: float
     proposal: str
     by: str
     via: str = ""
@@ -157,10 +157,9 @@ class TryOut:
 
 
 @record
-class Judge:
+class Judge(_Sent):
     """Record how a decided proposal turned out, or would have. Voters earn their trust from this."""
 
-    at: float
     proposal: str
     by: str
     good: bool
@@ -168,83 +167,74 @@ class Judge:
 
 
 @record
-class Prune:
+class Prune(_Sent):
     """Drop the large results that only versions before the latest `keep` have. The answer is the number of dropped
     results. One commit may not take them all, so repeat this until it is 0."""
 
-    at: float
     by: str
     keep: int
 
 
 @record
-class Withdraw:
+class Withdraw(_Sent):
     """Take a proposal back."""
 
-    at: float
     proposal: str
     by: str
 
 
 @record
-class Pause:
+class Pause(_Sent):
     """Start nothing more."""
 
-    at: float
     by: str
 
 
 @record
-class Resume:
+class Resume(_Sent):
     """Resume after a pause."""
 
-    at: float
     by: str
 
 
 @record
-class Finish:
+class Finish(_Sent):
     """Let nothing change any more in a run that rests."""
 
-    at: float
     by: str
 
 
 @record
-class Want:
+class Want(_Sent):
     """A person wants the results of these nodes: lost ones are computed again."""
 
-    at: float
     by: str
     nodes: tuple[str, ...]
 
 
 @record
-class MarkFiles:
+class MarkFiles(_Sent):
     """The files of some results were compared with the disk. `marks` has the node, its fence and version at that time,
     and how its files have changed; empty if they have not."""
 
-    at: float
     marks: tuple[tuple[str, int, int, str], ...]
 
 
 @record
-class Attach:
+class Attach(_Sent):
     """A controller takes over a run whose controller has ended: everything in the old pool is lost.
 
     `absent`: agents whose functions cannot be loaded in this process."""
 
-    at: float
     by: str
     absent: tuple[str, ...] = ()
 
 
 @record
-class SubmitExperiment:
+class SubmitExperiment(_Sent):
     """Try a change of a study's baseline. `parent`: the experiment that it was made from; `look`: a new node whose
     preview is wanted instead of a score."""
 
-    at: float
     by: str
     change: Changeset
     parent: str
@@ -254,10 +244,9 @@ class SubmitExperiment:
 
 
 @record
-class EndStudy:
+class EndStudy(_Sent):
     """Stop a study. `propose`: "best" or the id of an experiment; with `if_better`, only if it beats the baseline."""
 
-    at: float
     by: str
     propose: str = ""
     if_better: bool = False
@@ -265,47 +254,42 @@ class EndStudy:
 
 
 @record
-class StopExperiment:
+class StopExperiment(_Sent):
     """Stop a running experiment."""
 
-    at: float
     by: str
     experiment: str
 
 
 @record
-class DiscardExperiment:
+class DiscardExperiment(_Sent):
     """Strike out an experiment, and with it all that are built on it."""
 
-    at: float
     by: str
     experiment: str
     reason: str = ""
 
 
 @record
-class ExperimenterIdle:
+class ExperimenterIdle(_Sent):
     """An agent cannot make an experiment for now."""
 
-    at: float
     agent: str
     why: str
 
 
 @record
-class ExperimenterAbsent:
+class ExperimenterAbsent(_Sent):
     """An agent's `experiment` function has failed."""
 
-    at: float
     agent: str
     why: str
 
 
 @record
-class ExperimenterDone:
+class ExperimenterDone(_Sent):
     """An agent will make no more experiments, and leaves the study to the others. `why`: the limit that stopped it."""
 
-    at: float
     agent: str
     why: str = ""
 
@@ -314,30 +298,27 @@ class ExperimenterDone:
 
 
 @record
-class StartStudy:
+class StartStudy(_Sent):
     """Begin a study, whose proposal `opening` was approved. `run` has its baseline."""
 
-    at: float
     run: StartRun
     terms: StudyTerms
     opening: str
 
 
 @record
-class ExtendStudy:
+class ExtendStudy(_Sent):
     """Raise the limits of a study, because its run has applied this proposal. `seats`: the run's members now."""
 
-    at: float
     proposal: str
     extension: StudyExtension
     seats: tuple[Seat, ...] = ()
 
 
 @record
-class ProposeFinding:
+class ProposeFinding(_Sent):
     """Put an experiment to the vote, with its evidence and its results."""
 
-    at: float
     id: str
     changeset: Changeset
     by: str
@@ -347,37 +328,33 @@ class ProposeFinding:
 
 
 @record
-class ReviseFinding:
+class ReviseFinding(_Sent):
     """People ask for changes to a study's proposal. `seats`: the run's members now."""
 
-    at: float
     requests: tuple[RevisionRequest, ...]
     seats: tuple[Seat, ...] = ()
 
 
 @record
-class AnswerRequest:
+class AnswerRequest(_Sent):
     """A study says what it does about the requests for changes to its proposal."""
 
-    at: float
     proposal: str
     answer: str
 
 
 @record
-class FindingDecided:
+class FindingDecided(_Sent):
     """A study's proposal was applied, or else rejected."""
 
-    at: float
     proposal: str
     applied: bool
 
 
 @record
-class CatchUpStudy:
+class CatchUpStudy(_Sent):
     """The controller has loaded one of a run's studies, which may have missed messages of the run."""
 
-    at: float
     study: str
 
 
@@ -385,11 +362,10 @@ class CatchUpStudy:
 
 
 @record
-class PoolChanged:
+class PoolChanged(_Sent):
     """The capacity of the pool: slots, lookahead, the capabilities of workers and, if it has regions, which of them
     answer."""
 
-    at: float
     slots: int
     lookahead: int = 0
     capabilities: tuple[frozenset[str], ...] | None = None
@@ -397,10 +373,9 @@ class PoolChanged:
 
 
 @record
-class _OfAttempt:
+class _OfAttempt(_Sent):
     """A report on one attempt of a node, which its fence identifies."""
 
-    at: float
     node: str
     fence: int
 
@@ -459,10 +434,9 @@ class Unbegun(_OfAttempt):
 
 
 @record
-class WorkerSeen:
+class WorkerSeen(_Sent):
     """The state of a worker has changed, other than by starting or ending a node; `why` is the reason."""
 
-    at: float
     worker: str
     state: WorkerState
     why: str = ""
@@ -496,10 +470,9 @@ class Checkpointed(_OfAttempt):
 
 
 @record
-class PreviewMade:
+class PreviewMade(_Sent):
     """A slow preview is ready, with the cell's complete output. `replaces`: the SHA-256 of its placeholder."""
 
-    at: float
     node: str
     replaces: str
     preview: Kept | None
@@ -514,18 +487,16 @@ class ResultKept(_OfAttempt):
 
 
 @record
-class LookedUp:
+class LookedUp(_Sent):
     """The outcome of looking up results."""
 
-    at: float
     found: tuple[Found, ...]
 
 
 @record
-class _OfClaim:
+class _OfClaim(_Sent):
     """A report on a node's claim to a lease."""
 
-    at: float
     node: str
     claim: int
 
@@ -548,31 +519,28 @@ class LeaseLost(_OfClaim):
 
 
 @record
-class VoterAbsent:
+class VoterAbsent(_Sent):
     """An agent was asked to vote and failed, or was too slow."""
 
-    at: float
     proposal: str
     agent: str
     why: str
 
 
 @record
-class AnswererAbsent:
+class AnswererAbsent(_Sent):
     """An agent was asked a question and has no answer."""
 
-    at: float
     question: str
     agent: str
     why: str
 
 
 @record
-class HooksReturned:
+class HooksReturned(_Sent):
     """An agent's `on_event` has seen all events up to a seq. `broke`: the function itself failed, as opposed to a
     refusal of its proposal."""
 
-    at: float
     agent: str
     upto: int
     failure: str = ""
@@ -580,26 +548,21 @@ class HooksReturned:
 
 
 @record
-class Called:
+class Called(_Sent):
     """An agent has put a question to a model."""
 
-    at: float
     agent: str
     call: Call
 
 
 @record
-class Tick:
+class Tick(_Sent):
     """Time has passed."""
-
-    at: float
 
 
 @record
-class Dispatch:
+class Dispatch(_Sent):
     """All messages of a step are decided: submit nodes that can run, end the run if everything is done."""
-
-    at: float
 
 
 Message = (
