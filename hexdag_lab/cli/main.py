@@ -70,7 +70,7 @@ def _execute(options: argparse.Namespace) -> int:
         signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         check_system()
-        code: int = options.command(options)
+        code: int = options.command(options) or 0
         if not sys.stdout.closed:  # release 1 of `mcp` closes it
             sys.stdout.flush()
     except RunFailed as error:

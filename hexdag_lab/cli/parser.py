@@ -91,9 +91,11 @@ class Commands:
             module.add(commands)
         return commands
 
-    def add(self, name: str, function: Callable[[argparse.Namespace], int], text: str, *words: str) -> CommandParser:
+    def add(
+        self, name: str, function: Callable[[argparse.Namespace], int | None], text: str, *words: str
+    ) -> CommandParser:
         """Add a command with the positional arguments `words`, which `WORDS` explains. `function` gets the options and
-        returns the exit code."""
+        returns the exit code, or None for 0."""
         command = self._commands.add_parser(name, help=text, description=text)
         self.parser.summaries[name] = text
         for word in words:

@@ -23,13 +23,12 @@ def add(commands: Commands) -> None:
     audit.add_argument("--json", action="store_true", help="print the whole report as JSON")
 
 
-def _key(options: argparse.Namespace) -> int:
+def _key(options: argparse.Namespace) -> None:
 
     path = Path(options.file)
     if not path.exists():
         make_secret(path, "the key")
     print(public_half(secret_of(path, "the key")))
-    return 0
 
 
 def _audit(options: argparse.Namespace) -> int:

@@ -66,7 +66,7 @@ def add(commands: Commands) -> None:
     simulate.add_argument("--seed", type=int, default=0, help="the seed for random numbers; default: %(default)s")
 
 
-def _vote(options: argparse.Namespace) -> int:
+def _vote(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         if options.key:
             lab.keys.hold(options.by or lab.owner.id, options.key)
@@ -82,7 +82,7 @@ def _vote(options: argparse.Namespace) -> int:
         run = run_of(voted_on)
         if said and said.waits and not count_saved_votes(connection_of(lab), run, options.by or lab.owner.id):
             print(f"{options.proposal}: {said}")
-            return 0
+            return
         proposal = lab.proposal(voted_on)
         print(f"{proposal.id}: {proposal.state}, {proposal.tally}")
         if said and not said.waits:
@@ -91,42 +91,37 @@ def _vote(options: argparse.Namespace) -> int:
             state = proposal.run_state
             for note in revision_notes(state, state.proposals[proposal.id], options.by or lab.owner.id):
                 print(note)
-    return 0
 
 
-def _try(options: argparse.Namespace) -> int:
+def _try(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         proposal = lab.proposal(options.proposal)
         found = proposal.try_out(options.by or lab.owner, sample=options.sample, via="key").wait()
         for name, value in found.items():
             print(f"{name} = {value!r}"[:200])
-    return 0
 
 
-def _answer(options: argparse.Namespace) -> int:
+def _answer(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         if options.key:
             lab.keys.hold(options.by or lab.owner.id, options.key)
         said = lab.answer(options.question, options.by or lab.owner, options.value, via="key")
         question = lab.question(options.question)
         print(f"{question.id}: {said or f'{question.state}, {question.answered_by} said {json.dumps(question.value)}'}")
-    return 0
 
 
-def _judge(options: argparse.Namespace) -> int:
+def _judge(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         lab.judge(options.proposal, options.turned == "good", options.by or lab.owner, options.reason)
         print(f"{options.proposal}: {lab.proposal(options.proposal).judged}")
-    return 0
 
 
-def _trust(options: argparse.Namespace) -> int:
+def _trust(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         print(lab.trust(options.agent))
-    return 0
 
 
-def _simulate(options: argparse.Namespace) -> int:
+def _simulate(options: argparse.Namespace) -> None:
     from rich.table import Table
 
     from ...testing.simulate import cast_of, policies, simulate_votes
@@ -142,7 +137,6 @@ def _simulate(options: argparse.Namespace) -> int:
     for found in simulate_votes(cast, compare, past=options.past, good=options.good, seed=options.seed):
         table.add_row(found.policy, *(f"{share:.3f}" for share in found[1:]))
     screen().print(table)
-    return 0
 
 
 def _cast_file(file: str) -> list[Any]:

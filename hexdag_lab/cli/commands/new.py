@@ -17,7 +17,7 @@ def add(commands: Commands) -> None:
     new.add_argument("directory", help="the directory to create; it must be empty or not exist")
 
 
-def _new(options: argparse.Namespace) -> int:
+def _new(options: argparse.Namespace) -> None:
     target = Path(options.directory)
     if target.exists() and (not target.is_dir() or any(target.iterdir())):
         raise ValueError(f"{options.directory} already exists and is not empty; choose another directory")
@@ -32,4 +32,3 @@ def _new(options: argparse.Namespace) -> int:
         f"created {target}; start with {target / 'README.md'}, or with\n\n"
         f"    cd {target} && jupyter lab notebook.ipynb\n"
     )
-    return 0

@@ -100,18 +100,16 @@ def _propose(change: Callable[[Run, argparse.Namespace], ProposalHandle], option
         return 0 if run.status == "SUCCEEDED" else 1
 
 
-def _compare(options: argparse.Namespace) -> int:
+def _compare(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         run = lab.open_run(options.run)
         names = [int(name) if name.isdecimal() else name for name in (options.a, options.b) if name is not None]
         found = run.compare(*names) if len(names) == 2 else run.compare(lab.open_run(options.a))
         print(json.dumps(found.as_data(), default=repr) if options.json else found)
-    return 0
 
 
-def _finish(options: argparse.Namespace) -> int:
+def _finish(options: argparse.Namespace) -> None:
     must_exist(options.store)
     with Lab(pool="inline", store=options.store) as lab:
         lab.attach(options.run).finish(options.by)
         print(f"run {options.run} is finished")
-    return 0

@@ -92,7 +92,7 @@ def add(commands: Commands) -> None:
     )
 
 
-def _down(options: argparse.Namespace) -> int:
+def _down(options: argparse.Namespace) -> None:
     must_exist(options.store)
     holder = asyncio.run(leader_of(options.store))
     if holder is None:
@@ -101,10 +101,9 @@ def _down(options: argparse.Namespace) -> int:
         raise HexdagError(f"the leader of the lab is not a service but another program ({holder}); stop that program")
     asyncio.run(end(options.store, holder))
     print(f"the service has ended ({holder})")
-    return 0
 
 
-def _served(options: argparse.Namespace, how: str) -> int:
+def _served(options: argparse.Namespace, how: str) -> None:
     if not options.ttl >= MIN_TTL:
         raise ValueError(f"--ttl must be {MIN_TTL:g} s or more, not {options.ttl:g}")
     options.pool = pool_from_text(options.pool)
@@ -116,7 +115,6 @@ def _served(options: argparse.Namespace, how: str) -> int:
         raise ValueError("other processes cannot use a store in memory; use --store sqlite:///PATH")
     logging.basicConfig(format="%(asctime)s %(message)s", level=logging.WARNING, stream=sys.stderr)
     asyncio.run(_run(options, how))
-    return 0
 
 
 async def _run(options: argparse.Namespace, how: str) -> None:

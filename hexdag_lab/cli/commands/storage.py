@@ -65,7 +65,7 @@ def add(commands: Commands) -> None:
         )
 
 
-def _export(options: argparse.Namespace) -> int:
+def _export(options: argparse.Namespace) -> None:
 
     async def work() -> str:
         async with storage_of(options.store, options.blobs) as storage:
@@ -79,7 +79,6 @@ def _export(options: argparse.Namespace) -> int:
     must_exist(options.store)
     check_not_own(path, options.store)
     print(asyncio.run(work()))
-    return 0
 
 
 def _warn_of(missing: Sequence[Reference]) -> None:
@@ -87,7 +86,7 @@ def _warn_of(missing: Sequence[Reference]) -> None:
         print(f"hexdag-lab: the file is incomplete; it lacks {listed(missing)}", file=sys.stderr)
 
 
-def _import(options: argparse.Namespace) -> int:
+def _import(options: argparse.Namespace) -> None:
 
     async def work() -> str:
         async with storage_of(options.store, options.blobs) as storage:
@@ -99,10 +98,9 @@ def _import(options: argparse.Namespace) -> int:
             )
 
     print(asyncio.run(work()))
-    return 0
 
 
-def _compact(options: argparse.Namespace) -> int:
+def _compact(options: argparse.Namespace) -> None:
 
     async def work() -> None:
         async with storage_of(options.store, options.blobs) as storage:
@@ -118,10 +116,9 @@ def _compact(options: argparse.Namespace) -> int:
 
     must_exist(options.store)
     asyncio.run(work())
-    return 0
 
 
-def _gc(options: argparse.Namespace) -> int:
+def _gc(options: argparse.Namespace) -> None:
 
     async def work() -> str:
         labs = storages_of(options.store, options.blobs, options.also, gone=options.forget, dry=options.dry_run)
@@ -137,7 +134,6 @@ def _gc(options: argparse.Namespace) -> int:
 
     must_exist(options.store)
     print(asyncio.run(work()))
-    return 0
 
 
 def _versions(text: str) -> int:
@@ -146,7 +142,7 @@ def _versions(text: str) -> int:
     return int(text)
 
 
-def _du(options: argparse.Namespace) -> int:
+def _du(options: argparse.Namespace) -> None:
 
     async def work() -> LabUsage:
         async with storage_of(options.store) as storage:
@@ -168,7 +164,6 @@ def _du(options: argparse.Namespace) -> int:
         print(f"`hexdag-lab prune{keep}` frees the {size(replaced)} of replaced results")
     if found.unused:
         print(f"this lab does not use {size(found.unused)} of the blobs; see `hexdag-lab gc --dry-run`")
-    return 0
 
 
 def _prune(options: argparse.Namespace) -> int:
@@ -187,7 +182,6 @@ def _prune(options: argparse.Namespace) -> int:
     return 0 if len(pruned) == len(ids) else 2
 
 
-def _delete(options: argparse.Namespace) -> int:
+def _delete(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         print(f"{options.run} is deleted: {size(lab.delete(options.run, by=options.by))} freed")
-    return 0

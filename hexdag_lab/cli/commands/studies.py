@@ -208,7 +208,7 @@ def _has_terminal() -> bool:
     return sys.stdin.isatty() and sys.stdout.isatty()
 
 
-def _experiments(options: argparse.Namespace) -> int:
+def _experiments(options: argparse.Namespace) -> None:
     from ...views.render import terminal_study
     from ..follow_study import follow_study, status
 
@@ -226,7 +226,6 @@ def _experiments(options: argparse.Namespace) -> int:
             if not options.follow and study.state is not None:
                 screen().print(terminal_study.ledger(study, screen().width))
             screen().print(terminal_study.summary(study, status(lab, study)), soft_wrap=True)
-    return 0
 
 
 def _submit(options: argparse.Namespace) -> int:
@@ -261,7 +260,7 @@ def _submit(options: argparse.Namespace) -> int:
         return 1 if one.state is NodeState.FAILED else 0
 
 
-def _stop(options: argparse.Namespace) -> int:
+def _stop(options: argparse.Namespace) -> None:
     from ..follow_study import conclude
 
     with _lab(options) as lab:
@@ -269,10 +268,9 @@ def _stop(options: argparse.Namespace) -> int:
         study.stop(options.by)
         conclude(lab, study)
         print(f"study {study.id}: {study.status}")
-    return 0
 
 
-def _stop_experiment(options: argparse.Namespace) -> int:
+def _stop_experiment(options: argparse.Namespace) -> None:
     from ...views.render import terminal_study
     from ..follow_study import conclude
 
@@ -282,16 +280,14 @@ def _stop_experiment(options: argparse.Namespace) -> int:
         experiment.stop(by=options.by)
         conclude(lab, study)
         screen().print(terminal_study.line(study, experiment), soft_wrap=True)
-    return 0
 
 
-def _discard(options: argparse.Namespace) -> int:
+def _discard(options: argparse.Namespace) -> None:
     with _lab(options) as lab:
         study = _chosen(lab.attach(options.run), options.study)
         experiment = study.experiment(options.experiment)
         experiment.discard(options.reason, by=options.by)
         print(f"{experiment.id} is discarded, and the best is {study.best.id}")
-    return 0
 
 
 def _extend(options: argparse.Namespace) -> int:
@@ -309,7 +305,7 @@ def _extend(options: argparse.Namespace) -> int:
     return 0
 
 
-def _finish(options: argparse.Namespace) -> int:
+def _finish(options: argparse.Namespace) -> None:
     from ..follow_study import print_proposal
 
     with _lab(options) as lab:
@@ -320,7 +316,6 @@ def _finish(options: argparse.Namespace) -> int:
             _print_json(_as_data(lab, study))
         else:
             print_proposal(lab, run, proposal.id, screen())
-    return 0
 
 
 def _lab(options: argparse.Namespace) -> Lab:

@@ -64,7 +64,7 @@ def add(commands: Commands) -> None:
     commands.add("story", _story, "list what happened to a node", "run", "node")
 
 
-def _runs(options: argparse.Namespace) -> int:
+def _runs(options: argparse.Namespace) -> None:
     from rich.table import Table
 
     table = Table("run", "status", "version", "nodes", "open", "by")
@@ -81,10 +81,9 @@ def _runs(options: argparse.Namespace) -> int:
         how = f": hexdag-lab experiments {run}" if study.led else f", but paused: hexdag-lab attach {run}"
         screen().print(f"study {study.id} is open{how}", soft_wrap=True)
     screen().print(f"saved data survives {survives}", style="dim")
-    return 0
 
 
-def _serve(options: argparse.Namespace) -> int:
+def _serve(options: argparse.Namespace) -> None:
     from ...views.web import access, dashboard
 
     given = access.server_options(
@@ -97,7 +96,6 @@ def _serve(options: argparse.Namespace) -> int:
         server = dashboard.serve(lab, tokens, options.port, logins=logins, websocket_origin=_origins(options), **given)
         with contextlib.suppress(KeyboardInterrupt):
             dashboard.run(server, ready=lambda: _print_addresses(options, server.port, tokens))
-    return 0
 
 
 def _print_addresses(options: argparse.Namespace, port: int, tokens: dict[str, str]) -> None:
@@ -132,7 +130,7 @@ def _until_input_ends() -> None:
     os.kill(os.getpid(), signal.SIGINT)
 
 
-def _inbox(options: argparse.Namespace) -> int:
+def _inbox(options: argparse.Namespace) -> None:
     from ...views.model import card_model
     from ...views.render import terminal
     from ...views.session.expired import Renewals
@@ -141,7 +139,7 @@ def _inbox(options: argparse.Namespace) -> int:
     with watched(options.store) as lab:
         if options.json:
             print(json.dumps(_inbox_as_data(lab), indent=1))
-            return 0
+            return
         found = lab.inbox()
         for proposal in found:
             if proposal.kind == "question":
@@ -161,7 +159,6 @@ def _inbox(options: argparse.Namespace) -> int:
             console.print(f"hexdag-lab vote {new.renews} approve|reject --renew", style="dim")
         if renewals and not options.expired:
             console.print(f"{len(renewals)} expired, and can be renewed: hexdag-lab inbox --expired", style="dim")
-    return 0
 
 
 def _inbox_as_data(lab: Lab) -> list[dict[str, Any]]:
@@ -180,22 +177,20 @@ def _inbox_as_data(lab: Lab) -> list[dict[str, Any]]:
     return found
 
 
-def _diff(options: argparse.Namespace) -> int:
+def _diff(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         found = lab.open_run(options.run).diff(options.old, options.new)
         only_names = not found.changed and (found.added or found.removed)  # scripts read this list
         text = "" if only_names and not (options.full or sys.stdout.isatty()) else found.text
         print(f"{found}\n\n{text}".rstrip())
-    return 0
 
 
-def _code(options: argparse.Namespace) -> int:
+def _code(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         print(lab.open_run(options.run).code(options.version), end="")
-    return 0
 
 
-def _replay(options: argparse.Namespace) -> int:
+def _replay(options: argparse.Namespace) -> None:
     from ...core.machine.explain.story import sentence
     from ...views.render import terminal
 
@@ -204,14 +199,12 @@ def _replay(options: argparse.Namespace) -> int:
         if options.at is not None:
             past = run.at(options.at).state
             console.print(terminal.run(past, past.at, width=console.width, height=console.height))
-            return 0
+            return
         for event in run.events():
             when = time.strftime("%H:%M:%S", time.localtime(event.at))
             console.print(f"{event.seq:5}  {when}  {sentence(event)}", soft_wrap=True)
-    return 0
 
 
-def _story(options: argparse.Namespace) -> int:
+def _story(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         print("\n".join(lab.open_run(options.run).story(options.node)))
-    return 0

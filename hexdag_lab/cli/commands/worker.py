@@ -36,7 +36,7 @@ def add(commands: Commands) -> None:
         )
 
 
-def _worker(options: argparse.Namespace) -> int:
+def _worker(options: argparse.Namespace) -> None:
     from distributed.security import Security
 
     from ...worker.dask.connect import WorkerOptions, default_name, join
@@ -53,4 +53,3 @@ def _worker(options: argparse.Namespace) -> int:
     )  # fmt: skip
     asyncio.run(join(worker, lambda line: print(line, flush=True)))
     print(f"worker {worker.name} has stopped", flush=True)
-    return 0

@@ -4,7 +4,7 @@ The scheduler has its own process, because in the notebook's process it would sh
 chosen in advance, so that all processes can start at the same time. They end with this process, even if it is killed. A
 dead worker is restarted, and a suspended one is killed so that its nodes can run elsewhere.
 
-Its workers share the cores (`core_shares`) and the memory (`scheduler_plugins`), and import libraries ahead (`preload`).
+Its workers share the cores and the memory (`scheduler_plugins`), and import libraries ahead (`preload`).
 They do not spill to disk, and there is no Dask dashboard.
 """
 
