@@ -298,10 +298,10 @@ def test_a_run_and_the_dashboard_are_dark_where_jupyterlab_is(open_notebook: Any
             assert bright, f"{place} of cell {number} is written in {colour}"
 
 
-def test_a_data_scientist_fixes_a_node_and_approves_an_idea_in_the_first_tutorial(
+def test_a_data_scientist_fixes_a_node_and_approves_an_idea_in_the_graph_tutorial(
     open_notebook: Any, pages: Pages
 ) -> None:
-    tutorial = json.loads((NOTEBOOKS / "01_first_run.ipynb").read_text())["cells"]
+    tutorial = json.loads((NOTEBOOKS / "02_a_living_graph.ipynb").read_text())["cells"]
     cells = ["".join(cell["source"]) for cell in tutorial if cell["cell_type"] == "code"]
     cells = [cell.replace('"data/', f'"{NOTEBOOKS}/data/').replace("(preview=False)", "") for cell in cells]
     linear = next(number for number, cell in enumerate(cells) if "SimpleImputer()," in cell)
@@ -327,16 +327,13 @@ def test_a_data_scientist_fixes_a_node_and_approves_an_idea_in_the_first_tutoria
     run.get_by_text("4 of 4 done").wait_for()
     play("def error_map").locator("[data-mime-type='image/png']").wait_for()
     play("times run").get_by_text("'features': 1, 'load': 1").last.wait_for()
-    play("run.rewrite")
-    run.get_by_role("tab", name="1 decision").click()
-    card = run.get_by_role("article", name=re.compile("features"))
-    card.get_by_text("ratios describe its houses").wait_for()
+    play("run.diff").get_by_text("RandomForestRegressor").first.wait_for()
+    card = play("scout.suggest")
+    card.get_by_text("the model ignores the coast").first.wait_for()
+    card.get_by_text("trust 0.30").wait_for()
     card.get_by_role("button", name="Approve").click()
-    run.get_by_text("Applied by dana").wait_for()
-    play("proposal.vote").get_by_text("'features': 2, 'load': 1").wait_for()
-    run.get_by_role("searchbox").fill("features")
-    run.get_by_role("searchbox").press("Enter")
-    run.get_by_role("region", name="Node features").get_by_text("rooms_per_home").first.wait_for()
+    run.get_by_text("6 of 6 done").wait_for()
+    play("proposal.vote").get_by_text("APPLIED with 0.72").last.wait_for()
     assert pages.foreign() == []
     assert pages.errors == []
 

@@ -11,7 +11,7 @@ import pytest
 from .kernels import Kernel
 
 NOTEBOOKS = Path(__file__).parents[2] / "notebooks"
-TUTORIALS = ["01_first_run", "03_agents_propose", "05_bad_data", "08_versions_and_drafts", "09_failures"]
+TUTORIALS = ["02_a_living_graph", "04_agents_propose", "06_bad_data", "08_versions_and_drafts", "09_failures"]
 READING = """
 import time as _time
 from hexdag_lab.core.dag.followers import followers as _followers
