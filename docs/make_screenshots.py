@@ -1,38 +1,68 @@
 """Take the pictures in README and the manual: `python docs/make_screenshots.py`. Needs chromium.
 
-It starts `hexdag-lab demo --serve` in a temporary directory, reads the study's proposal as a person would, approves
-it, and looks around. `python docs/make_screenshots.py diff` draws only the picture of a difference, and needs nothing.
-
-`python docs/make_screenshots.py study FOLDER` takes that of *Studies*, from a running lab in which the proposal of a
-study is open.
+*Review* and *Studies* show the study of `hexdag-lab demo`. *Run* and *Compare* show a graph that an agent changes.
 """
 
 from __future__ import annotations
 
 import re
+import runpy
 import shutil
 import subprocess
 import sys
 import tempfile
 from collections.abc import Callable
+from contextlib import chdir
 from pathlib import Path
 from typing import Any
 
+import hexdag_lab as hx
+
 IMAGES = Path(__file__).parent / "images"
 SIZE = {"width": 1280, "height": 800}
+PIPELINE = """\
+from sklearn import datasets, metrics, model_selection, svm
+
+import hexdag_lab as hx
+
+
+@hx.node
+def digits():
+    return datasets.load_digits(return_X_y=True)
+
+
+@hx.node
+def split(digits):
+    return model_selection.train_test_split(*digits, random_state=0)
+
+
+@hx.node(cost=2)
+def model(split, C=0.1):
+    return svm.SVC(C=C).fit(split[0], split[2])
+
+
+@hx.node(metric="accuracy")
+def report(model, split):
+    return {"accuracy": model.score(split[1], split[3])}
+
+
+@hx.node
+def confusion(model, split):
+    return metrics.confusion_matrix(split[3], model.predict(split[1]))
+
+
+dag = hx.Dag.of(digits, split, model, report, confusion)
+"""
 
 
 def main() -> None:
     IMAGES.mkdir(exist_ok=True)
-    match sys.argv[1:]:
-        case ["study", folder]:
-            visit(["serve", "--port", "0"], folder, shoot_study)
-        case ["diff"]:
-            draw_difference()
-        case _:
-            draw_difference()
-            with tempfile.TemporaryDirectory() as home:
-                visit(["demo", "--serve", "--owner", "marie", "--run-id", "digits"], home, shoot)
+    draw_difference()
+    with tempfile.TemporaryDirectory() as home:
+        visit(["demo", "--serve", "--owner", "dana", "--run-id", "digits"], home, shoot_study)
+    with tempfile.TemporaryDirectory() as home, chdir(home), hx.Lab(pool="inline", owner="dana") as lab:
+        propose_a_change(lab)
+        visit(["serve", "--port", "0"], home, shoot_run)
 
 
 def visit(command: list[str], home: str, look: Callable[[Any, str], None]) -> None:
@@ -60,7 +90,6 @@ def visit(command: list[str], home: str, look: Callable[[Any, str], None]) -> No
 
 def draw_difference() -> None:
     """What a cell shows of a difference, as SVG."""
-    import hexdag_lab as hx
 
     def load() -> Any: ...
     def clean(load: Any) -> Any: ...
@@ -74,36 +103,37 @@ def draw_difference() -> None:
     (IMAGES / "diff.svg").write_text(hx.diff(dag, new)._repr_mimebundle_()["image/svg+xml"] + "\n", "utf-8")
 
 
-def shoot(page: Any, address: str) -> None:
-    page.set_viewport_size({**SIZE, "height": 930})
-    page.goto(address)
-    page.locator(".review .diff-row").first.wait_for()
+def propose_a_change(lab: hx.Lab) -> None:
+    """Leave a run in which an agent's proposal has two votes, and waits for its owner."""
+    lab.add_agent(hx.Agent("scout", role="executor"))
+    lab.add_agent(hx.Agent("analyst", trust=0.8, vote=lambda _: hx.Ballot("approve", "C is far below its default")))
+    lab.add_agent(hx.Agent("treasurer", trust=0.3, vote=lambda _: hx.Ballot("reject", "it fits the model again")))
+    Path("pipeline.py").write_text(PIPELINE, "utf-8")
+    run = lab.start(runpy.run_path("pipeline.py")["dag"], run_id="digits", policy=hx.Majority())
+    run.wait()
+    proposal = run.set_params("model", {"C": 10}, by="scout", reason="the model underfits")
+    run.feed.wait(lambda state: len(state.proposals[proposal.id].ballots) == 2, 60)
+
+
+def shoot_run(page: Any, address: str) -> None:
+    page.set_viewport_size({**SIZE, "height": 880})
+    page.goto(f"{address}&page=Run")
+    approve = page.get_by_role("button", name="Approve")
+    approve.wait_for()
     page.wait_for_timeout(1000)
-    page.screenshot(path=IMAGES / "review.png")
-    page.set_viewport_size(SIZE)
-    turn(page, "Run")
     page.screenshot(path=IMAGES / "proposal.png")
-    turn(page, "Decide")
-    page.screenshot(path=IMAGES / "decide.png")
-    page.goto(address)
-    page.locator(".review .diff-row").last.scroll_into_view_if_needed()
-    page.get_by_role("button", name="Approve").click()
-    turn(page, "Run")
+    approve.click()
     page.get_by_text("Succeeded", exact=True).first.wait_for(timeout=120_000)
-    page.get_by_role("searchbox").fill("cells")
-    page.get_by_role("searchbox").press("Enter")
-    page.get_by_role("searchbox").press("Escape")
-    page.get_by_role("button", name="Fit", exact=True).click()
-    page.get_by_text("Code", exact=True).first.click()
-    page.wait_for_timeout(1000)
-    page.screenshot(path=IMAGES / "run.png")
+    page.set_viewport_size(SIZE)
     turn(page, "Compare")
     page.screenshot(path=IMAGES / "compare.png")
 
 
 def shoot_study(page: Any, address: str) -> None:
-    page.goto(f"{address}&page=Decide")
-    page.get_by_role("button", name="Review", exact=True).click()
+    page.goto(address)
+    page.locator(".review .diff-row").first.wait_for()
+    page.wait_for_timeout(1000)
+    page.screenshot(path=IMAGES / "review.png")
     page.get_by_role("button", name="All experiments").click()
     page.locator(".experiment .diff-row").first.wait_for()
     page.wait_for_timeout(500)
