@@ -136,7 +136,8 @@ class StudyAudit:
         scores = self._scores_of(event.experiment, self._terms.objective)
         if event.score not in (None, *scores):
             yield f"the score of {event.experiment} is not that of its own code and inputs"
-        if scores and event.failure is not None and event.failure.kind == "Stopped":
+        # After a skip, `scores` also has those that another experiment got without the skipped node.
+        if scores and not self._skipped and event.failure is not None and event.failure.kind == "Stopped":
             yield f"{event.experiment} was stopped, though its score had been computed"
 
     def _controlled(self, control: Control) -> Iterator[str]:
@@ -206,12 +207,18 @@ class StudyAudit:
                     yield f"the evidence of {id_} has another holdout than {one}"
             if evidence.control is None or (evidence.control == "changed" and (evidence.interval or proposal.made)):
                 yield f"{id_} has a verdict or results without a control that allows them"
-            if evidence.interval and evidence.repeats != (terms.repeats if self._pool.temper == "random" else 1):
+            if evidence.interval and evidence.repeats not in self._possible_fits():
                 yield f"the verdict of {id_} rests on {evidence.repeats} fits of {self._pool.temper} code"
             if any(one.result is not None and one.result.sha256 in discarded for one in proposal.made):
                 yield f"a result that {id_} needs was deleted"
         if any("study" not in self._notes[digest] for digest in discarded):
             yield "a result of the run was deleted"
+
+    def _possible_fits(self) -> set[int]:
+        """Return on how many fits a verdict may rest. The pool skips nodes by chance, which makes any code random."""
+        if self._pool.temper == "random":
+            return {self._terms.repeats}
+        return {1, self._terms.repeats} if self._skipped else {1}
 
     def _quarantine(self, run_events: Sequence[ev.AnyEvent]) -> Iterator[str]:
         """Results leave the study only with a person's ballot for the proposal that has them."""
