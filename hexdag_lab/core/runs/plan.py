@@ -216,9 +216,10 @@ def brought_back(dag: Dag, runs: Iterable[str], look: RecordOf, cleanups: Iterab
 
 
 def _has_begun(rec: NodeRecord | None) -> bool:
-    return rec is not None and rec.state in (
-        NodeState.RUNNING, NodeState.SUSPENDED, NodeState.SUCCEEDED, NodeState.FAILED,
-    )  # fmt: skip
+    """Return whether a node has begun, or may have: a submitted one starts before its report arrives."""
+    if rec is None:
+        return False
+    return rec.submitted or _at_work(rec) or rec.state in (NodeState.SUCCEEDED, NodeState.FAILED)
 
 
 def _has_result(rec: NodeRecord | None) -> bool:

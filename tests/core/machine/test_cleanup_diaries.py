@@ -195,6 +195,17 @@ class TestRetry:
         lab.propose("again", rerun(lab.state, ["down"]))
         assert lab.state.proposals["again"].effect.rerun == ("down",)
 
+    def test_a_clean_up_that_is_submitted_may_have_begun_and_follows_once_more(self):
+        lab = lab_of("up > fit > down")
+        lab.start(slots=3)
+        lab.runs("up")
+        lab.fails("fit")
+        assert lab.in_pool() == ["down#1"]
+        lab.propose("again", retried(lab.state, "fit"))
+        assert lab.in_pool() == ["up#2"]
+        lab.runs("up", "fit", "down")
+        assert lab.state.status == "SUCCEEDED"
+
     def test_before_any_clean_up_nothing_is_brought_back(self):
         lab = lab_of()
         lab.start(slots=3)
