@@ -1029,7 +1029,7 @@ class Run:
         state = replayed(events[:seq])
         for later in events[seq:]:
             state = pruning.results_pruned(state, later) if isinstance(later, ResultsPruned) else state
-        return self._view_of(state)
+        return self.in_state(state)
 
     def diff(self, old: int, new: int) -> Diff:
         """Return the differences between two versions of the graph.
@@ -1082,7 +1082,7 @@ class Run:
         if isinstance(a, Run) and isinstance(b, Run):
             return comparison(a.view, b.view, (a.id, b.id))
         if type(a) is int and type(b) is int:
-            one, two = (self._view_of(self._in_version(self.state, number)) for number in (a, b))
+            one, two = (self.in_state(self._in_version(self.state, number)) for number in (a, b))
             return with_study_scores(comparison(one, two, (f"v{a}", f"v{b}")), one.state, two.state)
         if isinstance(a, int | Run | None) or isinstance(b, int | Run | None):
             raise refused((a, b))
@@ -1227,16 +1227,13 @@ class Run:
         """Return the run in another state.
 
         :meta private:"""
-        return self._view_of(state)
+        return RunView(state, self._connection.client.reader(self.id), self._connection.owner.id)
 
     def seen_by(self, viewer: str) -> RunView:
         """Return the run as an agent may see it.
 
         :meta private:"""
         return self.view.seen_by(viewer)
-
-    def _view_of(self, state: RunState) -> RunView:
-        return RunView(state, self._connection.client.reader(self.id), self._connection.owner.id)
 
     def _checked(self) -> RunState:
         """Return the state after the cells above were applied, and the files were compared."""

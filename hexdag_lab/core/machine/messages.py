@@ -44,6 +44,13 @@ class _Sent:
 
 
 @record
+class _Order(_Sent):
+    """A command that starts with who gives it."""
+
+    by: str
+
+
+@record
 class StartRun(_Sent):
     """Begin: the first message of every run. `done` are results that a fork takes over, `known` is what else it knows
     of them, `trust` is what earlier runs have taught, `operations` is what the lab's catalogue has."""
@@ -167,11 +174,10 @@ class Judge(_Sent):
 
 
 @record
-class Prune(_Sent):
+class Prune(_Order):
     """Drop the large results that only versions before the latest `keep` have. The answer is the number of dropped
     results. One commit may not take them all, so repeat this until it is 0."""
 
-    by: str
     keep: int
 
 
@@ -184,31 +190,24 @@ class Withdraw(_Sent):
 
 
 @record
-class Pause(_Sent):
+class Pause(_Order):
     """Start nothing more."""
 
-    by: str
-
 
 @record
-class Resume(_Sent):
+class Resume(_Order):
     """Resume after a pause."""
 
-    by: str
-
 
 @record
-class Finish(_Sent):
+class Finish(_Order):
     """Let nothing change any more in a run that rests."""
 
-    by: str
-
 
 @record
-class Want(_Sent):
+class Want(_Order):
     """A person wants the results of these nodes: lost ones are computed again."""
 
-    by: str
     nodes: tuple[str, ...]
 
 
@@ -221,21 +220,19 @@ class MarkFiles(_Sent):
 
 
 @record
-class Attach(_Sent):
+class Attach(_Order):
     """A controller takes over a run whose controller has ended: everything in the old pool is lost.
 
     `absent`: agents whose functions cannot be loaded in this process."""
 
-    by: str
     absent: tuple[str, ...] = ()
 
 
 @record
-class SubmitExperiment(_Sent):
+class SubmitExperiment(_Order):
     """Try a change of a study's baseline. `parent`: the experiment that it was made from; `look`: a new node whose
     preview is wanted instead of a score."""
 
-    by: str
     change: Changeset
     parent: str
     reason: str = ""
@@ -244,28 +241,25 @@ class SubmitExperiment(_Sent):
 
 
 @record
-class EndStudy(_Sent):
+class EndStudy(_Order):
     """Stop a study. `propose`: "best" or the id of an experiment; with `if_better`, only if it beats the baseline."""
 
-    by: str
     propose: str = ""
     if_better: bool = False
     why: str = ""
 
 
 @record
-class StopExperiment(_Sent):
+class StopExperiment(_Order):
     """Stop a running experiment."""
 
-    by: str
     experiment: str
 
 
 @record
-class DiscardExperiment(_Sent):
+class DiscardExperiment(_Order):
     """Strike out an experiment, and with it all that are built on it."""
 
-    by: str
     experiment: str
     reason: str = ""
 
