@@ -13,10 +13,11 @@ from ...core.dag.code.display.text_diff import FunctionText
 from ...core.dag.followers import FollowingRun
 from ...core.machine.state import RunState
 from .cells import SourceCell
-from .changed_cells import read_cells
+from .changed_cells import read_document
 from .history import histories
 from .merge import merge
 from .project import Project
+from .study_cells import without_study_cells
 
 
 class CellEdits(NamedTuple):
@@ -29,6 +30,7 @@ class CellEdits(NamedTuple):
 def cell_edits(state: RunState, nodes: Collection[str], project: Project, earlier: FunctionText) -> CellEdits:
     """Merge some nodes into the cells that a kernel has run."""
     known = histories(state, notebook=True, earlier=earlier)
+    project = without_study_cells(project, known)
     try:
         merged = merge(project, known, only=[name for name in nodes if name in known])
     except Refused as refused:
@@ -43,11 +45,12 @@ def executed_project(follower: FollowingRun) -> Project:
     """Return the cells that a notebook has run, in the order in which each has run last."""
     last_run = {text: count for count, text in enumerate(follower.executed)}
     cells = tuple(_cell(last_run[text], text) for text in sorted(last_run, key=last_run.__getitem__))
-    saved: list[str] = []
+    saved: tuple[SourceCell, ...] = ()
     with suppress(Refused, OSError):
-        saved += follower.without_idea_cells(read_cells(Path(follower.notebook)).values())
+        saved = read_document(Path(follower.notebook)).cells
     executed = {text.rstrip() for text in last_run}
-    return Project(cells, executed=True, unexecuted="\n".join(text for text in saved if text.rstrip() not in executed))
+    others = follower.without_idea_cells(cell.text for cell in saved if cell.text.rstrip() not in executed)
+    return Project(cells, executed=True, unexecuted="\n".join(others), saved=saved)
 
 
 @lru_cache(maxsize=2000)

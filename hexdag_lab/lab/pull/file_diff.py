@@ -34,6 +34,7 @@ from .history import NodeHistory, NodeRevision, histories
 from .hunks import unified
 from .merge import Merged, merge
 from .project import Project
+from .study_cells import without_study_cells
 from .workspace import Workspace
 
 
@@ -54,7 +55,7 @@ def file_diff(project: Project, state: RunState, old: Dag, new: Dag, labels: tup
         histories(side, notebook=in_notebook, earlier=lambda spec: "") for side in (at_old, _with_version(at_old, new))
     )
     try:
-        before = merge(project, old_nodes)
+        before = merge(without_study_cells(project, new_nodes), old_nodes)
         after = merge(before.project, new_nodes)
     except Refused:
         return None

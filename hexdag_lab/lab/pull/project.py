@@ -41,11 +41,13 @@ class Project:
     Attributes:
         executed: Whether they are a kernel's history, in which a later definition replaces an earlier one.
         unexecuted: The text of that notebook's other cells.
+        saved: That notebook's cells as its file has them.
     """
 
     cells: tuple[SourceCell, ...]
     executed: bool = False
     unexecuted: str = ""
+    saved: tuple[SourceCell, ...] = ()
 
     @cached_property
     def files(self) -> dict[str, list[SourceCell]]:

@@ -29,6 +29,7 @@ from .hunks import unified
 from .merge import Merged, merge
 from .pairs import paired_with
 from .project import Project
+from .study_cells import with_cells_again, without_study_cells
 
 
 class Pulled(NamedTuple):
@@ -116,8 +117,11 @@ def _merged(target: Path, nodes: Mapping[str, NodeHistory]) -> tuple[Merged, lis
     documents = [document for document in files.read(target) if document.cells]
     try:
         _check_syntax(documents, nodes, strict=target.suffix.lower() != ".ipynb" and not target.is_dir())
-        merged = merge(Project(tuple(cell for document in documents for cell in document.cells)), nodes)
-        cells = {document.name: merged.project.files.get(document.name, []) for document in documents}
+        whole = Project(tuple(cell for document in documents for cell in document.cells))
+        graph = without_study_cells(whole, nodes)
+        merged = merge(graph, nodes)
+        project = with_cells_again(merged.project, (cell for cell in whole.cells if cell not in graph.cells))
+        cells = {document.name: project.files.get(document.name, []) for document in documents}
         changed = [one for one in documents if _texts(one.cells) != _texts(cells[one.name])]
         _check_result(changed, cells)
     except Refused as error:
