@@ -410,7 +410,7 @@ class LiveGraph(FollowingRun):
             proposal = None
             if self._asked is not None:  # the edit was undone
                 ProposalHandle(self._connection, self.run_id, self._asked[0]).withdraw()
-        elif same is not None and _still_counts(same, change):
+        elif same is not None and _still_counts(same, change, self._wanted):
             proposal = same
         else:
             reply, shipped = (
@@ -433,7 +433,8 @@ class LiveGraph(FollowingRun):
             self._retried.clear()
         if proposal is None or proposal.state in (ProposalState.APPLIED, ProposalState.SUPERSEDED):
             return ""
-        return f"{proposal.id} is {proposal.state}, so the graph is unchanged: {proposal.why}"
+        advice = _advice(self.feed.state, proposal)
+        return f"{proposal.id} is {proposal.state}, so the graph is unchanged: {proposal.why}{advice}"
 
     def _lacking(self) -> tuple[tuple[str, ...], tuple[str, ...]]:
         """Return the notebook's former nodes, and the proposed ones that it lacks.
@@ -479,12 +480,30 @@ def _not_in_graph(name: str, sync: GraphSync) -> Refused:
     return Refused(f"{name} is not in the graph: {why}", rule="not-in-graph", fix=fix)
 
 
-def _still_counts(earlier: Proposal, change: Changeset) -> bool:
-    """Return whether this change was already proposed, and is still open or was turned down."""
+def _still_counts(earlier: Proposal, change: Changeset, wanted: set[str]) -> bool:
+    """Return whether this change was already proposed, and is still open or was turned down.
+
+    A rejection on which nobody has voted holds only until one of its nodes is `wanted` again."""
     if not earlier.terminal:
         return earlier.changeset.results.keys() == change.results.keys()
+    if _is_rejected_unseen(earlier) and not wanted.isdisjoint(change.touches):
+        return False
     edits = bool(change.nodes or change.edges or change.inputs)
     return edits and earlier.state in _TURNED_DOWN and earlier.decided_by != earlier.by and not _lost_race(earlier)
+
+
+def _is_rejected_unseen(proposal: Proposal) -> bool:
+    """Return whether the policy has rejected a proposal that passed its checks, without any vote."""
+    is_sound = all(check.ok for check in proposal.checks)
+    return proposal.state is ProposalState.REJECTED and is_sound and not proposal.ballots
+
+
+def _advice(state: RunState, proposal: Proposal) -> str:
+    """Return the way out for an owner who is alone under a policy that needs a second person."""
+    is_alone = sum(seat.human for seat in state.seats.values()) == 1
+    if is_alone and _is_rejected_unseen(proposal):
+        return "; add a colleague with lab.add_agent(hx.HumanAgent(name)), and run the cell again"
+    return ""
 
 
 def _lost_race(proposal: Proposal) -> bool:

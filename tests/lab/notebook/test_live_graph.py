@@ -57,6 +57,16 @@ def test_a_change_that_waits_for_votes_is_one_proposal_and_one_that_was_rejected
     assert notebook.get("run.wait(20)") == {"load": [3, 1, 2]}
 
 
+def test_a_change_on_which_nobody_could_vote_is_proposed_again_with_its_cell(notebook):
+    notebook.open(policy="'pair'")
+    said = notebook.cells(LOAD, "run.wait(20)")
+    assert "add a colleague with lab.add_agent(hx.HumanAgent(name)), and run the cell again" in said
+    notebook.cell("lab.add_agent(hx.HumanAgent('marie'))")
+    assert notebook.get("len(run.proposals)") == 1
+    notebook.cells(LOAD, "_, p = run.proposals.values(); p.vote('marie', 'approve')")
+    assert notebook.get("run.wait(20)") == {"load": [3, 1, 2]}
+
+
 def test_a_value_that_a_person_has_set_stays_when_a_cell_above_it_changes(notebook):
     notebook.open()
     notebook.cell(LOAD), notebook.cell(FIT)
