@@ -71,7 +71,7 @@ from .proposal import ProposalHandle, ProposalOptions, submit
 from .question import QuestionHandle
 from .results import STORED_WITHIN, has_all_results, outcome, remake_lost, results_of, warn_of_outdated
 from .source_change import TextEditor, changeset_of, source_of, state_after, stored_functions
-from .study.opening import agents_for, open_study
+from .study.opening import agents_for, mention_waiting_reviews, open_study
 from .study.study import Study, studies_of
 from .study.terms import StudyRequest
 from .tools import disk
@@ -659,6 +659,7 @@ class Run:
             raise TypeError(f"sandbox must be hx.Sandbox(…), True or False, not {sandbox!r}")
         if live_graph_of(self._connection, self.id) is not None and in_cell():
             wait(self.feed, _has_no_work, None, people_only)  # the cells above may still be running
+            mention_waiting_reviews(self._connection, self.id)
         asked = StudyRequest(
             objective=composed(node_name(objective)),
             may_change=tuple(dict.fromkeys(names_of([may_change] if isinstance(may_change, str) else may_change))),

@@ -13,6 +13,7 @@ from ...core.dag.changeset import Changeset
 from ...core.machine import messages as ms
 from ...core.machine.studies.control import describe_control
 from ...core.machine.studies.evolve_studies import study_of
+from ...core.machine.studies.requests import proposals_of
 from ...core.machine.studies.state import CONTROL_WAIT
 from ...core.votes.agent import Role
 from ..agents.invitation import seat_guests
@@ -20,7 +21,7 @@ from ..agents.seats import seated
 from ..connection.connection import Connection
 from ..proposal import submit
 from .experimenters import keep_experimenting
-from .study import Study
+from .study import Study, studies_of
 from .terms import StudyRequest, terms_for
 
 
@@ -75,6 +76,16 @@ def open_study(connection: Connection, run_id: str, asked: StudyRequest, by: str
     if study.state is not None:
         _report_control(study)
     return study
+
+
+def mention_waiting_reviews(connection: Connection, run_id: str) -> None:
+    """Print how to get back to each study whose proposal is open, as after *Restart and run all*."""
+    state = connection.feed(run_id).state
+    for index, study in enumerate(studies_of(connection, run_id)):
+        for proposal in proposals_of(state, study.id):
+            if not proposal.terminal:
+                way_back = f"study = run.studies[{index}]"
+                print(f"Proposal {proposal.id} of an earlier study still waits. To continue with that: {way_back}")
 
 
 def _report_control(study: Study) -> None:

@@ -92,7 +92,7 @@ def offer_of_cells(proposal: ProposalHandle) -> dict[str, str]:
 
 def _offer_of(head: str, edits: Sequence[tuple[str, str]]) -> dict[str, str]:
     texts = ["\n".join(map(visible, python_lines(new))) for _, new in edits if new]
-    shown = "".join(f'<pre style="white-space: pre-wrap">{escape(text)}</pre>' for text in texts)
+    shown = "<hr>".join(f'<pre style="white-space: pre-wrap">{escape(text)}</pre>' for text in texts)
     to_run = sum(bool(new) and new_imports(old, new) is None for old, new in edits)
     advice = "Run the cell" if len(edits) == 1 else f"Run the changed cell{'s' * (to_run > 1)}"
     advice += "; the imports need no run, and the results stay." if 0 < to_run < len(edits) else "; the results stay."

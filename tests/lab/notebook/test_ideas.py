@@ -1,9 +1,13 @@
 """Ideas as functions in a notebook's study: what they may use, and that the live run stays as it is."""
 
+import json
+from pathlib import Path
+
 import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.dag.node import SOURCE
+from tests.lab.pull.conftest import notebook_of
 
 pytestmark = pytest.mark.slow
 CELLS = (
@@ -106,3 +110,24 @@ def test_a_node_of_the_run_and_an_edit_of_its_own_cell_stay_in_the_run(notebook)
     assert notebook.get("score(predict=other), run.wait(20)['other']") == (5, 4)
     notebook.cell("@hx.node\ndef predict(rows):\n    return 6", "predict")
     assert notebook.get("run.wait(20)['error'], score(predict=predict), run.wait(20)['error']") == (3, 3, 3)
+
+
+def test_card_and_offer_bring_an_import_from_below_the_study_and_keep_one_that_an_idea_uses(notebook):
+    first = "from math import floor\n@hx.node\ndef predict(rows):\n    return floor(rows[0])"
+    ideas = "def low(rows):\n    return floor(0.5)\ndef better(rows):\n    return median([9])"
+    submit = "study.submit(code={'predict': low}).wait(30)\nstudy.submit(code={'predict': better}).wait(30)"
+    cells = [*CELLS[:2], first, *CELLS[3:7], "from statistics import median", ideas, submit]
+    Path("work.ipynb").write_text(json.dumps(notebook_of(*cells)))
+    notebook.open().cells(*cells, "p = study.propose()")
+    assert " from math import floor\n+from statistics import median\n" in notebook.get("p.diff")
+    said = notebook.cell("p.vote('dana', 'approve')")
+    assert "from math import floor\nfrom statistics import median\n" in said.partition("To take it, copy")[2]
+
+
+def test_a_second_study_says_how_to_get_back_to_the_one_whose_review_waits(studied):
+    studied.cell("score(predict='def predict(rows): return 9')\np = study.propose()")
+    improve = CELLS[6].splitlines()[-1]
+    said = studied.cell(improve)
+    assert "r/s1 of an earlier study still waits. To continue with that: study = run.studies[0]" in said
+    studied.cell("p.vote('dana', 'reject')")
+    assert "earlier study" not in studied.cell(improve)
