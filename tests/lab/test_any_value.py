@@ -31,7 +31,7 @@ from hexdag_lab.core.votes.calls import Call
 from hexdag_lab.core.votes.evidence import Evidence
 from hexdag_lab.core.votes.question import Ask
 from hexdag_lab.core.votes.steer import Move
-from hexdag_lab.core.votes.study import StudyExtension, StudyTerms
+from hexdag_lab.core.votes.study import RevisionRequest, StudyExtension, StudyTerms
 from hexdag_lab.runtime.journal.audit import audited
 from hexdag_lab.runtime.publish.node_output import Log
 from hexdag_lab.views.model.card_model import card
@@ -287,6 +287,10 @@ def messages(lab, run, proposal):
         ms.DiscardExperiment(now, "dana", "e1", "why"),
         ms.ExtendStudy(now, proposal, StudyExtension(terms.id, 1)),
         ms.ProposeFinding(now, f"{run.id}/s1", change, "other", Evidence(terms.id, "e1", "asks", "min", 1.0, 0.0, 1)),
+        ms.ReviseFinding(now, (RevisionRequest(proposal, "dana", "simpler"),)),
+        ms.AnswerRequest(now, proposal, "why"),
+        ms.FindingDecided(now, proposal, True),
+        ms.CatchUpStudy(now, terms.id),
         ms.Join(now, Seat("new")),
         ms.Leave(now, "other", "dana"),
         ms.Propose(now, "p", change, "dana"),

@@ -226,7 +226,9 @@ def test_different_urls_of_one_lab_are_one() -> None:
 def test_a_client_that_is_not_installed_is_named_with_the_line_that_installs_it(
     scheme: str, client: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for name in [name for name in sys.modules if name.startswith(("hexdag_lab.runtime.stores.", f"{client}."))]:
+    # Any other module would be imported a second time, and later tests would patch the wrong copy.
+    importers = f"hexdag_lab.runtime.stores.{scheme}", "hexdag_lab.runtime.stores.members"
+    for name in [name for name in sys.modules if name.startswith((*importers, f"{client}."))]:
         monkeypatch.delitem(sys.modules, name)
     monkeypatch.setitem(sys.modules, client, None)
     with pytest.raises(StoreUnavailable, match=rf"needs the package {client}: .* pip install '\.\[{scheme}\]'"):
