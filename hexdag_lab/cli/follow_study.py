@@ -9,10 +9,11 @@ from contextlib import suppress
 
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn
+from rich.table import Column
 from rich.text import Text
 
 from ..core.base.errors import HexdagError
-from ..core.base.wording import span
+from ..core.base.wording import duration
 from ..core.runs.run import NodeState
 from ..core.votes.study import parent_of
 from ..lab import Lab, Run, Study
@@ -105,8 +106,7 @@ def follow_to_the_end(lab: Lab, run: Run, study: Study, console: Console, *, vot
 
 def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], bool] = lambda: False) -> None:
     """Print each experiment when it ends, until the study has ended or `until` holds. Raises as `wait_for` does."""
-    columns = (BarColumn(), MofNCompleteColumn(), TextColumn("{task.description}", markup=False))
-    bar = Progress(*columns, console=console, transient=True, redirect_stdout=False, redirect_stderr=False)
+    bar = progress_bar(console)
     task, running, known = bar.add_task("", total=study.terms.experiments), list[str](), 0
     told_control, told_idle = False, ""
     if study.state is not None and study.state.was_asked:  # only the answer is news
@@ -129,12 +129,12 @@ def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], b
         if (idle := study.idle) and idle != told_idle:
             told_idle = idle
             console.print(Text(f"idle, because no agent can work: {idle}", "yellow"), soft_wrap=True)
-        left = f"{len(running)} running, {span(max(0, round(state.deadline - time.time())))} left"
+        left = f"{len(running)} running, {duration(state.deadline - time.time())} left"
         if state.proposing:
             left = "checking the holdout"
         elif state.ended:
             left = "ended"
-        text = f"{terminal_study.scores(study)} · {left}"
+        text = f"{left} · {terminal_study.scores(study)}"
         bar.update(task, completed=max(0, state.used - len(running)), total=state.terms.experiments, description=text)
         return over
 
@@ -142,6 +142,15 @@ def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], b
         return wait_for(lab, study, drawn)
     with bar:
         return wait_for(lab, study, drawn)
+
+
+def progress_bar(console: Console) -> Progress:
+    """Return a bar with a count and a text. A narrow terminal cuts only the end of the text."""
+    text = TextColumn("{task.description}", markup=False, table_column=Column(ratio=1, no_wrap=True))
+    columns = BarColumn(bar_width=8), MofNCompleteColumn(), text
+    return Progress(
+        *columns, console=console, expand=True, transient=True, redirect_stdout=False, redirect_stderr=False
+    )
 
 
 def wait_for(lab: Lab, study: Study, met: Callable[[], bool]) -> None:

@@ -17,7 +17,7 @@ from ..agents import Agent, name_of
 from ..command_agents.agent import CommandExperiments
 from ..core.base.errors import Refused
 from ..core.base.safe_text import safe, safe_line
-from ..core.base.wording import listed
+from ..core.base.wording import listed, span
 from ..core.runs.sandbox import Sandbox
 from ..core.votes.ballot import Choice
 from ..core.votes.file_plan import FilePlan
@@ -41,6 +41,7 @@ from ..views.render import terminal, terminal_study
 from .follow import WORDS
 from .follow_study import follow_study, say_detached
 from .parser import improving_lab, must_exist, screen
+from .study_limits import SHORT_SEARCH, is_short_search, limits_of, short_search_seconds
 
 Data = dict[str, Any]
 
@@ -52,7 +53,7 @@ def improve_file(
     as_data: Callable[[Lab, Study], Data],
 ) -> tuple[int, Data]:
     """Run the command. Return its exit code, and what `--json` prints."""
-    limits = study_limits(options.goal, options.experiments, options.seconds, options.timeout, sandbox, options.repeats)
+    limits = study_limits(options.goal, *limits_of(options), options.timeout, sandbox, options.repeats)
     if not Path(options.run).suffix and not Path(options.run).exists():
         options.usage_error("name a .ipynb or .py file, or a run with an objective and --may-change")
     request = file_request(options.run, options.score, options.cells, options.folds)
@@ -65,21 +66,41 @@ def improve_file(
         lab = open_lab() if _has_lab(options.store) and not options.check else None
         study = None if lab is None else unfinished_study(lab, request, options.agents)
         if lab is not None and study is not None:
-            print(safe(f"{study.plan}\n{continuing(study, request)}"))
-            if absent := [name for name in map(name_of, options.agents or ()) if name not in study.terms.agents]:
-                print(safe(f"Its terms do not name {listed(absent)}. To change its agents, end it and start again."))
+            _say_it_continues(study, request, options)
         else:
             with planned(request) as (plan, wait_for_rest):
                 warned = print_plan(plan, request, default_agents() if options.agents is None else options.agents)
+                print(f"{'Limits':<12}{_limits_in_words(options)}", flush=True)
                 if options.check or not (options.yes or _agrees_to_start()):
                     return 0, {"plan": plan.to_dict()}
                 lab = lab or open_lab()
                 prepared = wait_for_rest()
+            if is_short_search(options):
+                limits = limits._replace(seconds=short_search_seconds(prepared.plan.seconds))
             study = _opened(lab, prepared, limits, options, go_unconfined)
             say_what_is_new(study, warned)
         options.continues = f"`hexdag-lab improve {shlex.quote(options.run)}` continues the study"
+        options.continues += f".\nFor a verdict on the best so far, first run `hexdag-lab finish-study {study.run.id}`."
         code = _follow(lab, study, request, options)
         return code, as_data(lab, study)
+
+
+def _say_it_continues(study: Study, request: FileRequest, options: argparse.Namespace) -> None:
+    """Print the plan of a study that is continued, and the options that come too late for it."""
+    terms, run = study.terms, study.run.id
+    print(safe(f"{study.plan}\n{continuing(study, request)}"))
+    if absent := [name for name in map(name_of, options.agents or ()) if name not in terms.agents]:
+        print(safe(f"Its terms do not name {listed(absent)}. To change its agents, end it and start again."))
+    if options.experiments not in (None, terms.experiments) or options.seconds not in (None, terms.seconds):
+        print(f"Its limits stay {span(terms.seconds)} or {terms.experiments:,} experiments.")
+        print(f"`hexdag-lab extend-study {run}` raises them, and `hexdag-lab finish-study {run}` ends it now.")
+
+
+def _limits_in_words(options: argparse.Namespace) -> str:
+    if is_short_search(options):
+        return f"{span(SHORT_SEARCH)}, or more for a slow model; --seconds 3600 searches longer"
+    experiments, seconds = limits_of(options)
+    return f"{span(seconds)} or {experiments:,} experiments"
 
 
 def _has_lab(store: str) -> bool:
@@ -120,7 +141,8 @@ def _opened(
     go_unconfined: Callable[[Refused], None],
 ) -> Study:
     try:
-        with redirect_stdout(None):  # the remarks are printed afterwards, without those of the plan
+        # The remarks are printed afterwards, without those of the plan.
+        with Console(stderr=True).status("Starting the study"), redirect_stdout(None):
             return open_file_study(lab, prepared, limits, options.agents, options.by)
     except Refused as refused:
         if refused.rule != "sandbox":

@@ -35,9 +35,11 @@ def test_a_study_survives_ctrl_c_and_one_question_approves_and_pulls(shell):
     terminal.child.send_signal(signal.SIGINT)
     assert terminal.end() == 130
     assert "`hexdag-lab improve circle.ipynb` continues the study" in terminal.shown
+    assert "first run `hexdag-lab finish-study circle`" in terminal.shown
 
     shell("submit", "circle", "--cell", "6=cell.py", "--pool", "inline")
-    said = shell("improve", "circle.ipynb", "--yes", "--pool", "inline")
+    said = shell("improve", "circle.ipynb", "--yes", "--pool", "inline", "--experiments", "5")
+    assert "Its limits stay 8 h or 1 experiment" in said
     assert "Verdict: better" in said
     assert "+model = KNeighborsClassifier()" in said
     assert "hexdag-lab vote circle/s1 approve" in said
@@ -82,6 +84,15 @@ def test_the_tuner_answers_a_request_for_changes_at_the_question_and_one_that_wa
         "requests changes: and again" in said,
     ) == (True, False, True)
     shell("audit", "circle")
+
+
+def test_by_default_the_search_ends_after_a_short_time(shell, monkeypatch):
+    monkeypatch.setattr("hexdag_lab.cli.improve_file.short_search_seconds", lambda baseline_seconds: 1.0)
+    write_notebook(shell.home)
+    done = shell.run("improve", "circle.ipynb", "--yes", "--pool", "inline", "--folds", "1", "--json")
+    assert "Limits      3 min" in done.stderr
+    assert "100 experiments, 1 s in all" in " ".join(json.loads(done.stdout)["terms"])
+    assert not json.loads(done.stdout)["open"]
 
 
 def test_ctrl_c_during_the_plain_run_leaves_no_process(shell):

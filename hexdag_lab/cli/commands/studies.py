@@ -19,6 +19,7 @@ from ...lab import Experiment, Lab, Run, Study
 from ...text_files import read_text
 from ..named_agents import add_options, named_agents
 from ..parser import Commands, improving_lab, must_exist, node_parameter, pair, screen, watched
+from ..study_limits import EXPERIMENTS, limits_of
 
 POOL = 'where experiments run if no process leads the lab: "dask" (own workers), "inline" or a scheduler address'
 SANDBOX_FLAGS = ("read", "env", "network", "gpu", "memory", "shared_memory")
@@ -93,14 +94,10 @@ def _add_terms(improve: argparse.ArgumentParser) -> None:
     text = "who may experiment besides you; default: agents with an experiment function, and invited assistants"
     improve.add_argument("--agents", **names, help=text)
     improve.add_argument("--goal", default="", metavar="TEXT", help="what the agents should know and try")
-    improve.add_argument(
-        "--experiments",
-        type=int,
-        default=100,
-        metavar="N",
-        help="the maximum number of experiments; default: %(default)s",
-    )
-    improve.add_argument("--seconds", type=float, default=8 * 3600, help="how long it stays open; default: 8 hours")
+    text = f"the maximum number of experiments; default: {EXPERIMENTS}"
+    improve.add_argument("--experiments", type=int, metavar="N", help=text)
+    text = "how long it stays open; default: 8 hours, or 3 minutes if you wait for the tuner on a file and set no limit"
+    improve.add_argument("--seconds", type=float, help=text)
     text = "the time limit for one experiment; default: %(default)s"
     improve.add_argument("--timeout", type=float, default=600, metavar="SECONDS", help=text)
     text = "the fresh fits of each side for the verdict, if the code is random; default: %(default)s"
@@ -177,6 +174,7 @@ def _improve_file(options: argparse.Namespace, sandbox: Sandbox | bool) -> int:
 
 
 def _open(run: Run, options: argparse.Namespace, sandbox: Sandbox | bool) -> Study:
+    experiments, seconds = limits_of(options)
     with redirect_stdout(None):  # the card has these remarks
         return run.improve(
             options.objective,
@@ -185,8 +183,8 @@ def _open(run: Run, options: argparse.Namespace, sandbox: Sandbox | bool) -> Stu
             holdout=options.holdout,
             agents=options.agents,
             goal=options.goal,
-            experiments=options.experiments,
-            seconds=options.seconds,
+            experiments=experiments,
+            seconds=seconds,
             timeout=options.timeout,
             sandbox=sandbox,
             repeats=options.repeats,

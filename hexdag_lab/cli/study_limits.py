@@ -1,0 +1,29 @@
+"""How long `improve` searches if `--experiments` and `--seconds` do not say it."""
+
+from __future__ import annotations
+
+import argparse
+from math import ceil
+
+EXPERIMENTS = 100
+NIGHT = 8 * 3600.0  #: seconds
+SHORT_SEARCH = 180.0  #: seconds; with the start and the final fits, a small notebook has its verdict in five minutes
+FEWEST_FITS = 5  #: how often the unchanged cells could run in a short search
+
+
+def limits_of(options: argparse.Namespace) -> tuple[int, float]:
+    """Return the number of experiments and the seconds that were asked for, or else those of a night."""
+    experiments = EXPERIMENTS if options.experiments is None else options.experiments
+    return experiments, NIGHT if options.seconds is None else options.seconds
+
+
+def is_short_search(options: argparse.Namespace) -> bool:
+    """Return whether somebody waits for the tuner alone, and has set no limit."""
+    is_tuner_alone = options.agents is None or (options.named == ["tuner"] and len(options.agents) == 1)
+    has_limit = options.experiments is not None or options.seconds is not None
+    return is_tuner_alone and options.wait and not options.detach and not has_limit
+
+
+def short_search_seconds(baseline_seconds: float) -> float:
+    """Return the time of a short search: whole minutes, and more of them for a slow model."""
+    return max(SHORT_SEARCH, 60.0 * ceil(FEWEST_FITS * baseline_seconds / 60))
