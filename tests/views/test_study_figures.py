@@ -11,7 +11,7 @@ from hexdag_lab.core.base.persistent.overlay import Overlay
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.machine.studies.state import StudyState
 from hexdag_lab.core.runs.experiment import Control, ExperimentRecord
-from hexdag_lab.core.runs.run import NodeState
+from hexdag_lab.core.runs.run import Failure, NodeState
 from hexdag_lab.core.runs.sandbox import Measure
 from hexdag_lab.core.votes.evidence import Evidence, Gain
 from hexdag_lab.core.votes.study import StudyTerms
@@ -153,3 +153,11 @@ def test_the_picture_and_the_terminal_show_the_spread_and_the_other_numbers():
         "e1 by bot: 0.87 ±0.04, gains 0.06 ±0.06 against baseline, recall 0.375 (much worse), f1 0.52, in 1.2 s"
     )
     assert terminal_study.scores(study) == "evaluate.auc 0.81 -> 0.87 ±0.04 (e1, best of 1), higher is better"
+
+
+def test_the_terminal_does_not_call_a_stopped_experiment_a_failure():
+    failure = Failure("Stopped", "the study ended first: its 3 min are over")
+    record = replace(E1, state=NodeState.FAILED, failure=failure)
+    study = SimpleNamespace(feed=SimpleNamespace(state=SimpleNamespace(study=study_with(E1))))
+    line = terminal_study.line(study, SimpleNamespace(id="e1", by="bot", record=record, error=str(failure), reason=""))
+    assert (line.plain, line.style) == ("e1 by bot: stopped, the study ended first: its 3 min are over", "")

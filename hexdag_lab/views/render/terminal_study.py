@@ -15,7 +15,7 @@ from ...core.machine.studies.control import describe_control
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.intervening import why_excluded
 from ...core.machine.studies.state import StudyState
-from ...core.runs.experiment import BASELINE, ExperimentRecord
+from ...core.runs.experiment import BASELINE, STOPPED, ExperimentRecord
 from ...core.votes.digits import rounded
 from ...core.votes.study import better
 from ...lab import Experiment, Study
@@ -119,7 +119,10 @@ def line(study: Study, one: Experiment) -> Text:
     """An experiment in one line, for logs."""
     state, record = study_of(study.feed.state), one.record
     texts, gain = figures(state, record), gain_of(state, record)
-    text = f"{one.id} by {wording.clean(one.by, 40)}: {_score(record, texts)}"
+    text = f"{one.id} by {wording.clean(one.by, 40)}: "
+    if record.failure is not None and record.failure.kind == STOPPED:  # no fault, and usual at a time limit
+        return Text(f"{text}stopped, {wording.clean(record.failure.message, LONGEST)}")
+    text += _score(record, texts)
     if texts["score"] and (spread := best_figures(state)["spread"]):
         text += f" {spread}"
     if gain is not None:
