@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
+from ..dag.structure.levels import reached
 from ..runs.run import NodeRecord
 from ..runs.value import Kept
 from . import effects as ef
@@ -56,14 +57,9 @@ class Step:
     def submitted_below(self, names: Iterable[str]) -> tuple[str, ...]:
         """Everything downstream of some nodes that was submitted on the strength of them, wave by wave."""
         dag, nodes = self.state.dag, self.state.nodes
-        found: set[str] = set()
-        stack = [name for name in names if name in dag]
-        while stack:
-            for down in dag.dependents(stack.pop()):
-                if down not in found and nodes[down].submitted:
-                    found.add(down)
-                    stack.append(down)
-        return tuple(sorted(found, key=lambda name: (dag.level(name), name)))
+        start = [name for name in names if name in dag]
+        below = reached(start, lambda name: (down for down in dag.dependents(name) if nodes[down].submitted))
+        return tuple(sorted(below, key=lambda name: (dag.level(name), name)))
 
     def recall(self, names: Iterable[str]) -> None:
         """Take submitted attempts back from the pool (the state is changed by the event that follows)."""
@@ -87,14 +83,12 @@ class Step:
         """Take back submissions that wait in the pool for the result of a node, directly or through other nodes.
         Submissions that got that result from the journal continue."""
         dag, nodes = self.state.dag, self.state.nodes
-        found: set[str] = set()
-        stack = [node]
-        while stack:
-            for down in dag.dependents(stack.pop()):
-                if nodes[down].chained and down not in found:
-                    found.add(down)
-                    stack += [] if nodes[down].submitted else [down]
-        chained = [name for name in found if nodes[name].submitted]
+
+        def chained_to(name: str) -> list[str]:
+            passes_on = name == node or not nodes[name].submitted
+            return [down for down in dag.dependents(name) if passes_on and nodes[down].chained]
+
+        chained = [name for name in reached([node], chained_to) if nodes[name].submitted]
         self._take_back(sorted({*chained, *self.submitted_below(chained)}, key=lambda n: (dag.level(n), n)), why)
 
     def _take_back(self, names: Sequence[str], why: str) -> None:

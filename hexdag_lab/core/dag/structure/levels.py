@@ -10,9 +10,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from heapq import heappop, heappush
+from typing import TypeVar
 
 from ...base.errors import CycleError
 
+T = TypeVar("T")
 Neighbours = Callable[[str], Iterable[str]]
 
 
@@ -158,9 +160,9 @@ def _find_cycle(left: set[str], downs: Mapping[str, Iterable[str]]) -> tuple[str
         places[name] = len(path) - 1
 
 
-def reached(nodes: Iterable[str], following: Neighbours) -> frozenset[str]:
+def reached(nodes: Iterable[T], following: Callable[[T], Iterable[T]]) -> frozenset[T]:
     """All that can be reached from some nodes, step by step."""
-    found: set[str] = set()
+    found: set[T] = set()
     stack = list(nodes)
     while stack:
         new = set(following(stack.pop())) - found

@@ -10,6 +10,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ...dag.node import NodeSpec
+from ...dag.structure.levels import reached
 from ...runs.run import SETTLED, Failure, NodeRecord, NodeState, backoff
 from .. import events as ev
 from .. import messages as ms
@@ -102,17 +103,10 @@ def _fail(step: Step, node: str, failure: Failure, seconds: float) -> None:
         step.emit(ev.NodesBlocked, node=node, version=version, nodes=blocked)
 
 
-def _unsettled_below(state: RunState, node: str) -> set[str]:
+def _unsettled_below(state: RunState, node: str) -> frozenset[str]:
     """All nodes that wait for a node, direct and indirect. A node that has its own result still serves its
     downstreams."""
-    found: set[str] = set()
-    stack = [node]
-    while stack:
-        for down in counted_below(state, stack.pop()):
-            if down not in found and state.nodes[down].state not in SETTLED:
-                found.add(down)
-                stack.append(down)
-    return found
+    return reached([node], lambda up: (n for n in counted_below(state, up) if state.nodes[n].state not in SETTLED))
 
 
 def skipped(step: Step, m: ms.Skipped) -> None:
@@ -131,15 +125,13 @@ def skipped(step: Step, m: ms.Skipped) -> None:
 
 def _starved(state: RunState, node: str) -> tuple[str, ...]:
     """All nodes that cannot continue without the result of a node, direct and indirect, wave by wave."""
-    dag, found, stack = state.dag, {node}, [node]
-    while stack:
-        for down in dag.dependents(stack.pop()):
-            if down in found or state.nodes[down].state in SETTLED:
-                continue
-            if lacks(dag.entries[down], state.nodes, found):
-                found.add(down)
-                stack.append(down)
-    return tuple(sorted(found - {node}, key=lambda name: (dag.level(name), name)))
+    dag, nodes = state.dag, state.nodes
+
+    def needing(up: str) -> list[str]:
+        unsettled = (down for down in dag.dependents(up) if nodes[down].state not in SETTLED)
+        return [down for down in unsettled if lacks(dag.entries[down], nodes, {up})]
+
+    return tuple(sorted(reached([node], needing), key=lambda name: (dag.level(name), name)))
 
 
 def premature(step: Step, node: str, rec: NodeRecord, what: str) -> bool:

@@ -11,6 +11,7 @@ from dataclasses import replace
 
 from ...dag.changeset import Changeset
 from ...dag.conflict import Conflict
+from ...dag.structure.levels import reached
 from ...runs.inputs import readers
 from ...runs.run import SETTLED, NodeState, RunStatus
 from ...votes.ballot import Choice
@@ -62,16 +63,9 @@ def waiting(state: RunState, proposal: Proposal) -> tuple[str, ...]:
 
 def _waits_itself(state: RunState, id_: str, node: str) -> bool:
     """Whether a node, or an upstream that it still needs, is suspended until this proposal is decided."""
-    seen, stack = {node}, [node]
-    while stack:
-        name = stack.pop()
-        rec = state.nodes[name]
-        if rec.state is NodeState.SUSPENDED and rec.waits_for == id_:
-            return True
-        open_ = {up for up in state.dag.dependencies(name) if state.nodes[up].state not in SETTLED} - seen
-        seen |= open_
-        stack += open_
-    return False
+    dag, nodes = state.dag, state.nodes
+    needed = reached([node], lambda name: (up for up in dag.dependencies(name) if nodes[up].state not in SETTLED))
+    return any(nodes[name].state is NodeState.SUSPENDED and nodes[name].waits_for == id_ for name in (node, *needed))
 
 
 def voters(proposal: Proposal) -> str:

@@ -14,6 +14,7 @@ from ...dag.code.source.literals import literal
 from ...dag.code.source.text_nodes import own_params
 from ...dag.dag import Dag
 from ...dag.node import part_of
+from ...dag.structure.levels import reached
 from ...runs.inputs import taken
 from ...runs.value import Kept
 
@@ -30,12 +31,8 @@ def holdout_only(dag: Dag, objective: str, holdout: str) -> frozenset[str]:
 def label_nodes(dag: Dag, may_change: Collection[str], *judges: str) -> frozenset[str]:
     """Return the nodes whose results reach some judges past all that changed code may take."""
     takes = frozenset(may_change).union(*map(dag.dependencies, may_change))
-    seen, todo = set(judges), list(judges)
-    while todo:
-        ups = dag.dependencies(todo.pop()) - takes - seen
-        seen |= ups
-        todo += ups
-    return frozenset(seen) - dag.below(*may_change)
+    above = reached(judges, lambda name: dag.dependencies(name) - takes)
+    return above.union(judges) - dag.below(*may_change)
 
 
 class Withheld:

@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from ....base.safe_text import python_lines
 from ...node import NodeSpec
+from ...structure.levels import reached
 from ..lookups import IMPORTED, Import, Lookups, absolute, aliases_in, lookups_in
 from ..source.definitions import Definition, GlobalName, import_of
 from ..source.text_nodes import distinct_sources
@@ -52,12 +53,8 @@ class NameGraph:
 
     def of_nodes(self, specs: Iterable[NodeSpec]) -> set[GlobalName]:
         """Return all that the code of some nodes reaches."""
-        reached = set[GlobalName]()
-        new = {part.place for source in distinct_sources(specs) for part in source.definitions}
-        while new:
-            reached |= new
-            new = {used for place in new for used in self._uses(place)} - reached
-        return reached
+        places = {part.place for source in distinct_sources(specs) for part in source.definitions}
+        return places | reached(places, self._uses)
 
     def with_users(self, reasons: Mapping[GlobalName, str], exempt: Container[GlobalName]) -> dict[GlobalName, str]:
         """Spread marks from some places to all code that uses them, directly or not, and return all marked places.
