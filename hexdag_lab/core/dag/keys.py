@@ -22,6 +22,7 @@ from .changeset import Changeset
 from .code.identity.function_code import Code
 from .dag import Dag
 from .node import CALLBACKS, NodeSpec
+from .structure.levels import reached
 from .wiring import MANY, Wire
 
 LANGUAGE_MODEL = "llm"  #: the capability that a node requires if it calls a language model
@@ -84,38 +85,24 @@ def action_key(spec: bytes, inputs: Iterable[KeyedInput]) -> str:
 class PlanKeys(Mapping[str, bytes]):
     """The plan keys of a graph, 32 bytes each. A key is computed on first use, together with those upstream of it.
 
-    `older` are the keys of another version. Keys of nodes that are neither changed nor below a change come from there.
+    `older` are the keys of another version. Those that it has computed are kept, except for changed nodes and below.
     """
 
     def __init__(self, dag: Dag, older: PlanKeys | None = None) -> None:
-        self.dag, self._older = dag, older
+        self.dag = dag
         self._known: dict[str, bytes] = {}
-        self._moved = frozenset[str]() if older is None else _moved(older.dag, dag)
+        if older is not None:
+            moved = _moved(older.dag, dag)
+            self._known = {name: key for name, key in older._known.items() if name in dag and name not in moved}
 
     def __getitem__(self, name: str) -> bytes:
         if name not in self.dag:
             raise KeyError(name)
-        home = self._home(name)
-        todo = [(home, name)]
-        while todo:
-            keys, node = todo[-1]
-            wires = keys.dag.wires(node)
-            above = [(keys._home(w.up), w) for w in wires]
-            missing = [(home_of, w.up) for home_of, w in above if w.up not in home_of._known]
-            if missing and node not in keys._known:
-                todo += missing
-                continue
-            todo.pop()
-            if node not in keys._known:
-                keys._known[node] = _plan_key(keys.dag.nodes[node], [(w, k._known[w.up]) for k, w in above])
-        return home._known[name]
-
-    def _home(self, name: str) -> PlanKeys:
-        """The keys of the oldest version that has the node with the same key."""
-        keys = self
-        while keys._older is not None and name not in keys._moved:
-            keys = keys._older
-        return keys
+        dag, known = self.dag, self._known
+        missing = reached([name], lambda node: (up for up in dag.dependencies(node) if up not in known))
+        for node in sorted({name, *missing}, key=dag.level):
+            known[node] = _plan_key(dag.nodes[node], [(wire, known[wire.up]) for wire in dag.wires(node)])
+        return known[name]
 
     def __iter__(self) -> Iterator[str]:
         return iter(self.dag)
@@ -139,7 +126,7 @@ def _moved(old: Dag, new: Dag) -> frozenset[str]:
 
 def outdated(old: Dag, new: Dag) -> tuple[str, ...]:
     """The nodes of `new` that would have to run after `old`, sorted: their plan keys are new."""
-    before = PlanKeys(old)
+    before, candidates = PlanKeys(old), sorted(_moved(old, new))
+    old_keys = {name: before.get(name) for name in candidates}
     after = PlanKeys(new, before)
-    candidates = sorted(_moved(old, new))
-    return tuple(name for name in candidates if name not in before or before[name] != after[name])
+    return tuple(name for name in candidates if old_keys[name] != after[name])
