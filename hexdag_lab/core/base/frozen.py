@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any, NoReturn, Self, TypeVar
 
 from .canon import hash_of
@@ -27,6 +27,10 @@ class FrozenDict(dict[str, V]):
         new = type(self).__new__(type(self))
         dict.update(new, both)
         return new
+
+    def without(self, keys: Collection[str]) -> FrozenDict[V]:
+        """The same without some keys, which it need not have."""
+        return FrozenDict({key: value for key, value in self.items() if key not in keys}) if self else self
 
     def __hash__(self) -> int:  # type: ignore[override]  # a dict has no hash
         return hash(hash_of(self))

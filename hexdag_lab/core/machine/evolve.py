@@ -113,7 +113,7 @@ def _run_attached(state: RunState, e: ev.RunAttached) -> RunState:
         elif name in e.again:
             nodes = nodes.set(name, rec._replace(state=NodeState.READY, result=None, why="its result was not kept"))
             left += 1
-    hooks = FrozenDict({agent: seq for agent, seq in state.hooks.items() if agent not in e.absent})
+    hooks = state.hooks.without(e.absent)
     state = clocked(state, state.at, None)  # the run made no progress in between
     state = state._replace(nodes=nodes, left=left, outstanding=0, frontier=None, lanes=FrozenDict(), hooks=hooks)
     state = state._replace(held=FrozenDict(), claims=FrozenDict(), unstored=())
@@ -182,7 +182,7 @@ def _withdrawn(state: RunState, e: ev.AttemptsWithdrawn) -> RunState:
     nodes = state.nodes
     for name in e.nodes:
         nodes = nodes.set(name, nodes[name]._replace(submitted=False, state=NodeState.WAITING, why=e.why))
-    held = FrozenDict({name: item for name, item in state.held.items() if name not in e.nodes})
+    held = state.held.without(e.nodes)
     state = state._replace(nodes=nodes, outstanding=state.outstanding - len(e.nodes), held=held)
     return recounted(state, with_downs(state.dag, e.nodes))
 
@@ -237,7 +237,7 @@ def _node_succeeded(state: RunState, e: ev.NodeSucceeded) -> RunState:
             met.append(down)
     held = state.held
     if e.node in held:
-        held = FrozenDict({name: item for name, item in held.items() if name != e.node})
+        held = held.without([e.node])
     nodes = state.nodes.update(changed)
     outstanding, left, produced = state.outstanding - 1, state.left - 1, state.produced + e.result.size
     state = state._replace(nodes=nodes, outstanding=outstanding, left=left, held=held, produced=produced, **paid)
@@ -281,7 +281,7 @@ def _reopened(state: RunState, names: Iterable[str]) -> RunState:
 
 
 def _retry_due(state: RunState, e: ev.RetryDue) -> RunState:
-    dues = FrozenDict({name: due for name, due in state.dues.items() if name != e.node})
+    dues = state.dues.without([e.node])
     state = state._replace(dues=dues, nodes=state.nodes.set(e.node, state.nodes[e.node]._replace(due=None)))
     return queued(state, [e.node])
 
@@ -320,7 +320,7 @@ def _nodes_skipped(state: RunState, e: ev.NodesSkipped) -> RunState:
             why = lacks(state.dag.entries[name], nodes)
             nodes = nodes.set(name, rec._replace(state=NodeState.SKIPPED, due=None, waits_for="", why=why))
             left -= 1
-    dues = FrozenDict({name: due for name, due in state.dues.items() if name not in e.nodes})
+    dues = state.dues.without(e.nodes)
     return recounted(state._replace(nodes=nodes, left=left, dues=dues), with_downs(state.dag, e.nodes))
 
 
@@ -332,7 +332,7 @@ def _nodes_blocked(state: RunState, e: ev.NodesBlocked) -> RunState:
         nodes = nodes.set(
             name, rec._replace(state=NodeState.BLOCKED, submitted=False, due=None, why=f"upstream {e.node} failed")
         )
-    dues = FrozenDict({name: due for name, due in state.dues.items() if name not in e.nodes})
+    dues = state.dues.without(e.nodes)
     state = state._replace(nodes=nodes, outstanding=outstanding, left=state.left - len(e.nodes), dues=dues)
     return recounted(state, with_downs(state.dag, e.nodes))
 

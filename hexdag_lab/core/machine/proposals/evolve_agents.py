@@ -27,15 +27,14 @@ def seated(state: RunState, seat: Seat, seen: int) -> RunState:
 
 def _seat_taken(state: RunState, e: ev.SeatTaken) -> RunState:
     """An agent that is added again starts without earlier failures."""
-    after = _with(seated(state, e.seat, state.seq), e.seat.id, 0, None)
+    after = _without_failures(seated(state, e.seat, state.seq), e.seat.id)
     was_serial = e.seat.id in state.seats and state.seats[e.seat.id].serial
     return after if e.seat.serial == was_serial else requeued(after, e.seat.id)
 
 
 def _seat_left(state: RunState, e: ev.SeatLeft) -> RunState:
-    seats = FrozenDict({name: seat for name, seat in state.seats.items() if name != e.agent})
-    hooks = FrozenDict({name: upto for name, upto in state.hooks.items() if name != e.agent})
-    after = _with(without_agent(state, e.agent)._replace(seats=seats, hooks=hooks), e.agent, 0, None)
+    after = without_agent(_without_failures(state, e.agent), e.agent)
+    after = after._replace(seats=state.seats.without([e.agent]), hooks=state.hooks.without([e.agent]))
     return requeued(after, e.agent) if e.agent in state.seats and state.seats[e.agent].serial else after
 
 
@@ -53,9 +52,11 @@ def voted(state: RunState, ballot: Ballot) -> RunState:
 
 
 def _counted(state: RunState, agent: str, failed: bool) -> RunState:
-    if agent in state.suspended or not (failed or agent in state.failing):
+    if agent in state.suspended:
         return state
-    return _with(state, agent, state.failing.get(agent, 0) + 1 if failed else 0, None)
+    if failed:
+        return state._replace(failing=state.failing.updated({agent: state.failing.get(agent, 0) + 1}))
+    return _without_failures(state, agent) if agent in state.failing else state
 
 
 def _agent_called(state: RunState, e: ev.AgentCalled) -> RunState:
@@ -64,16 +65,11 @@ def _agent_called(state: RunState, e: ev.AgentCalled) -> RunState:
 
 
 def _agent_suspended(state: RunState, e: ev.AgentSuspended) -> RunState:
-    hooks = FrozenDict({name: upto for name, upto in state.hooks.items() if name != e.agent})
-    return _with(state._replace(hooks=hooks), e.agent, state.failing.get(e.agent, 0), e.why)
+    return state._replace(hooks=state.hooks.without([e.agent]), suspended=state.suspended.updated({e.agent: e.why}))
 
 
-def _with(state: RunState, agent: str, failures: int, suspended: str | None) -> RunState:
-    failing = {name: count for name, count in state.failing.items() if name != agent}
-    out = {name: why for name, why in state.suspended.items() if name != agent}
-    failing |= {agent: failures} if failures else {}
-    out |= {agent: suspended} if suspended is not None else {}
-    return state._replace(failing=FrozenDict(failing), suspended=FrozenDict(out))
+def _without_failures(state: RunState, agent: str) -> RunState:
+    return state._replace(failing=state.failing.without([agent]), suspended=state.suspended.without([agent]))
 
 
 AGENTS: dict[type, Callable[[RunState, Any], RunState]] = {

@@ -169,7 +169,7 @@ def _why(name: str, e: ev.VersionCommitted) -> str:
 def _forgotten(state: RunState, names: set[str]) -> RunState:
     """Without the retries of some nodes, and without early results of those that are not in the pool any more."""
     return state._replace(
-        dues=FrozenDict({name: due for name, due in state.dues.items() if name not in names}),
+        dues=state.dues.without(names),
         held=FrozenDict({name: item for name, item in state.held.items() if _in_pool(state, name)}),
     )
 

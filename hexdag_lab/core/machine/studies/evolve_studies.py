@@ -42,7 +42,7 @@ def _submitted(state: RunState, e: ev.ExperimentSubmitted) -> RunState:
     if e.proof is not None:  # a signature is used once
         state = state._replace(counters=FrozenDict({**state.counters, new.by: e.proof.counter}))
     study = study._replace(
-        errors=_without(study.errors, new.by), paused=_without(study.paused, new.by), finished=study.finished - {new.by}
+        errors=study.errors.without([new.by]), paused=study.paused.without([new.by]), finished=study.finished - {new.by}
     )
     return state._replace(study=study)
 
@@ -56,10 +56,6 @@ def _counted(study: StudyState, new: ExperimentRecord, graph: str) -> StudyState
     if new.same_as:
         return study._replace(repeated=study.repeated + 1)
     return study._replace(graphs=study.graphs.set(graph, new.id))
-
-
-def _without(reasons: FrozenDict[str], agent: str) -> FrozenDict[str]:
-    return FrozenDict({name: why for name, why in reasons.items() if name != agent})
 
 
 def _evaluation_changed(study: StudyState, e: ev.EvaluationChanged) -> StudyState:
@@ -138,7 +134,7 @@ def _experimenter_failed(study: StudyState, e: ev.ExperimenterFailed) -> StudySt
 
 
 def _experimenter_finished(study: StudyState, e: ev.ExperimenterFinished) -> StudyState:
-    errors = FrozenDict({**study.errors, e.agent: e.why}) if e.why else _without(study.errors, e.agent)
+    errors = FrozenDict({**study.errors, e.agent: e.why}) if e.why else study.errors.without([e.agent])
     return study._replace(errors=errors, finished=study.finished | {e.agent}, paused_at=e.at)
 
 

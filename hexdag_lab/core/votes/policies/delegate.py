@@ -99,7 +99,7 @@ class Delegate(Policy):
                 rest = f"{seat.id} beyond {name}'s share"
                 seats.append(replace(seat, id=rest, weight=seat.weight * (1 - part)))
                 cast[rest] = Ballot(Choice.ABSTAIN, voter=rest)
-        logits = FrozenDict({n: logit for n, logit in electorate.earned.logits.items() if n not in spoken})
+        logits = electorate.earned.logits.without(spoken)
         earned = replace(electorate.earned, logits=logits)
         return cast, replace(electorate, seats=tuple(seats), earned=earned)
 
