@@ -131,6 +131,25 @@ def _parts(policy: Policy, kind: type[Both] | type[Either]) -> tuple[Policy, ...
     return policy.parts if isinstance(policy, kind) else (policy,)
 
 
+class WrappingPolicy(Policy):
+    """Base of policies that add a rule to another one. Its deadline, weights and seal stay."""
+
+    __slots__ = ()
+    policy: Policy
+
+    def deadline(self, electorate: Electorate, after: float = -inf) -> float | None:
+        return self.policy.deadline(electorate, after)
+
+    def weights(self, electorate: Electorate) -> Mapping[str, Fraction]:
+        return self.policy.weights(electorate)
+
+    def seals(self) -> bool:
+        return self.policy.seals()
+
+    def learns(self) -> bool:
+        return self.policy.learns()
+
+
 class _Combined(Policy):
     __slots__ = ()
     parts: tuple[Policy, ...]

@@ -5,21 +5,20 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from fractions import Fraction
-from math import inf
 from typing import TYPE_CHECKING, Any
 
 from ...base.codec import record
 from ...base.frozen import FrozenDict
 from ..agent import Seat, weight_of
 from ..ballot import Ballot, Choice
-from ..policy import Ballots, Electorate, Opinion, Policy
+from ..policy import Ballots, Electorate, Opinion, Policy, WrappingPolicy
 from .weights import ORCHESTRATORS, roles, voting_weight
 
 MAX_LINKS = 3  #: from a voter over her delegate's delegates to the one whose ballot counts
 
 
 @record
-class Delegate(Policy):
+class Delegate(WrappingPolicy):
     """Adds delegation to a policy: for a voter who has not voted, the delegate's ballot counts.
 
     A voter's own ballot always replaces the delegate's. If the delegate has not voted either, the ballot of the
@@ -62,18 +61,6 @@ class Delegate(Policy):
         object.__setattr__(self, "voters", roles(self.voters))
         if not 0 < self.most <= 1:
             raise ValueError(f"most must be a share above 0 and at most 1, not {self.most}")
-
-    def seals(self) -> bool:
-        return self.policy.seals()
-
-    def learns(self) -> bool:
-        return self.policy.learns()
-
-    def weights(self, electorate: Electorate) -> Mapping[str, Fraction]:
-        return self.policy.weights(electorate)
-
-    def deadline(self, electorate: Electorate, after: float = -inf) -> float | None:
-        return self.policy.deadline(electorate, after)
 
     def evaluate(self, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
         return self.policy.evaluate(*self.represented(ballots, electorate), now)

@@ -12,7 +12,7 @@ from ...base.codec import record
 from ...base.frozen import FrozenDict
 from ..agent import weight_of
 from ..ballot import Choice
-from ..policy import Ballots, Both, Deadline, Electorate, Opinion, Policy, Verdict, joined
+from ..policy import Ballots, Both, Deadline, Electorate, Opinion, Policy, Verdict, WrappingPolicy, joined
 from .weights import ORCHESTRATORS, has_vote
 
 OWNER = "owner"  #: means the lab's owner, wherever an agent can be named
@@ -87,7 +87,7 @@ class HumanApproval(Policy):
 
 
 @record
-class PersonForRisk(Policy):
+class PersonForRisk(WrappingPolicy):
     """Another policy which also needs the approval of a person: for operations of high risk, and where an agent would
     wake a resting run.
 
@@ -114,18 +114,6 @@ class PersonForRisk(Policy):
         repeats = electorate.measured and opinion.text == person.text
         pending = [opinion] if opinion.verdict is Verdict.PENDING and not repeats else []
         return joined(person.verdict, [*pending, person._replace(text=risk)])
-
-    def deadline(self, electorate: Electorate, after: float = -inf) -> float | None:
-        return self.policy.deadline(electorate, after)
-
-    def weights(self, electorate: Electorate) -> Mapping[str, Fraction]:
-        return self.policy.weights(electorate)
-
-    def seals(self) -> bool:
-        return self.policy.seals()
-
-    def learns(self) -> bool:
-        return self.policy.learns()
 
 
 def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:

@@ -16,7 +16,9 @@ from ..policy import Ballots, Electorate, Opinion, Policy, Verdict
 
 
 class _Count(NamedTuple):
-    """Weights by choice. `out` are the seats that have not voted yet, the heaviest first."""
+    """Weights by choice. `out` are the seats that have not voted yet, the heaviest first.
+
+    `cast` is the number of those that have, and `turnout` their weight."""
 
     yes: Fraction
     no: Fraction
@@ -25,11 +27,12 @@ class _Count(NamedTuple):
     out_weight: Fraction
     out: tuple[str, ...]
     cast: int
+    turnout: Fraction
 
 
 def count(ballots: Ballots, electorate: Electorate, voters: frozenset[str]) -> _Count:
     """Add up the weights of the seats with a role in `voters`, without the proposer."""
-    yes = no = total = abstained = out_weight = Fraction(0)
+    yes = no = total = abstained = out_weight = turnout = Fraction(0)
     out: list[tuple[Fraction, str]] = []
     cast = 0
     for seat in electorate.seats:
@@ -43,13 +46,14 @@ def count(ballots: Ballots, electorate: Electorate, voters: frozenset[str]) -> _
             out.append((-weight, seat.id))
         elif ballot.choice != Choice.ABSENT:
             cast += ballot.present
+            turnout += weight * ballot.present
             if ballot.choice == Choice.APPROVE:
                 yes += weight
             elif ballot.choice in (Choice.REJECT, Choice.REQUEST_CHANGES):
                 no += weight
             else:
                 abstained += weight
-    return _Count(yes, no, total, abstained, out_weight, tuple(name for _, name in sorted(out)), cast)
+    return _Count(yes, no, total, abstained, out_weight, tuple(name for _, name in sorted(out)), cast, turnout)
 
 
 def voting_weight(seat: Seat, electorate: Electorate, voters: frozenset[str]) -> Fraction:
@@ -214,14 +218,9 @@ class Quorum(Policy):
         c = count(ballots, electorate, self.roles)
         if not c.all and (self.voters or self.share):
             return Opinion(Verdict.NO, "nobody may vote on this")
-        turnout = sum((s.weight for s in electorate.seats if self._counts(s, ballots, electorate)), Fraction(0))
-        if c.cast >= self.voters and turnout >= self.share * c.all:
+        if c.cast >= self.voters and c.turnout >= self.share * c.all:
             return Opinion(Verdict.NONE, "")
         text = f"quorum {c.cast} of {self.voters} voters" if self.voters else f"quorum {float(self.share):.0%}"
-        if c.cast + len(c.out) < self.voters or turnout + c.out_weight < self.share * c.all:
+        if c.cast + len(c.out) < self.voters or c.turnout + c.out_weight < self.share * c.all:
             return Opinion(Verdict.NO, f"{text} cannot be reached")
         return Opinion(Verdict.PENDING, f"{text}, needs {' or '.join(c.out)}", c.out)
-
-    def _counts(self, seat: Seat, ballots: Ballots, electorate: Electorate) -> bool:
-        ballot = ballots.get(seat.id)
-        return ballot is not None and ballot.present and bool(voting_weight(seat, electorate, self.roles))
