@@ -14,7 +14,6 @@ from ..dag.catalog import HIGH
 from ..dag.changeset import Changeset
 from ..runs.run import RunStatus
 from ..votes.policies.people import PersonForRisk
-from ..votes.proposal import ProposalState
 from . import effects as ef
 from . import events as ev
 from . import messages as ms
@@ -95,17 +94,7 @@ def published(state: RunState) -> list[ef.Effect]:
 
 def unasked(state: RunState) -> list[ef.AskVote]:
     """The agents whose ballots are missing and who can be asked."""
-    asks: list[ef.AskVote] = []
-    for proposal in state.open_proposals():
-        cast = proposal.cast()
-        undecided = proposal.state is ProposalState.OPEN and proposal.electorate is not None
-        seats = proposal.electorate.seats if undecided and proposal.electorate else ()
-        asks += [
-            ef.AskVote(proposal.id, seat.id)
-            for seat in seats
-            if seat.votes is not None and seat.id not in cast and seat.id != proposal.by
-        ]
-    return asks
+    return [ask for proposal in state.open_proposals() for ask in apply_proposal.missing_votes(proposal)]
 
 
 def _start(step: Step, m: ms.StartRun) -> None:

@@ -13,6 +13,7 @@ import os
 import secrets
 import threading
 import time
+from dataclasses import replace
 from functools import lru_cache
 from hashlib import sha256
 from pathlib import Path
@@ -22,7 +23,7 @@ from urllib.parse import quote
 from ...core.base.errors import NotAllowed, Refused, SchemaError
 from ...core.machine import messages as ms
 from ...core.machine.proposals.renewal import renewal, with_renewal
-from ...core.machine.proposals.signatures import Signable, claims, expired, with_proof
+from ...core.machine.proposals.signatures import Signable, claims, expired
 from ...core.machine.state import RunState
 from ...core.votes.signed import LIFETIME, Proof, canonical_text, is_canonical
 from .hmac_key import make_secret, secret_of
@@ -141,7 +142,7 @@ class Keys:
         counter = self._next_counter(message.by, state.counters.get(message.by, 0))
         expires = int(max(time.time(), state.at)) + LIFETIME  # by the time of the run, if the clock was set back
         text = canonical_text({**claims(state, message), "counter": counter, "expires": expires})
-        return with_proof(message, sign(self._secrets[message.by], text))
+        return replace(message, proof=sign(self._secrets[message.by], text))
 
     def _next_counter(self, agent: str, counted: int) -> int:
         """The time in milliseconds, so that two processes can sign for the same agent without a common counter. Each

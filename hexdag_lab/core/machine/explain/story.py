@@ -74,13 +74,11 @@ def _concerns(event: ev.AnyEvent, node: str) -> bool:
             return node in event.dag
         case ev.AttemptsSubmitted() | ev.LeasesClaimed() | ev.ResultsLost():
             return any(name == node for name, _ in event.nodes)
-        case ev.AttemptsWithdrawn():
+        case ev.AttemptsWithdrawn() | ev.NodesBlocked() | ev.NodesSkipped():
             return node in event.nodes
         case ev.VersionCommitted():
             ends = {name for edge in event.changeset.edges for name in edge}
             return node in ends.union(event.changeset.nodes, event.changeset.results, event.restarted, event.rerun)
-        case ev.NodesBlocked() | ev.NodesSkipped():
-            return node in event.nodes
         case ev.ResultsMissed():
             return bool(event.why.get(node))
         case ev.FilesMarked():

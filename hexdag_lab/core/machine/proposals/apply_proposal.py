@@ -109,7 +109,7 @@ def apply(step: Step, id_: str, by: str) -> None:
         effect, _ = examine(step.state, rebased, id_, step.at)
         effect = replace(effect, asked=proposal.effect.asked + 1)
         step.emit(ev.ProposalRevised, proposal=id_, changeset=rebased, effect=effect, why=why, asks=whose)
-        ask(step, step.state.proposals[id_])
+        step.effects += missing_votes(step.state.proposals[id_])
         return None
     _commit_version(step, proposal, rebased, effect, by)
     return None
@@ -227,13 +227,13 @@ def end(step: Step, kind: type, id_: str, why: str, by: str, **more: str) -> Non
     resume(step, id_, step.state.proposals[id_].state)
 
 
-def ask(step: Step, proposal: Proposal) -> None:
-    """Ask the agents for their ballots, as far as they are missing."""
-    assert proposal.electorate is not None
-    cast = proposal.cast()
-    for seat in proposal.electorate.seats:
-        if seat.votes is not None and seat.id != proposal.by and seat.id not in cast:
-            step.act(ef.AskVote(proposal.id, seat.id))
+def missing_votes(proposal: Proposal) -> list[ef.AskVote]:
+    """The requests to the agents whose ballots are missing; none unless the vote is open."""
+    if proposal.state is not ProposalState.OPEN or proposal.electorate is None:
+        return []
+    done = {proposal.by, *proposal.cast()}
+    seats = (seat for seat in proposal.electorate.seats if seat.votes is not None and seat.id not in done)
+    return [ef.AskVote(proposal.id, seat.id) for seat in seats]
 
 
 def said(check: Check) -> str:

@@ -31,10 +31,10 @@ from .agent_suspension import suspend
 from .apply_proposal import (
     MOVED,
     apply,
-    ask,
     conflict,
     deciders,
     end,
+    missing_votes,
     said,
     steering_checks,
     voters,
@@ -269,9 +269,7 @@ def open_vote(step: Step, proposal: Proposal, wakes: bool = False) -> None:
         return end(step, ev.ProposalRejected, proposal.id, said(broken[0]), CHECKS)
     step.emit(ev.ProposalOpened, proposal=proposal.id, by=proposal.by)
     settle(step, proposal.id)
-    opened = step.state.proposals[proposal.id]
-    if opened.state is ProposalState.OPEN:  # decided proposals need no votes
-        ask(step, opened)
+    step.effects += missing_votes(step.state.proposals[proposal.id])
     return None
 
 
@@ -361,8 +359,8 @@ def _renew(step: Step, m: ms.CastBallot, seat: Seat) -> None:
     step.emit(ev.ProposalMade, proposal=new)
     step.emit(ev.ProposalOpened, proposal=new.id, by=m.by)
     _count(step, m)
-    if (opened := step.state.proposals[new.id]).state is ProposalState.OPEN and opened.effect == new.effect:
-        ask(step, opened)  # a revised proposal has asked already
+    if (opened := step.state.proposals[new.id]).effect == new.effect:
+        step.effects += missing_votes(opened)  # a revised proposal has asked already
     return step.reply(True)
 
 

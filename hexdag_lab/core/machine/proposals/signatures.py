@@ -6,7 +6,6 @@ refusal of its own. A seat without a key, as in journals from before there were 
 
 from __future__ import annotations
 
-from dataclasses import replace
 from functools import lru_cache
 
 from ...base.canon import hash_of
@@ -148,11 +147,6 @@ def key_dropped(state: RunState, seat: Seat) -> Refused | None:
     if old is None or not old.key or seat.key:
         return None
     return NotAllowed(f"{seat.id} has a key in this run, and would lose it", rule="key-dropped", fix="give it a key")
-
-
-def with_proof(m: Signable, proof: Proof) -> Signable:
-    """The message with its proof."""
-    return replace(m, proof=proof)
 
 
 def moved_on(proposal: Proposal, then: str) -> Refused:

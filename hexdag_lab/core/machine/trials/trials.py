@@ -24,7 +24,7 @@ from ...votes.proposal import Proposal, ProposalState
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
-from ..evolve import evolve
+from ..evolve import evolve, replayed
 from ..execution.attempts import task_of
 from ..execution.lost_results import lost
 from ..proposals import signatures
@@ -118,9 +118,7 @@ def _applied(state: RunState, proposal: Proposal, trial: Trial | None) -> RunSta
             proposal.effect.rerun,
         ),
     )  # fmt: skip
-    for event in () if trial is None else _results(then, trial, sampled=True):
-        then = evolve(then, event)
-    return then
+    return then if trial is None else replayed(_results(then, trial, sampled=True), then)
 
 
 def _results(then: RunState, trial: Trial, sampled: bool = False) -> list[ev.NodeReused]:
