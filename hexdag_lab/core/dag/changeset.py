@@ -280,6 +280,13 @@ class Changeset:
         return tuple(sorted(n for n, c in self.nodes.items() if c.old is not None and c.new is not None))
 
     @property
+    def new_specs(self) -> dict[str, NodeSpec]:
+        """The specs of the nodes that it adds, and then of those that it changes, by name.
+
+        :meta private:"""
+        return {name: spec for name in (*self.added, *self.changed) if (spec := self.nodes[name].new) is not None}
+
+    @property
     def touches(self) -> tuple[str, ...]:
         """The nodes that it adds, removes, changes, rewires or gives a new result, sorted."""
         return tuple(sorted({*self.nodes, *(down for _, down in self.edges), *self.results}))
@@ -365,8 +372,7 @@ class Changeset:
 
     def source_diff(self, dag: Dag) -> list[str]:
         """Return the lines of a diff of the code, and other long texts in parameters, that it changes in `dag`."""
-        specs = [(self.nodes[name].new, dag.nodes.get(name)) for name in (*self.added, *self.changed)]
-        return [line for new, old in specs if new is not None for line in source_diff(new, old)]
+        return [line for name, new in self.new_specs.items() for line in source_diff(new, dag.nodes.get(name))]
 
     # -- algebra
 

@@ -37,16 +37,16 @@ def from_catalog(state: RunState, change: Changeset) -> bool:
     if not added or change.results or change.inputs or not added.issuperset(change.touches):
         return False
     safe = {name: listed for name, listed in state.operations.items() if listed.risk == LOW}
-    return all(not is_text(spec) and operation_of(safe, spec) is not None for spec in _new_specs(change))
+    return all(not is_text(spec) and operation_of(safe, spec) is not None for spec in change.new_specs.values())
 
 
 def new_code(state: RunState, proposal: Proposal) -> tuple[str, ...]:
     """The nodes that get code which neither the graph nor the catalog has."""
-    specs = _new_specs(proposal.changeset)
+    specs = proposal.changeset.new_specs
     known = _code_in(_graph_before(state, proposal)) if specs else frozenset()
     return tuple(
-        spec.name
-        for spec in specs
+        name
+        for name, spec in sorted(specs.items())
         if _code_of(spec) not in known and (is_text(spec) or operation_of(state.operations, spec) is None)
     )
 
@@ -95,7 +95,7 @@ def _changeable(state: RunState, proposal: Proposal, objective: Ranking) -> tupl
 
 def _other_objective(state: RunState, dag: Dag, change: Changeset, old: Ranking) -> str:
     """The sentence for a change that names another objective, or leaves the run without one."""
-    if not any(spec.metric for spec in _new_specs(change)) and old.nodes.isdisjoint(change.nodes):
+    if not any(spec.metric for spec in change.new_specs.values()) and old.nodes.isdisjoint(change.nodes):
         return ""
     rebased = change.rebase(dag)
     if isinstance(rebased, Conflict) or rebased.target is None:
@@ -116,10 +116,6 @@ def _graph_before(state: RunState, proposal: Proposal) -> Dag:
     if proposal.version is not None:
         return state.versions[proposal.version - 2].dag
     return state.versions[(proposal.checked or proposal.base) - 1].dag if proposal.terminal else state.dag
-
-
-def _new_specs(change: Changeset) -> list[NodeSpec]:
-    return [node.new for _, node in sorted(change.nodes.items()) if node.new is not None]
 
 
 @last_answer

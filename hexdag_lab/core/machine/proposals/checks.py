@@ -62,11 +62,9 @@ def _unbound(state: RunState, rebased: Changeset) -> list[Check]:
 
 def _capabilities(state: RunState, rebased: Changeset) -> list[Check]:
     found = []
-    for name in (*rebased.added, *rebased.changed):
-        change = rebased.nodes[name]
-        assert change.new is not None
-        if not capable(state, change.new.requires) and cut_off(state, change.new.requires) is None:
-            needs = sorted(change.new.requires)
+    for name, spec in rebased.new_specs.items():
+        if not capable(state, spec.requires) and cut_off(state, spec.requires) is None:
+            needs = sorted(spec.requires)
             text = f"{name} needs {', '.join(needs)}, and no worker has it"
             fix = f"start one, or open the lab with capabilities={needs}"
             found.append(Check("capability", False, text, name, fix))
@@ -75,19 +73,10 @@ def _capabilities(state: RunState, rebased: Changeset) -> list[Check]:
 
 def _agents(state: RunState, rebased: Changeset) -> list[Check]:
     found = []
-    for name in (*rebased.added, *rebased.changed):
-        change = rebased.nodes[name]
-        agent = change.new.agent if change.new is not None else None
-        if agent is not None and agent not in state.seats:
-            found.append(
-                Check(
-                    "agent",
-                    False,
-                    f"{name} is assigned to {agent!r}, which is not a member of this run",
-                    name,
-                    "add the agent",
-                )
-            )
+    for name, spec in rebased.new_specs.items():
+        if spec.agent is not None and spec.agent not in state.seats:
+            text = f"{name} is assigned to {spec.agent!r}, which is not a member of this run"
+            found.append(Check("agent", False, text, name, "add the agent"))
     return found
 
 
@@ -136,9 +125,8 @@ def _listed(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
     """Whether an agent that builds from the catalogue only has done so."""
     if not seat.catalogued:
         return []
-    new = {name: change.new for name, change in proposal.changeset.nodes.items() if change.new is not None}
     found = []
-    for name, spec in sorted(new.items()):
+    for name, spec in sorted(proposal.changeset.new_specs.items()):
         cost = least_cost(state.operations, spec)
         if cost is None:
             there = ", ".join(sorted(state.operations)[:8]) or "nothing"

@@ -80,5 +80,5 @@ def _risky(state: RunState, proposal: Proposal) -> tuple[str, ...]:
     if proposer is not None and proposer.human:
         return ()
     risky = {name: listed for name, listed in state.operations.items() if listed.risk == HIGH}
-    new = {name: change.new for name, change in proposal.changeset.nodes.items() if change.new is not None}
+    new = proposal.changeset.new_specs
     return tuple(sorted(name for name, spec in new.items() if is_text(spec) or operation_of(risky, spec) is not None))

@@ -216,7 +216,7 @@ def _unlike_the_run(of_run: Measure, fresh: tuple[Measure, ...]) -> str:
 
 def _mentions(chosen: ExperimentRecord, denial: Denial) -> bool:
     """Return whether new code names what was denied. It may use that otherwise than the control did."""
-    specs = (node.new for node in chosen.change.nodes.values() if node.new is not None)
+    specs = chosen.change.new_specs.values()
     return bool(denial.name) and any(denial.name in str(spec.params.get(SOURCE, "")) for spec in specs)
 
 

@@ -47,7 +47,7 @@ def try_out(step: Step, m: ms.TryOut) -> None:
     if running is not None and not running.over:
         return step.reply(True)  # a repeated message
     then = _applied(state, proposal, None)
-    names = () if then is None else tuple(name for name in _new(proposal) if _can_run(then, name))
+    names = () if then is None else tuple(name for name in proposal.changeset.new_specs if _can_run(then, name))
     if then is None or not any(_is_ready(then, name) for name in names):
         text = f"no node of {proposal.id} can run now: an input is not ready, or it is a clean-up node or holds a lease"
         return step.reply(Refused(text, rule="nothing-to-try", fix="try it when its upstreams have finished"))
@@ -79,10 +79,6 @@ def _barred(state: RunState, proposal: Proposal, m: ms.TryOut, at: float) -> Ref
         text = f"the vote of {m.by} alone could not approve {proposal.id}, so {m.by} may not try it out"
         return NotAllowed(text, rule="not-enough", fix="ask somebody whose vote would be enough")
     return None
-
-
-def _new(proposal: Proposal) -> tuple[str, ...]:
-    return (*proposal.changeset.added, *proposal.changeset.changed)
 
 
 def _can_run(then: RunState, name: str) -> bool:

@@ -385,9 +385,8 @@ def new_packages(dag: Dag, change: Changeset) -> set[str]:
 
     Workers may not have these installed."""
     packages = set()
-    for node_change in change.nodes.values():
-        spec = node_change.new  # None if the node is removed
-        if spec is not None and is_text(spec) and (source := full_source(spec)):
+    for spec in change.new_specs.values():
+        if is_text(spec) and (source := full_source(spec)):
             packages |= _packages_imported_by(source.definitions)
     packages -= sys.stdlib_module_names
     if packages:  # saves reading the code of the whole graph
