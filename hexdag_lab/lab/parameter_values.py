@@ -20,7 +20,7 @@ from typing import Any, Literal
 from ..core.base.errors import SchemaError
 from ..core.dag.code.signature.annotations import shown
 from ..core.dag.code.signature.params import is_value
-from ..core.dag.code.syntax import Function, body_of
+from ..core.dag.code.syntax import Function, body_of, written_defaults
 
 _JSON = (str, int, float, bool, type(None), list, dict)
 _FORMS = ("Any", "Optional", "Union", "List", "Dict", "Tuple", "Set", "Sequence", "Mapping")
@@ -57,10 +57,12 @@ def checked_values(
     Raises:
         SchemaError: If a value does not fit.
     """
-    written = {} if function is None else {arg.arg: (arg, default) for arg, default in _arguments(function)}
+    args = ast.arguments([], [], None, [], [], None, []) if function is None else function.args
+    written = {arg.arg: arg for arg in (*args.posonlyargs, *args.args, *args.kwonlyargs)}
+    defaults = written_defaults(args)
     found, names = dict(values), cache(names)
     for name, value in values.items():
-        arg, default = written.get(name, (None, None))
+        arg, default = written.get(name), defaults.get(name)
         usual = default.value if isinstance(default, ast.Constant) else ...
         if type(value) not in _JSON or (value is None and usual is None):
             continue
@@ -109,13 +111,6 @@ def _member(kind: Any, value: Any) -> Any:
 def _not_made(node: str, name: str, value: Any, kind: str) -> SchemaError:
     text = f"{node}: the parameter {name} takes {kind}, which cannot be made of {reprlib.repr(value)} here"
     return SchemaError(f"{text}; pass such an object from Python, or write it as the default in the code")
-
-
-def _arguments(function: Function) -> Iterator[tuple[ast.arg, ast.expr | None]]:
-    args = function.args
-    plain = [*args.posonlyargs, *args.args]
-    yield from zip(plain, [*[None] * (len(plain) - len(args.defaults)), *args.defaults], strict=True)
-    yield from zip(args.kwonlyargs, args.kw_defaults, strict=True)
 
 
 def _type_of(syntax: ast.expr | None, names: ClassNames) -> Any:

@@ -605,7 +605,7 @@ def all_current(specs: Iterable[NodeSpec]) -> Iterator[NodeSpec]:
         yield spec.but(**changes, blob=None) if changes else spec
 
 
-def _live(spec: NodeSpec) -> dict[str, Any]:
+def live_parts(spec: NodeSpec) -> dict[str, Any]:
     """The live functions and classes of a spec, by field."""
     callbacks = {name: getattr(getattr(spec, name), "fn", None) for name in CALLBACKS}
     return {"code": spec.fn, **callbacks, **{name: getattr(getattr(spec, name), "cls", None) for name in MODELS}}
@@ -614,7 +614,7 @@ def _live(spec: NodeSpec) -> dict[str, Any]:
 def _read(spec: NodeSpec, reading: Reading) -> dict[str, Any]:
     """The current content of the functions and classes of a spec, by field."""
     found: dict[str, Any] = {}
-    for name, live in _live(spec).items():
+    for name, live in live_parts(spec).items():
         if live is None:
             continue
         was = getattr(spec, name)

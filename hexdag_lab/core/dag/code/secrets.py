@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from ...base.safe_text import python_lines
-from .syntax import tree_or_none, written_defaults
+from .syntax import tree_or_none, with_replaced, written_defaults
 
 HIDDEN = "<hidden>"
 _MAX_DEPTH = 70  #: levels of containers that are searched
@@ -65,7 +65,7 @@ def masked_code(text: str) -> str:
         return text
     tree = tree_or_none(text)
     if tree is not None:
-        text = _with_literals_hidden(text, _secret_literals(tree))
+        text = with_replaced("\n".join(python_lines(text)), dict.fromkeys(_secret_literals(tree), f'"{HIDDEN}"'))
     # In comments, f-strings and invalid code, a secret can only be found by its look.
     return _SECRET_VALUE.sub(HIDDEN, text)
 
@@ -78,19 +78,6 @@ def _secret_literals(tree: ast.AST) -> set[ast.Constant]:
         for name, node in _named_values(tree)
         if isinstance(node, ast.Constant) and node not in in_f_strings and is_secret(name, node.value)
     }
-
-
-def _with_literals_hidden(text: str, literals: set[ast.Constant]) -> str:
-    """Return source in which some literals of its syntax tree, which may span lines, are replaced by "<hidden>"."""
-    lines = [line.encode("utf-8", "surrogatepass") for line in python_lines(text)]  # the tree's columns count bytes
-    # The last literal comes first, so that the positions of the others stay valid.
-    for literal in sorted(literals, key=lambda node: (node.lineno, node.col_offset), reverse=True):
-        first = literal.lineno - 1
-        last = (literal.end_lineno or 1) - 1
-        before = lines[first][: literal.col_offset]
-        after = lines[last][literal.end_col_offset :]
-        lines[first : last + 1] = [before + f'"{HIDDEN}"'.encode() + after]
-    return b"\n".join(lines).decode("utf-8", "surrogatepass")
 
 
 def _named_values(tree: ast.AST) -> Iterator[tuple[str, ast.AST | None]]:

@@ -10,7 +10,7 @@ import builtins
 import re
 import symtable
 import warnings
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from itertools import groupby
@@ -75,6 +75,17 @@ def body_of(text: str | bytes) -> list[ast.stmt]:
 def lines_of(text: str) -> list[str]:
     """Return the lines as Python counts them, with their ends."""
     return _LINE.findall(text)
+
+
+def with_replaced(text: str, expressions: Mapping[ast.expr, str]) -> str:
+    """Return a text with new texts in place of some expressions of its syntax tree, which may span lines."""
+    lines = [line.encode("utf-8", "surrogatepass") for line in lines_of(text)]  # the tree's columns count bytes
+    # The last expression comes first, so that the positions of the others stay valid.
+    for old in sorted(expressions, key=lambda node: (node.lineno, node.col_offset), reverse=True):
+        first, last = old.lineno - 1, (old.end_lineno or 1) - 1
+        new = expressions[old].encode("utf-8", "surrogatepass")
+        lines[first : last + 1] = [lines[first][: old.col_offset] + new + lines[last][old.end_col_offset :]]
+    return b"".join(lines).decode("utf-8", "surrogatepass")
 
 
 def last_line(statement: ast.stmt, lines: Sequence[str]) -> int:

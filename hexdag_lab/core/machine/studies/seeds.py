@@ -16,7 +16,7 @@ from ...base.typed import Typed
 from ...dag.cells import cells_in, statements_of
 from ...dag.changeset import Changeset
 from ...dag.code.source.text_nodes import is_text, own_data
-from ...dag.code.syntax import Function
+from ...dag.code.syntax import Function, written_defaults
 from ...dag.dag import Dag
 from ...dag.node import SOURCE, NodeSpec
 
@@ -219,22 +219,18 @@ class _WithoutSeeds(ast.NodeTransformer):
     def visit_AnnAssign(self, node: ast.AnnAssign) -> ast.AST | None:
         return None if self._holds_a_seed(node.target) and _is_number(node.value) else self.generic_visit(node)
 
-    def visit_For(self, node: ast.For) -> ast.AST:
+    def visit_For(self, node: ast.For | ast.comprehension) -> ast.AST:
         node.iter = _counted(node.iter) if self._holds_a_seed(node.target) else node.iter
         return self.generic_visit(node)
 
-    def visit_comprehension(self, node: ast.comprehension) -> ast.AST:
-        node.iter = _counted(node.iter) if self._holds_a_seed(node.target) else node.iter
-        return self.generic_visit(node)
+    visit_comprehension = visit_For
 
     def _holds_a_seed(self, target: ast.expr) -> bool:
         return _is_seed(_name_of(target)) or (isinstance(target, ast.Name) and target.id in self._variables)
 
     def visit_arguments(self, node: ast.arguments) -> ast.AST:
-        plain = [*node.posonlyargs, *node.args]
-        defaults = [*[None] * (len(plain) - len(node.defaults)), *node.defaults, *node.kw_defaults]
-        pairs = zip([*plain, *node.kwonlyargs], defaults, strict=True)
-        kept = [(arg.arg, default) for arg, default in pairs if not (_is_seed(arg.arg) or arg.arg in self._variables)]
+        pairs = written_defaults(node).items()
+        kept = [(name, default) for name, default in pairs if not (_is_seed(name) or name in self._variables)]
         names = [ast.arg(name) for name, _ in kept]
         return self.generic_visit(ast.arguments([], [], node.vararg, names, [pair[1] for pair in kept], node.kwarg, []))
 

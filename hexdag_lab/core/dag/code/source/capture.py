@@ -23,7 +23,7 @@ from weakref import WeakKeyDictionary
 
 from ....base.safe_text import python_lines
 from ....base.typed import Typed
-from ...node import CALLBACKS, MODELS, NodeSpec
+from ...node import NodeSpec, live_parts
 from ..identity.content_digest import scope_of
 from ..identity.definition_source import DefinitionSource, class_in, function_in, source_of
 from ..identity.full_digest import IMPORT, FullDigest
@@ -94,16 +94,8 @@ def _source_of(spec: NodeSpec) -> NodeSource:
 
 def _options_that_are_code(spec: NodeSpec) -> dict[str, Any]:
     """Return the functions and classes that a node was given as options, such as `when=is_ready`, by option."""
-    options = {}
-    for name in CALLBACKS:
-        callback = getattr(spec, name)  # None if the option is not set
-        options[name] = getattr(callback, "fn", None)
-    for name in MODELS:
-        model = getattr(spec, name)
-        options[name] = getattr(model, "cls", None)
-    options["preview"] = spec.preview or None
-    options["sample"] = spec.sample
-    return {name: value for name, value in options.items() if callable(value)}
+    parts = {**live_parts(spec), "preview": spec.preview or None, "sample": spec.sample}
+    return {name: value for name, value in parts.items() if name != "code" and callable(value)}
 
 
 def definitions_of(module: str, names: Mapping[str, Any], *, most: int = MOST_ITEMS) -> list[Definition]:

@@ -6,24 +6,19 @@ import ast
 from collections.abc import Mapping
 from contextlib import suppress
 
-from ..syntax import Function, body_of, lines_of, written_defaults
+from ..syntax import Function, body_of, name_nodes, with_replaced, written_defaults
 
 
 def literal_defaults(function: Function) -> dict[str, ast.expr]:
     """Return the defaults that a node's values can take the place of, by parameter.
 
     There are none if the function calls itself, since those calls use the defaults and not the node's values."""
-    if any(isinstance(part, ast.Name) and part.id == function.name for part in ast.walk(function)):
-        parameters = written_defaults(function.args)
-        if function.name not in parameters and not _assigns(function, function.name):
-            return {}
     defaults = written_defaults(function.args)
+    mentions = [name for name in name_nodes(function) if name.id == function.name]
+    is_variable = function.name in defaults or any(isinstance(name.ctx, ast.Store) for name in mentions)
+    if mentions and not is_variable:
+        return {}
     return {name: default for name, default in defaults.items() if default is not None and is_literal(default)}
-
-
-def _assigns(function: Function, name: str) -> bool:
-    names = (part for part in ast.walk(function) if isinstance(part, ast.Name) and isinstance(part.ctx, ast.Store))
-    return any(part.id == name for part in names)
 
 
 def is_literal(expression: ast.expr | str) -> bool:
@@ -44,10 +39,4 @@ def defaults_of(text: str) -> dict[str, ast.expr]:
 
 def with_defaults(text: str, values: Mapping[str, str]) -> str:
     """Return a function's text with other expressions for those of its literal defaults that `values` names."""
-    lines = [line.encode("utf-8", "surrogatepass") for line in lines_of(text)]  # columns count bytes
-    for name, old in reversed(defaults_of(text).items()):
-        if name in values:
-            first, last = old.lineno - 1, (old.end_lineno or 1) - 1
-            new = values[name].encode("utf-8", "surrogatepass")
-            lines[first : last + 1] = [lines[first][: old.col_offset] + new + lines[last][old.end_col_offset :]]
-    return b"".join(lines).decode("utf-8", "surrogatepass")
+    return with_replaced(text, {old: values[name] for name, old in defaults_of(text).items() if name in values})

@@ -20,6 +20,7 @@ from typing import Any, Literal, NamedTuple
 
 from ....base.errors import DagError
 from ...node import NodeSpec
+from ...structure.levels import reached
 from ..own_code import package_of
 from ..syntax import (
     Function,
@@ -125,19 +126,17 @@ def _function_piece(call: str, pieces: Iterable[Piece]) -> Piece:
 
 def _pieces_used_by(names: Iterable[str], pieces: Iterable[Piece]) -> set[Piece]:
     """Return the pieces of the node's module that define some names, those that these pieces use, and so on."""
-    unvisited_by_name: dict[str, list[Piece]] = {}
+    by_name: dict[str, list[Piece]] = {}
     for piece in pieces:
         if piece.module == _NODE_MODULE:
             bound_name = package_of(piece.name)  # `import a.b` binds "a"
-            unvisited_by_name.setdefault(bound_name, []).append(piece)
-    used: set[Piece] = set()
-    names_to_visit = list(names)
-    while names_to_visit:
-        name = names_to_visit.pop()
-        for piece in unvisited_by_name.pop(name, ()):
-            used.add(piece)
-            names_to_visit += global_names(piece.text)
-    return used
+            by_name.setdefault(bound_name, []).append(piece)
+
+    def defining(wanted: Iterable[str]) -> set[Piece]:
+        return {piece for name in wanted for piece in by_name.get(name, ())}
+
+    direct = defining(names)
+    return direct | reached(direct, lambda piece: defining(global_names(piece.text)))
 
 
 def _pieces(definition: Definition, node_module: str) -> Iterator[Piece]:
