@@ -16,7 +16,7 @@ from fractions import Fraction
 from itertools import islice
 from typing import Any
 
-from ..core.base.wording import first_few
+from ..core.base.wording import first_few, shortened
 from ..core.dag.catalog import operation_of
 from ..core.dag.changeset import Changeset
 from ..core.dag.code.display.hidden import NOTHING_HIDDEN, Hidden
@@ -64,7 +64,7 @@ def _tokens(piece: str) -> int:
 def framed(text: Any, origin: str, most: int = WORDS) -> str:
     """Mark a text as untrusted: shortened to one line, in tags that it cannot close."""
     line = " ".join("".join(c if c.isprintable() else " " for c in str(text)[: most * 4]).split())
-    cut = line if len(line) <= most else line[: most - 1] + "…"
+    cut = shortened(line, most)
     by = _NO_NAME.sub("_", origin)[:PREVIEW]
     return f'<untrusted from="{by}">{cut.replace("<", "&lt;").replace(">", "&gt;")}</untrusted>'
 

@@ -12,7 +12,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from fractions import Fraction
+from functools import cache
 from itertools import pairwise, product
+from math import prod
 from random import Random
 from typing import Any, NamedTuple
 
@@ -153,13 +155,11 @@ def errors(accepted: Callable[[Right], bool], ways: Mapping[Right, float]) -> tu
 
 def decisions(policy: Policy, seats: Electorate) -> Callable[[Right], bool]:
     """A function from the yes votes to whether a policy accepts. Results are cached."""
-    names, known = [seat.id for seat in seats.seats], dict[Right, bool]()
 
+    @cache
     def accepted(yes: Right) -> bool:
-        if yes not in known:
-            ballots = {name: _YES if said else _NO for name, said in zip(names, yes, strict=True)}
-            known[yes] = policy.evaluate(ballots, seats, 0.0).verdict in (Verdict.YES, Verdict.NONE)
-        return known[yes]
+        ballots = {seat.id: _YES if said else _NO for seat, said in zip(seats.seats, yes, strict=True)}
+        return policy.evaluate(ballots, seats, 0.0).verdict in (Verdict.YES, Verdict.NONE)
 
     return accepted
 
@@ -220,10 +220,7 @@ def _family(members: Sequence[Voter]) -> dict[Right, float]:
     for low, high in pairwise(cuts):
         each = [v.together * (low < v.right) + (1 - v.together) * v.right for v in members]
         for right in found:
-            chance = high - low
-            for r, p in zip(right, each, strict=True):
-                chance *= p if r else 1 - p
-            found[right] += chance
+            found[right] += prod((p if r else 1 - p for r, p in zip(right, each, strict=True)), start=high - low)
     return found
 
 

@@ -14,10 +14,9 @@ def listed(names: Sequence[str], *, most: int | None = None) -> str:
     return " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))
 
 
-def number(value: float, *, signed: bool = False) -> str:
+def number(value: float) -> str:
     """Return a score with six significant digits."""
-    sign = "+" if signed else ""
-    return f"{value:{sign},.0f}" if 1e6 <= abs(value) < 1e15 else f"{value + 0.0:{sign},.6g}"
+    return f"{value:,.0f}" if 1e6 <= abs(value) < 1e15 else f"{value + 0.0:,.6g}"
 
 
 def first_few(items: Collection[object], most: int, separator: str = ", ") -> str:

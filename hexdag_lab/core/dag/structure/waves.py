@@ -19,10 +19,7 @@ def waves_of(levels: Iterable[tuple[str, int]]) -> NodeWaves:
     """The waves of nodes with their levels."""
     grouped: dict[int, list[str]] = {}
     for name, level in levels:
-        if level in grouped:
-            grouped[level].append(name)
-        else:
-            grouped[level] = [name]
+        grouped.setdefault(level, []).append(name)
     return tuple([tuple(sorted(grouped[level])) for level in sorted(grouped)])
 
 
