@@ -16,6 +16,7 @@ from typing import Any
 from ...core.base.errors import DuplicateNode, SchemaError
 from ...core.dag.dag import Dag
 from ...core.dag.node import Node, NodeSpec, name_of
+from ...core.dag.structure.levels import post_order
 from ...pickling.pickler import dumps
 
 _UNFIT = re.compile(r"[^\w-]")
@@ -58,19 +59,9 @@ def from_delayed(obj: Any) -> Dag:
 
 def _needed(tasks: Mapping[Any, Any], key: Any) -> dict[Any, Any]:
     """The tasks that one is made of, each after what it depends on."""
-    found: dict[Any, Any] = {}
     place = {key: number for number, key in enumerate(tasks)}  # as the program has it: keys are random
-    stack = [(key, False)]
-    while stack:
-        key, entered = stack.pop()
-        if key in found:
-            continue
-        if entered:
-            found[key] = tasks[key]
-            continue
-        stack.append((key, True))
-        stack += [(up, False) for up in sorted(tasks[key].dependencies, key=place.__getitem__, reverse=True)]
-    return found
+    ordered = post_order([key], lambda down: sorted(tasks[down].dependencies, key=place.__getitem__))
+    return {key: tasks[key] for key in ordered}
 
 
 def _named(tasks: Iterable[Any]) -> dict[Any, str]:

@@ -169,3 +169,20 @@ def reached(nodes: Iterable[T], following: Callable[[T], Iterable[T]]) -> frozen
         found |= new
         stack += new
     return frozenset(found)
+
+
+def post_order(nodes: Iterable[T], following: Callable[[T], Iterable[T]]) -> list[T]:
+    """Some nodes and all that can be reached from them, each after those that it leads to."""
+    ordered: list[T] = []
+    seen: set[T] = set()
+    # A depth-first search without recursion. A node is popped twice: before those it leads to are listed, and after.
+    stack = [(node, False) for node in reversed(list(nodes))]
+    while stack:
+        node, others_are_listed = stack.pop()
+        if others_are_listed:
+            ordered.append(node)
+        elif node not in seen:
+            seen.add(node)
+            stack.append((node, True))
+            stack += [(other, False) for other in reversed(list(following(node)))]
+    return ordered

@@ -10,6 +10,8 @@ import sys
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Literal, NamedTuple
 
+from ...structure.levels import post_order
+
 DefinitionKind = Literal["import", "constant", "function", "class", "module", "proposed", "data", "unknown", "withheld"]
 GlobalName = tuple[str, str]
 """A module and a name in it."""
@@ -77,19 +79,8 @@ def needed(places: Iterable[GlobalName], known: Mapping[GlobalName, Definition])
     """Return the definitions at some places and all that they use, each after what it uses.
 
     Places that are not in `known` are skipped."""
-    ordered: list[Definition] = []
-    seen: set[GlobalName] = set()
-    # A depth-first search without recursion. A place is popped twice: before what it uses is listed, and after.
-    stack = [(place, False) for place in reversed(list(places))]
-    while stack:
-        place, uses_are_listed = stack.pop()
-        if uses_are_listed:
-            ordered.append(known[place])
-        elif place in known and place not in seen:
-            seen.add(place)
-            stack.append((place, True))
-            stack += [(used, False) for used in reversed(known[place].uses)]
-    return ordered
+    ordered = post_order(places, lambda place: known[place].uses if place in known else ())
+    return [known[place] for place in ordered if place in known]
 
 
 def file_text(definitions: Iterable[Definition]) -> str:
