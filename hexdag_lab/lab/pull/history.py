@@ -63,15 +63,26 @@ class NodeRevision(NamedTuple):
 
 
 class NodeHistory(NamedTuple):
-    """The states of a node, first to last. `removed`: the version that removed it, if the run no longer has it."""
+    """The states of a node, first to last.
+
+    Attributes:
+        removed: The version that removed it, if the run no longer has it.
+        renewed: The number of states that it had before it was removed and then proposed anew as a text.
+    """
 
     name: str
     states: list[NodeRevision]
     removed: Version | None = None
+    renewed: int = 0
 
     @property
     def last(self) -> NodeRevision:
         return self.states[-1]
+
+    @property
+    def given(self) -> list[NodeRevision]:
+        """The states that the file has defined, except those of an earlier node with its name."""
+        return [state for state in self.states[self.renewed :] if state.in_file]
 
     @property
     def upstreams(self) -> set[str]:
@@ -111,7 +122,7 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText) -> dict
         states = nodes[name].states if name in nodes else []
         if spec is None or part_of(spec):
             if states:
-                nodes[name] = NodeHistory(name, states, nodes[name].removed or version)
+                nodes[name] = nodes[name]._replace(removed=nodes[name].removed or version)
             continue
         in_file = origin in from_file
         if in_file and not is_text(spec):
@@ -129,7 +140,9 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText) -> dict
             in_file=in_file and not is_forked,
             own_code=(in_file or is_reload) and not is_text(spec),
         )
-        nodes[name] = NodeHistory(name, [*states, revision])
+        before = nodes.get(name, NodeHistory(name, []))
+        renewed = len(states) if before.removed and is_text(spec) else before.renewed
+        nodes[name] = NodeHistory(name, [*states, revision], renewed=renewed)
     return nodes
 
 

@@ -146,7 +146,7 @@ class _Merge:
             self._remove(history, history.removed.number)
         elif history.name in self._present:
             self._update(history)
-        elif not any(state.in_file for state in history.states):
+        elif not history.given:
             self._add(history)
         elif self._is_changed(history):
             raise MergeConflict(self._missing(history))

@@ -63,7 +63,7 @@ def _owners_names(nodes: Mapping[str, NodeHistory]) -> tuple[set[str], set[str]]
     """Return the names of the nodes' functions as the file last had them, and those of all that they use."""
     functions, helpers = set[str](), set[str]()
     for history in nodes.values():
-        for state in [state for state in history.states if state.in_file][-1:]:
+        for state in history.given[-1:]:
             functions.add(state.code.function.name)
             helpers.update(piece.name for piece in state.code.pieces)
     return functions, helpers

@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING
 from ...core.base.safe_text import python_lines, visible
 from ...core.base.wording import listed
 from ...core.dag.cells import CELLS, cells_in
+from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.code_change import same_node
-from ...core.machine.history import divergence_of
+from ...core.machine.history import divergence_of, revisions_of
 from ...core.machine.state import RunState
 from ...lab import ProposalHandle
 from ...lab.notebook.live_graph import LiveGraph
@@ -57,7 +58,7 @@ class VersionOffers:
 
         graph, project = self._graph, executed_project(self._graph)
         removed = [name for name in graph.sync.rewritten if name not in state.dag]
-        lacking = [name for name in state.dag if name not in graph.defined and divergence_of(state, name).given is None]
+        lacking = [name for name in state.dag if name not in graph.defined and _is_new(state, name)]
         lacking = [name for name in lacking if f"def {name}(" not in project.unexecuted]
         for changed in (behind, *([name] for name in behind)):  # a conflict in one node leaves the others to take
             needed = state.dag.above(*changed) | (set(graph.sync.proposed) if changed is behind else set())
@@ -68,6 +69,13 @@ class VersionOffers:
                 self._nodes, self._offer = nodes, [_bundle([*changed, *new], edits)]
                 graph.taken.offered = edits.cells
                 return
+
+
+def _is_new(state: RunState, name: str) -> bool:
+    """Return whether no cell has defined a node, or only as an idea that was taken back out of the run."""
+    if divergence_of(state, name).given is None:
+        return True
+    return is_text(state.dag.nodes[name]) and any(spec is None for _, spec, _ in revisions_of(state, name))
 
 
 def _bundle(nodes: list[str], edits: CellEdits) -> Bundle:

@@ -131,3 +131,15 @@ def test_a_second_study_says_how_to_get_back_to_the_one_whose_review_waits(studi
     assert "r/s1 of an earlier study still waits. To continue with that: study = run.studies[0]" in said
     studied.cell("p.vote('dana', 'reject')")
     assert "earlier study" not in studied.cell(improve)
+
+
+def test_an_idea_that_was_taken_back_is_offered_and_pulled_whole(studied):
+    idea = f"from statistics import median\n{SCALED}@hx.node\ndef predict(scaled):\n    return median([scaled])"
+    submit = "study.submit(code={'scaled': scaled, 'predict': predict}, base='baseline').wait(30)"
+    path = Path("copy.ipynb")
+    path.write_text(json.dumps(notebook_of("import hexdag_lab as hx", *CELLS, idea, submit)))
+    studied.cells(idea, "run.wait(20)", submit, "run.wait(20)")
+    said = studied.cell("study.propose().vote('dana', 'approve')")
+    for text in (said.partition("To take it, copy")[2], studied.get("run.pull('copy.ipynb')")):
+        assert "def scaled(rows)" in text
+        assert "from statistics import median" in text
