@@ -207,7 +207,8 @@ def take_over(step: Step, proposal: Proposal) -> None:
         return
     terms, made = terms_of(step.state, proposal.evidence.study), {one.node: one for one in proposal.made}
     why = f"made by experiment {proposal.evidence.experiment} of study {terms.id}"
-    for name in sorted(made.keys() & step.state.dag.nodes.keys(), key=step.state.dag.level):
+    dag = step.state.dag
+    for name in sorted(made.keys() & dag.nodes.keys(), key=lambda name: (dag.level(name), name)):
         state, one = step.state, made[name]
         rec = state.nodes[name]
         if rec.state is not NodeState.READY or rec.submitted or one.result is None or one.wrote:
