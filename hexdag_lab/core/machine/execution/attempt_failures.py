@@ -7,7 +7,9 @@ case, submissions that relied on the attempt are taken back.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
+from typing import TypeVar
 
 from ...dag.node import NodeSpec
 from ...dag.structure.levels import reached
@@ -23,11 +25,23 @@ LONGEST_WAIT = 86_400.0  #: seconds that a server can ask a retry to wait
 MOST_LOST = 3  #: a node whose attempts are lost more often than this is held to kill its workers
 
 
-def failed(step: Step, m: ms.Failed) -> None:
-    rec = step.current(m)
-    if rec is None:
-        ended_again(step, m)
-        return
+End = TypeVar("End", bound=ms.Succeeded | ms.Failed | ms.Skipped | ms.Suspended | ms.Lost)
+
+
+def of_current_attempt(handle: Callable[[Step, End, NodeRecord], None]) -> Callable[[Step, End], None]:
+    """Call a handler, with the node's record, only for the end of its current attempt. Others go to `ended_again`."""
+
+    def handle_end(step: Step, m: End) -> None:
+        if (rec := step.current(m)) is None:
+            ended_again(step, m)
+        else:
+            handle(step, m, rec)
+
+    return handle_end
+
+
+@of_current_attempt
+def failed(step: Step, m: ms.Failed, rec: NodeRecord) -> None:
     spec = step.state.dag.entries[m.node].spec
     step.take_back_below(m.node, f"upstream {m.node} failed")
     final = _is_final(spec, m.failure)
@@ -47,10 +61,8 @@ def _is_final(spec: NodeSpec, failure: Failure) -> bool:
     return failure.final or (spec.retry_on is not None and not set(spec.retry_on).intersection(failure.types))
 
 
-def lost(step: Step, m: ms.Lost) -> None:
-    rec = step.current(m)
-    if rec is None:
-        return ended_again(step, m)
+@of_current_attempt
+def lost(step: Step, m: ms.Lost, rec: NodeRecord) -> None:
     step.take_back_below(m.node, f"upstream {m.node} runs again")
     if rec.lost >= MOST_LOST:
         failure = Failure("AttemptLost", f"{m.why}; gave up after {rec.lost + 1} lost attempts")
@@ -109,11 +121,8 @@ def _unsettled_below(state: RunState, node: str) -> frozenset[str]:
     return reached([node], lambda up: (n for n in counted_below(state, up) if state.nodes[n].state not in SETTLED))
 
 
-def skipped(step: Step, m: ms.Skipped) -> None:
-    rec = step.current(m)
-    if rec is None:
-        ended_again(step, m)
-        return
+@of_current_attempt
+def skipped(step: Step, m: ms.Skipped, rec: NodeRecord) -> None:
     step.take_back_below(m.node, f"upstream {m.node} was skipped")
     if premature(step, m.node, rec, "it was skipped"):
         return

@@ -30,7 +30,7 @@ from ..reuse.cache_inputs import first_key, given
 from ..reuse.reuse import index, index_replaced, to_look_up
 from ..state import RunState, Version
 from ..step import Step
-from .attempt_failures import FAULTS, ended_again, lost, premature
+from .attempt_failures import FAULTS, lost, of_current_attempt, premature
 from .concurrency import MAIN, Queue, Taken, lane_of
 from .evolve_execution import with_preview
 from .locks import to_claim
@@ -298,10 +298,8 @@ def _comparable(state: RunState, node: str) -> bool:
     return result is None or result.where != "blob" or state.dag.entries[node].spec.durable is True
 
 
-def succeeded(step: Step, m: ms.Succeeded) -> None:
-    rec = step.current(m)
-    if rec is None:
-        return ended_again(step, m)
+@of_current_attempt
+def succeeded(step: Step, m: ms.Succeeded, rec: NodeRecord) -> None:
     result = {name: getattr(m, name) for name in _RESULT}
     if rec.unmet:  # its upstream's own report is still on the way
         return step.emit(ev.ResultHeld, node=m.node, version=step.state.version, **result)
@@ -348,11 +346,8 @@ def preview_made(step: Step, m: ms.PreviewMade) -> None:
         index(step, [m.node])
 
 
-def suspended(step: Step, m: ms.Suspended) -> None:
-    rec = step.current(m)
-    if rec is None:
-        ended_again(step, m)
-        return
+@of_current_attempt
+def suspended(step: Step, m: ms.Suspended, rec: NodeRecord) -> None:
     step.take_back_below(m.node, f"upstream {m.node} waits for a decision")
     if premature(step, m.node, rec, "it suspended"):
         return
