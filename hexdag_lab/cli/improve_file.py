@@ -177,6 +177,8 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
     proposal = study.proposal
     if proposal is None:
         say_nothing_is_proposed(study, request.file.name, console)
+        if _is_unbeaten(study):
+            console.print("No experiment beat your model. Search longer with --seconds, or add an agent with --with.")
         return 1 if study.state is None else 0
     person, state = options.by or lab.owner.id, study.run.view.state
     seen = print_evidence(study, proposal, console)
@@ -187,6 +189,13 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
         print(proposal.vote(person, choice, wish, via="terminal", seen=seen))
         return _follow(lab, study, request, options)
     return _finish(lab, study, proposal, seen, options, approves=choice is Choice.APPROVE)
+
+
+def _is_unbeaten(study: Study) -> bool:
+    """Return whether a study has scored experiments, and none is better than the baseline."""
+    if study.state is None or all(experiment.score is None for experiment in study.experiments):
+        return False
+    return study.best.id == study.baseline.id
 
 
 def say_nothing_is_proposed(study: Study, file: str, console: Console) -> None:

@@ -95,6 +95,20 @@ def test_by_default_the_search_ends_after_a_short_time(shell, monkeypatch):
     assert not json.loads(done.stdout)["open"]
 
 
+def test_a_model_that_nothing_beats_is_said_to_be_so(shell):
+    (shell.home / "easy.py").write_text(
+        "from sklearn.datasets import make_blobs\n"
+        "from sklearn.model_selection import train_test_split\n"
+        "from sklearn.tree import DecisionTreeClassifier\n"
+        "X, y = make_blobs(200, centers=[[0, 0], [50, 50]], random_state=0)\n"
+        "X_train, X_test, y_train, y_test = train_test_split(X, y, random_state=0)\n"
+        "model = DecisionTreeClassifier(random_state=0).fit(X_train, y_train)\n"
+        "print(model.score(X_test, y_test))\n"
+    )
+    done = shell.run("improve", "easy.py", "--yes", "--pool", "inline", "--folds", "1", "--experiments", "1")
+    assert "No experiment beat your model" in done.stdout
+
+
 def test_ctrl_c_during_the_plain_run_leaves_no_process(shell):
     waits = "import os, pathlib, time\npathlib.Path('pid').write_text(f'{os.getpid()} ')\ntime.sleep(600)"
     write_notebook(shell.home, [waits])
