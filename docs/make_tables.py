@@ -16,7 +16,6 @@ from enum import StrEnum
 from pathlib import Path
 from typing import TypeVar
 
-from hexdag_lab.cli.main import parser
 from hexdag_lab.cli.overview import TASKS
 from hexdag_lab.core.base.errors import HexdagError
 from hexdag_lab.core.runs.run import NODE_TRANSITIONS, PASSED, RUN_TRANSITIONS, SETTLED, STARTED
@@ -103,11 +102,10 @@ def routes() -> str:
 
 
 def commands() -> str:
-    """The commands, as `hexdag-lab --help --all` lists them."""
-    summaries, rows = parser().summaries, [_row(("task", "command", "does")), _row(["---"] * 3)]
+    """The commands, grouped as in `hexdag-lab --help --all`."""
+    rows = [_row(("task", "commands")), _row(["---"] * 2)]
     for task, names in TASKS.items():
-        for number, name in enumerate(names.split()):
-            rows.append(_row(("" if number else task, f"`{name}`", summaries[name])))
+        rows.append(_row((task, " ".join(f"`{name}`" for name in names.split()))))
     return "\n".join(rows)
 
 
