@@ -328,7 +328,7 @@ def test_a_data_scientist_fixes_a_node_and_approves_an_idea_in_the_graph_tutoria
     play("def error_map").locator("[data-mime-type='image/png']").wait_for()
     play("times run").get_by_text("'features': 1, 'load': 1").last.wait_for()
     play("run.diff").get_by_text("RandomForestRegressor").first.wait_for()
-    card = play("scout.suggest")
+    card = play("scout.suggest").locator("[data-widget=ProposalCard]")
     card.get_by_text("the model ignores the coast").first.wait_for()
     card.get_by_text("trust 0.30").wait_for()
     card.get_by_role("button", name="Approve").click()

@@ -82,8 +82,8 @@ def tell_twice(run: str, dask_worker: Any) -> list[list[str]]:
     """On a worker's loop, where nothing leaves meanwhile: the texts in each message that waits there."""
     (desk,) = _reporters.values()
     for text in ("one", "two"):
-        desk.say(run, Note(time.time(), "n0", 1, text))
-        desk.flush()
+        desk.outbox.say(run, Note(time.time(), "n0", 1, text))
+        desk.outbox.flush()
     waiting = [message["msg"] for message in dask_worker.batched_stream.buffer if message["op"] == "log-event"]
     return [[loads(data).text for _, data in rows] for rows in waiting]
 
