@@ -1,6 +1,6 @@
 """Does an experiment cost more in a long study than in a short one?
 
-    python -m tests.benchmarks.long_study [EXPERIMENTS] [--write]
+    python -m tests.benchmarks.long_study [EXPERIMENTS]
 
 Each experiment has two empty nodes. The short study has a tenth as many, and each study has a process of its own.
 """
@@ -66,4 +66,4 @@ def table(count: int) -> str:
 
 
 if __name__ == "__main__":
-    command("long_study", __doc__, table, 300, what="experiments")
+    command(None, __doc__, table, 300, what="experiments")

@@ -1,6 +1,6 @@
 """What a person waits for with real tables, against the plain notebook and raw Dask.
 
-    python -m tests.benchmarks.real_data [rounds] [--write]
+    python -m tests.benchmarks.real_data [rounds]
 
 The methods are in `cores` and `chain`.
 """
@@ -24,4 +24,4 @@ def table(rounds: int) -> str:
 
 
 if __name__ == "__main__":
-    command("real_data", __doc__, table, 3)
+    command(None, __doc__, table, 3)

@@ -1,6 +1,6 @@
 """How the dashboard draws, in headless Chromium: one table, with what it should come to.
 
-    python -m tests.benchmarks.views [SECONDS] [--nodes N] [--hours H] [--live | --write]
+    python -m tests.benchmarks.views [SECONDS] [--nodes N] [--hours H] [--live]
 
 By default it measures how soon pages appear; `--live` measures changes on open pages, which takes several minutes.
 The dashboards are processes of their own. `frames with a change` counts only frames in which some node looks other than
@@ -30,7 +30,7 @@ import psutil
 import hexdag_lab as hx
 from hexdag_lab.views.model.graph import layout
 
-from .page import machine, publish
+from .page import machine
 
 FIND = """() => { const find = (root) => { for (const el of root.querySelectorAll('*')) {
   if (el.hexdag) return el.hexdag;
@@ -357,9 +357,7 @@ def main() -> None:
     parser.add_argument(
         "--hours", type=float, default=8, help="of changes while memory is watched; default: %(default)s"
     )
-    choice = parser.add_mutually_exclusive_group()
-    choice.add_argument("--live", action="store_true", help="measure changes on open pages instead")
-    choice.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
+    parser.add_argument("--live", action="store_true", help="measure changes on open pages instead")
     options = parser.parse_args()
     before, root = os.getloadavg()[0], Path.cwd()
     with tempfile.TemporaryDirectory() as home, chromium() as browser:
@@ -377,8 +375,6 @@ def main() -> None:
     about = f"{machine(before)}, Chromium {version} with software rendering."
     found = "\n".join([about, "", *lines])
     print(found)
-    if options.write:
-        publish("views", found)
 
 
 if __name__ == "__main__":
