@@ -214,7 +214,7 @@ class Keyboard:
         termios.tcsetattr(self._fd, termios.TCSADRAIN, self._before)
 
     def read(self, seconds: float) -> str | None:
-        """The next complete line, or None after so many seconds. Empty lines are ignored."""
+        """The next complete line, or None after the timeout. Empty lines are ignored."""
         if self._ended or not select.select([self._fd], [], [], seconds)[0]:
             time.sleep(seconds if self._ended else 0)
             return None

@@ -67,7 +67,7 @@ class NodeHistory(NamedTuple):
 
     Attributes:
         removed: The version that removed it, if the run no longer has it.
-        renewed: The number of states that it had before it was removed and then proposed anew as a text.
+        renewed: The number of states that it had before it was removed and then proposed again as a text.
     """
 
     name: str

@@ -259,7 +259,7 @@ class ProposalView:
 
     @property
     def answer(self) -> str:
-        """What its study does about the requests for changes, or what has come of them; else empty."""
+        """The answer of its study to the requests for changes; empty if there is none."""
         return self._proposal.answer
 
     @property

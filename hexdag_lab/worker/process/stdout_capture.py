@@ -172,7 +172,7 @@ def overwritten(text: str) -> str:
 
 
 class StreamText:
-    """What was written to a stream, as a terminal shows it. Of a long text, only the start and the end are kept."""
+    """The output of a stream, as a terminal shows it. Of a long text, only the start and the end are kept."""
 
     def __init__(self, stream: str) -> None:
         self.stream = stream
