@@ -37,8 +37,9 @@ QUICK_RELEASED = {
     "c121443-proposals",
     "078832d-forks",
     "17acb25-a_study",
-    "17acb25-surface",
+    "c290a134-surface",
     "17acb25",
+    "c290a134-scores",
 }
 
 
