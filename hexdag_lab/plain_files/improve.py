@@ -5,7 +5,6 @@ from __future__ import annotations
 import itertools
 import os
 import re
-import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -21,18 +20,18 @@ from ..core.runs.sandbox import Sandbox
 from ..core.votes.file_plan import FilePlan
 from ..core.votes.proposal import ProposalState
 from ..lab import Lab, Run, Study
-from ..lab.kernel import current_shell, in_kernel
 from ..lab.lab import connection_of
-from ..lab.notebook.follower import notebook_name
 from ..lab.notebook.own_run import run_name
 from ..lab.pull.changed_cells import read_cells
 from ..lab.study.opening import agents_for, open_study
 from ..lab.study.terms import StudyRequest, check_limits
 from ..tuner.agent import Tuner
+from .cell_names import prompts_of
 from .child import INSIDE, CellProcess, CellProgress, cell_process
 from .nodes import graph
 from .preparation import FileRequest, PreparedFile, prepare
 from .running import NestedImprove
+from .running_cell import RunningCell, cells_above, running_notebook
 from .source import PlainFile
 
 CellNumbers = int | str | tuple[int, int] | list[int] | range
@@ -117,7 +116,11 @@ def study_limits(
 
 
 def file_request(
-    file: str | PathLike[str] | None, score: int | str | None, cells: CellNumbers | None, folds: int | None = None
+    file: str | PathLike[str] | None,
+    score: int | str | None,
+    cells: CellNumbers | None,
+    folds: int | None = None,
+    running: RunningCell | None = None,
 ) -> FileRequest:
     """Read a file, and check the options. Raises `Refused`, or `ValueError` for an option."""
     named = re.fullmatch(r"\s*(\d*)\s*:?\s*([A-Za-z]\w*|)\s*", "" if score is None else str(score))
@@ -125,13 +128,16 @@ def file_request(
         raise ValueError(f'score must be a cell, a metric or both, as in 7 or "7:f1_score", not {score!r}')
     if folds is not None and (type(folds) is not int or not 1 <= folds <= 20):
         raise ValueError(f"folds must be a whole number from 1 to 20, not {folds!r}")
-    path = _this_notebook() if file is None else Path(file).expanduser()
+    running = running or RunningCell.now()
+    path = running_notebook(running) if file is None else Path(file).expanduser()
     texts = read_cells(path)
     if file is None:
-        texts = _above_this_cell(texts)
+        texts = cells_above(path, texts, running)
     path, cell = path.resolve(), int(named[1]) if named[1] else None
     source = PlainFile(path.name, texts)
-    return FileRequest(source, str(path), str(_directory(path, source)), cell, named[2], _cell_range(cells), folds)
+    prompts = prompts_of(path, texts, runs_here=file is None)
+    directory = str(_directory(path, source))
+    return FileRequest(source, str(path), directory, cell, named[2], _cell_range(cells), folds, prompts)
 
 
 def _cell_range(cells: CellNumbers | None) -> tuple[int, int] | None:
@@ -142,24 +148,6 @@ def _cell_range(cells: CellNumbers | None) -> tuple[int, int] | None:
     if numbers is None or int(numbers[1]) > int(numbers[2] or numbers[1]):
         raise ValueError(f'cells must be a number or a range, as in 7 or "6-7", not {cells!r}')
     return int(numbers[1]), int(numbers[2] or numbers[1])
-
-
-def _this_notebook() -> Path:
-    shell = current_shell()
-    name = notebook_name(shell) if shell is not None else ""
-    for path in (Path(name), Path(Path(name).name), Path(Path(name).name.replace("-headless.", "."))):
-        if is_notebook(name) and path.is_file():
-            return path
-    why = "this notebook's file is not known" if in_kernel() else "this is no notebook"
-    raise Refused(f"hx.improve() needs a file, because {why}", rule="no-file", fix='name it: hx.improve("model.ipynb")')
-
-
-def _above_this_cell(texts: dict[int, str]) -> dict[int, str]:
-    """A cell that is not saved yet counts as the last."""
-    history = getattr(current_shell(), "history_manager", None)
-    running = history.input_hist_raw[-1].strip() if history is not None else ""
-    own = next((number for number, text in texts.items() if running and text.strip() == running), sys.maxsize)
-    return {number: text for number, text in texts.items() if number < own}
 
 
 def _directory(path: Path, source: PlainFile) -> Path:

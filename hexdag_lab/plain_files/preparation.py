@@ -26,6 +26,7 @@ from ..core.dag.code.secrets import masked_code
 from ..core.dag.code.syntax import ImportStatement
 from ..core.votes.file_plan import FilePlan
 from ..pickling.module_files import NEVER_OWN
+from .cell_names import first_lines
 from .child import CellProgress, Sender
 from .choosing import candidates_in, chosen_cells, chosen_score, found_score, plain_keyword
 from .fitting import CellInput, CellProgram, keywords_text, run_cells
@@ -65,6 +66,7 @@ class FileRequest(NamedTuple):
     metric: str = ""
     cells: tuple[int, int] | None = None
     folds: int | None = None
+    prompts: tuple[tuple[int, int], ...] = ()
 
 
 class PreparedFile(NamedTuple):
@@ -155,6 +157,8 @@ class Preparation:
             above=self._above.text(),
             fixed=cells.fixed,
             line=line,
+            prompts=self._request.prompts,
+            first_lines=first_lines(self._file),
         )
 
     def _seconds(self) -> float:

@@ -10,6 +10,7 @@ from ..dag.cells import place
 from ..runs.metrics import Direction
 
 MOST_OTHERS = 6  #: other scores that a plan lists
+_NOT_IN_JSON = ("above", "fixed", "packages", "prompts", "first_lines", "arguments", "unchangeable", "is_short_search")
 
 
 @record
@@ -57,6 +58,11 @@ class FilePlan:
         earlier_studies: The number of the file's earlier studies that have used its test rows.
         line: In a script, the line that computes the score.
         seconds: How long the unchanged cells take on all folds.
+        prompts: By cell, the number that Jupyter showed beside it when the study began, as in `[5]`.
+        first_lines: By cell, the start of its text.
+        arguments: A digest of the arguments of `hx.improve`.
+        unchangeable: A digest of the cells that may not change.
+        is_short_search: Whether nobody has chosen its time limit, so that the owner's own experiments reopen it.
     """
 
     file: str
@@ -81,33 +87,59 @@ class FilePlan:
     earlier_studies: int = 0
     line: int = 0
     seconds: float = 0.0
+    prompts: tuple[tuple[int, int], ...] = ()
+    first_lines: tuple[tuple[int, str], ...] = ()
+    arguments: str = ""
+    unchangeable: str = ""
+    is_short_search: bool = False
 
     @property
     def changeable(self) -> str:
         """The cells that may change, in words: "cells 6-7"."""
         return place(self.file, *self.may_change)
 
+    def on_screen(self, first: int, last: int = 0) -> str:
+        """Return cells as their owner sees them: "cell [5]" or "cells [4] to [8]"; by place if they were not run.
+
+        :meta private:"""
+        prompts = dict(self.prompts)
+        if first not in prompts or (last > first and last not in prompts):
+            return place(self.file, first, last)
+        if last > first:
+            return f"cells [{prompts[first]}] to [{prompts[last]}]"
+        return f"cell [{prompts[first]}]"
+
+    def cell_name(self, number: int) -> str:
+        """Return a cell as its owner sees it, with its first line: "cell [5]: model = Ridge()".
+
+        :meta private:"""
+        line = dict(self.first_lines).get(number)
+        return f"{self.on_screen(number)}: {line}" if line else self.on_screen(number)
+
     def rows(self) -> list[tuple[str, str]]:
         """Return the plan as pairs of a heading and a text.
 
         :meta private:"""
-        where = place(self.file, self.line or self.cell)
+        where = self.on_screen(self.line or self.cell)
         way = "lower" if self.best == "min" else "higher"
         rows = [("Score", f"{where}   {self.call} = {_rounded(self.value)}, {way} is better")]
         shown = self.others if len(self.others) <= MOST_OTHERS + 1 else self.others[-MOST_OTHERS:]
         for other in shown:
-            text = f"{place(self.file, other.cell)}   {other.call} = {_rounded(other.value)}"
+            text = f"{self.on_screen(other.cell)}   {other.call} = {_rounded(other.value)}"
             rows.append(("Also found", f"{text}   (--score {other.cell}:{other.metric})"))
         if hidden := self.others[: len(self.others) - len(shown)]:
-            rows.append(("Also found", f"{len(hidden)} more, from {place(self.file, hidden[0].cell)} on"))
-        rows.append(("May change", self.changeable + (", below the split" if self.fixed else "")))
+            rows.append(("Also found", f"{len(hidden)} more, from {self.on_screen(hidden[0].cell)} on"))
+        changeable = self.on_screen(*self.may_change) + (", below the split" if self.fixed else "")
+        if line := dict(self.first_lines).get(self.may_change[0]):
+            changeable += f"   {line}"
+        rows.append(("May change", changeable))
         search = f"experiments use the {self.train_rows:,} training rows{', in one fold' * (self.folds == 1)}"
         rows.append(("Evidence", f"{search}; the {self.test_rows:,} test rows decide, once"))
         return [*rows, *(("Note", note) for note in self.notes)]
 
     def to_dict(self) -> dict[str, Any]:
         """Return the plan as plain data, for JSON, without the file's code."""
-        return {name: value for name, value in asdict(self).items() if name not in ("above", "fixed", "packages")}
+        return {name: value for name, value in asdict(self).items() if name not in _NOT_IN_JSON}
 
     def __str__(self) -> str:
         rows = [*self.rows(), *(("Warning", doubt) for doubt in self.doubts)]

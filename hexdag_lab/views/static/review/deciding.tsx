@@ -1,12 +1,13 @@
 // The buttons that decide on a proposal, and the edits that can go with them.
 
-import { useState } from "preact/hooks";
+import { useContext, useState } from "preact/hooks";
 import type { CardData, DoVote, ParameterRow, ParameterTable } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { type Column, Table } from "../table/table.tsx";
 import { useClock } from "../workbench/parts.js";
 import { Barred, Said } from "./controls.tsx";
 import { useAction } from "./hooks.ts";
+import { Host } from "./host.ts";
 
 export type Deciding = ReturnType<typeof useDeciding>;
 type Props = { card: CardData; deciding: Deciding };
@@ -53,6 +54,7 @@ export function useDeciding(card: CardData, acts: Acts) {
 /** A button that says yes needs the diff. */
 export function Approve({ card, deciding, primary = true }: Props & { primary?: boolean }) {
   const edited = deciding.left.length > 0 || deciding.values.length > 0;
+  const { approve } = useContext(Host);
   return (
     <button
       type="button"
@@ -61,7 +63,7 @@ export function Approve({ card, deciding, primary = true }: Props & { primary?: 
       disabled={deciding.busy || !card.source}
       onClick={() => (edited ? deciding.proposeEdit() : deciding.decide("approve"))}
     >
-      {edited ? "Propose this edit" : card.renewable ? "Renew and approve" : "Approve"}
+      {edited ? "Propose this edit" : card.renewable ? "Renew and approve" : (approve ?? "Approve")}
     </button>
   );
 }

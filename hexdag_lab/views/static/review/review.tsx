@@ -1,7 +1,7 @@
 // One proposal at full width, as the page Review or in a cell. Its buttons have a row of their own below the part that scrolls.
 
 import type { ComponentChildren } from "preact";
-import { useRef, useState } from "preact/hooks";
+import { useContext, useRef, useState } from "preact/hooks";
 import type { CardData, EvidenceData, RemarkData, ReviewData, StepData } from "../messages.d.ts";
 import type { Acts, Go } from "../pages/actions.d.ts";
 import { ago, countdown } from "../workbench/format.js";
@@ -11,6 +11,7 @@ import { Diff } from "./diff.tsx";
 import { Terms } from "./evidence.tsx";
 import { Changes, Checks, Facts, Objective, outcomeOf, Scores, Since, Votes, Waits } from "./facts.tsx";
 import { useSeen } from "./hooks.ts";
+import { Host } from "./host.ts";
 import { counted } from "./numbers.ts";
 
 /** `pages`: the only pages that the host has, if it lacks some. `graph`: a picture of the changed nodes. */
@@ -167,6 +168,8 @@ function Heading({ card, base, to }: { card: CardData; base: number; to: To }) {
 }
 
 function Outcome({ card }: { card: CardData }) {
+  const { applied } = useContext(Host);
+  if (applied && card.state === "APPLIED") return <>{applied}</>;
   return (
     <>
       <b class={card.state === "APPLIED" ? "ok" : ""}>

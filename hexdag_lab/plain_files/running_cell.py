@@ -1,0 +1,79 @@
+"""Finds the cell that calls `hx.improve()` in the saved notebook, and that notebook on the disk."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Mapping
+from pathlib import Path
+from typing import NamedTuple
+
+from ..core.base.errors import Refused
+from ..core.dag.cells import is_notebook
+from ..lab.kernel import current_shell, in_kernel
+from ..lab.notebook.follower import notebook_name
+from ..lab.notebook.headless import cells_of
+
+
+class RunningCell(NamedTuple):
+    """A cell that the kernel runs. JupyterLab sends its `id`; other hosts may not."""
+
+    text: str
+    id: str
+
+    @classmethod
+    def now(cls) -> RunningCell:
+        """Return the cell that runs now; an empty one outside IPython."""
+        shell = current_shell()
+        history = getattr(shell, "history_manager", None)
+        request = getattr(shell, "parent_header", None) or {}
+        text = history.input_hist_raw[-1].strip() if history is not None else ""
+        return cls(text, str(request.get("metadata", {}).get("cellId") or ""))
+
+    def number_in(self, path: Path) -> int | None:
+        """Return its place in a saved notebook; None if it is not saved."""
+        cells = list(enumerate(cells_of(path), 1))
+        same_id = (number for number, cell in cells if self.id and cell.get("id") == self.id)
+        same_text = (number for number, cell in cells if self.text and _code_of(cell) == self.text)
+        return next(same_id, None) or next(same_text, None)
+
+
+def _code_of(cell: Mapping[str, object]) -> str:
+    source = cell.get("source")
+    if cell.get("cell_type") != "code" or not isinstance(source, str | list):
+        return ""
+    return "".join(map(str, source)).strip()
+
+
+def running_notebook(cell: RunningCell) -> Path:
+    """Return the file of the notebook that this kernel runs. Raises `Refused` if that cannot be told."""
+    if (path := find_notebook(cell)) is not None:
+        return path
+    why = "this notebook's file is not known" if in_kernel() else "this is no notebook"
+    fix = 'save it, and name it: hx.improve("model.ipynb")'
+    raise Refused(f"hx.improve() needs a file, because {why}", rule="no-file", fix=fix)
+
+
+def find_notebook(cell: RunningCell) -> Path | None:
+    """Return the file of the notebook that this kernel runs; None if that cannot be told."""
+    shell = current_shell()
+    name = notebook_name(shell) if shell is not None else ""
+    if not is_notebook(name):
+        return None
+    candidates = (Path(name), Path(Path(name).name), Path(Path(name).name.replace("-headless.", ".")))
+    named = next((path for path in candidates if path.is_file()), None)
+    if not cell.id or (named is not None and _has_id(named, cell.id)):
+        return named
+    # A kernel keeps the name that its notebook had at its start, also after a rename.
+    folders = {Path.cwd().resolve(), Path(name).parent.resolve()}
+    renamed = [path for folder in folders for path in folder.glob("*.ipynb") if _has_id(path, cell.id)]
+    return renamed[0] if len(renamed) == 1 else named
+
+
+def _has_id(path: Path, id_: str) -> bool:
+    return any(cell.get("id") == id_ for cell in cells_of(path))
+
+
+def cells_above(path: Path, texts: Mapping[int, str], cell: RunningCell) -> dict[int, str]:
+    """Return the cells above one. A cell that is not saved yet counts as the last."""
+    own = cell.number_in(path) or sys.maxsize
+    return {number: text for number, text in texts.items() if number < own}

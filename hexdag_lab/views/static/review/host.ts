@@ -1,0 +1,12 @@
+// What the view around a review changes in it. The cell of `hx.improve()` writes an approved change itself.
+
+import { type ComponentChildren, createContext } from "preact";
+
+type Overrides = {
+  /** The label of the button that approves. */
+  approve?: string;
+  /** Stands in the place of the outcome and the command to pull, once the proposal is applied. */
+  applied?: ComponentChildren;
+};
+
+export const Host = createContext<Overrides>({});
