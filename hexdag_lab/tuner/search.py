@@ -53,7 +53,7 @@ def next_candidate(space: SearchSpace, history: Sequence[Attempted], seed: int) 
     for model in _in_turn(space, by_model):
         candidate = _suggested(model, space.knobs(model), by_model[model], f"{seed} {len(history)}")
         if candidate is not None:
-            return candidate, _tuning_reason(candidate, by_model[model])
+            return candidate, _tuning_reason(space, candidate, by_model[model])
     return None
 
 
@@ -133,9 +133,11 @@ def _first_reason(space: SearchSpace, start: Candidate, *, is_retry: bool) -> st
     return f"{reason}, on scaled features" if space.steps(start.model) else reason
 
 
-def _tuning_reason(candidate: Candidate, attempts: Sequence[Attempted]) -> str:
+def _tuning_reason(space: SearchSpace, candidate: Candidate, attempts: Sequence[Attempted]) -> str:
     title = BY_CLASS[candidate.model][0].title if candidate.model else "the parameters"
     how = "Explore" if len(_gains(attempts)) < RANDOM_TRIALS else "Tune"
+    if candidate.model != space.own:
+        return f"{how} {title}, in place of {BY_CLASS[space.own][0].title}: {_listed(candidate.values)}"
     return f"{how} {re.sub('^an? ', 'the ', title)}: {_listed(candidate.values)}"
 
 

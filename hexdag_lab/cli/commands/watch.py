@@ -170,7 +170,7 @@ def _inbox_as_data(lab: Lab) -> list[dict[str, Any]]:
             continue
         proposal = lab.proposal(item.id)
         terms, evidence = proposal.terms, proposal.evidence
-        data = {name: getattr(proposal, name) for name in ("id", "kind", "by", "summary", "reason", "diff")}
+        data = {name: getattr(proposal, name) for name in ("id", "kind", "by", "title", "summary", "reason", "diff")}
         data["terms"] = None if terms is None else terms.lines()
         data["evidence"] = None if evidence is None else evidence.to_dict()
         found.append(data)

@@ -12,6 +12,7 @@ from ...core.base.safe_text import safe_line
 from ...core.dag.cells import CELLS, cells_in
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
+from ...core.machine.explain.title import MAX_TITLE_LENGTH, change_in_words, title_of
 from ...core.machine.state import RunState, Version
 from ...core.machine.studies.opening import evidence_now
 from ...core.runs.run import is_set_by_hand
@@ -22,7 +23,7 @@ from ..source_change import stored_functions
 from . import files
 from .cells import SourceCell, changed_cells
 from .changed_cells import is_edited_above, read_document, with_changed_cells
-from .commit_subject import SUBJECT, subject_of
+from .commit_subject import subject_of
 from .documents import Document
 from .history import NodeHistory, histories
 from .hunks import unified
@@ -191,11 +192,12 @@ def commit_message(state: RunState, numbers: Sequence[int]) -> str:
 
 
 def _subject(state: RunState, versions: Sequence[Version]) -> str:
-    """Return the reason of a single change, or else what has changed. A study's reason is that of its last step."""
+    """Return the title of a study's proposal, the reason of another single change, or else what has changed."""
     first, last = versions[0], versions[-1]
-    proposal = state.proposals.get(first.proposal or "")
-    is_own_reason = len(versions) == 1 and proposal is not None and proposal.evidence is None
-    if is_own_reason and 0 < len(safe_line(first.reason)) <= SUBJECT:
+    proposal = state.proposals.get(first.proposal or "") if len(versions) == 1 else None
+    if proposal is not None and proposal.evidence is not None:
+        return title_of(state, proposal)
+    if proposal is not None and 0 < len(safe_line(first.reason)) <= MAX_TITLE_LENGTH:
         return first.reason
     return subject_of(state.versions[max(0, first.number - 2)].dag, last.dag)
 
@@ -203,7 +205,7 @@ def _subject(state: RunState, versions: Sequence[Version]) -> str:
 def _paragraph(state: RunState, version: Version) -> list[str]:
     """Return the lines about one version."""
     proposal = state.proposals.get(version.proposal or "")
-    what = f"{proposal.action} ({proposal.id})" if proposal else f"the graph of run {state.run}"
+    what = f"{change_in_words(state, proposal)} ({proposal.id})" if proposal else f"the graph of run {state.run}"
     approvers = ", ".join(_approvers(state, version))
     lines = [f"v{version.number}: {what}", f"Reason: {version.reason}" if version.reason else ""]
     lines.append(

@@ -12,6 +12,7 @@ from urllib.parse import parse_qsl, urlencode, urlsplit, urlunsplit
 
 from ...core.base.safe_text import safe_line
 from ...core.machine.explain.review import new_code, set_by_hand
+from ...core.machine.explain.title import title_of
 from ...core.machine.questions.questions import may_answer, unanswered
 from ...core.machine.state import RunState
 from ...core.machine.studies.control import describe_control
@@ -131,6 +132,7 @@ def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, n
         "kind": proposal.kind,
         "summary": proposal.summary,
         "action": proposal.action,
+        "title": title_of(state, proposal),
         "by": proposal.proposer,
         "reason": proposal.reason[:WORDS],
         "effect": None if proposal.effect is None else str(proposal.effect),
@@ -236,7 +238,8 @@ def _wording(body: dict[str, Any]) -> tuple[str, list[str]]:
         return f"{person}: {about}", [body["reason"]]
     what = "asks" if body["kind"] == "question" else "proposes"
     title = f"{person}: run {run} needs you" + (" soon" if body["type"] == NoticeKind.REMINDER else "")
-    lines = [f"{body['by']} {what}: {body.get('action', about)}", f"“{body['reason']}”" if body.get("reason") else ""]
+    action = body.get("title" if "evidence" in body else "action", about)
+    lines = [f"{body['by']} {what}: {action}", f"“{body['reason']}”" if body.get("reason") else ""]
     lines += body.get("study", ())
     lines += [f"Answers: {', '.join(body['options'])}" if body.get("options") else "", body.get("effect") or ""]
     for key, sentence in _TO_READ.items():

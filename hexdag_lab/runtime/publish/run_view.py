@@ -24,6 +24,7 @@ from ...core.dag.diff import Diff, diff
 from ...core.machine.explain.conversation import Remark, Rival, rivals, thread
 from ...core.machine.explain.diffs import proposal_diff, revision_diff, versions_diff
 from ...core.machine.explain.outdated import outdated, why_outdated
+from ...core.machine.explain.title import title_of
 from ...core.machine.explain.why import why
 from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.proposals.other_results import stale
@@ -156,6 +157,11 @@ class ProposalView:
     def proposer(self) -> str:
         """The person or agent that its card names."""
         return self._proposal.proposer
+
+    @property
+    def title(self) -> str:
+        """What it changes, in one line. A study's proposal says it in the words of its experiments' reasons."""
+        return title_of(self._state, self._proposal)
 
     @property
     def reason(self) -> str:

@@ -14,6 +14,7 @@ from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.machine.explain.conversation import Remark, previous, requests_in, rivals, thread
+from ...core.machine.explain.title import change_in_words
 from ...core.machine.explain.work import records_in
 from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.state import RunState
@@ -56,7 +57,7 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
         "source_key": reviewed.diff.key,
         "unseen": reviewed.diff.unseen,
         "id": proposal.id,
-        "title": title(proposal),
+        "title": title(state, proposal),
         "kind": proposal.kind,
         "state": proposal.state.value,
         "reason": wording.clean(proposal.reason, LONGEST_REASON),
@@ -101,9 +102,9 @@ def _tally(state: RunState, proposal: Proposal, opinion: Opinion, viewer: str) -
     return ", ".join(filter(None, (progress(opinion), f"needs {who}")))
 
 
-def title(proposal: Proposal) -> str:
+def title(state: RunState, proposal: Proposal) -> str:
     """Who proposes what: "Explorer: add fit_10 … fit_15"."""
-    return f"{wording.clean(proposal.proposer, 40)}: {wording.clean(proposal.action, 120)}"
+    return f"{wording.clean(proposal.proposer, 40)}: {wording.clean(change_in_words(state, proposal), 120)}"
 
 
 def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str, ...]:

@@ -11,6 +11,7 @@ from typing import Any
 
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.machine.explain.conversation import rivals
+from ...core.machine.explain.title import title_of
 from ...core.machine.proposals.apply_proposal import deciders
 from ...core.machine.proposals.electorate import may_vote
 from ...core.machine.state import RunState
@@ -38,7 +39,7 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
     data: CardData = {
         **shown,  # type: ignore[typeddict-item]  # mypy expects the optional keys here
         "run": state.run,
-        "heading": heading(proposal),
+        "heading": heading(state, proposal),
         "by": wording.clean(proposal.proposer, 40),
         "at": proposal.at,
         "why": wording.clean(proposal.why, 300) if proposal.terminal else "",
@@ -103,10 +104,9 @@ def barred(state: RunState, viewer: str) -> str:
     return f"You cannot vote, because {name} is not a member of run {state.run}. {fix}"
 
 
-def heading(proposal: Proposal) -> str:
+def heading(state: RunState, proposal: Proposal) -> str:
     """What would be done, with a verb and names: "Add fit_10 … fit_15"."""
-    text = wording.clean(proposal.action, 120)
-    return text[:1].upper() + text[1:]
+    return wording.clean(title_of(state, proposal), 120)
 
 
 def facts(state: RunState, proposal: Proposal) -> list[FactData]:

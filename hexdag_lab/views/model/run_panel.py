@@ -162,10 +162,11 @@ def history(
     objective, texts = outcomes.objective_column(scores)
     at = {version.number: version.at for version in state.versions}
     made = {version.number: state.proposals.get(version.proposal or "") for version in state.versions}
-    versions = [{**row._asdict(), "at": at[row.number], "change": heading(p) if (p := made[row.number]) else row.change,
+    versions = [{**row._asdict(), "at": at[row.number],
+                 "change": heading(state, p) if (p := made[row.number]) else row.change,
                  "score": texts.get(row.number, "")}
                 for row in reversed(outcomes.versions(state))]  # fmt: skip
-    refused = [{**row._asdict(), "at": p.at, "change": heading(p), "state": p.state.value.capitalize()}
+    refused = [{**row._asdict(), "at": p.at, "change": heading(state, p), "state": p.state.value.capitalize()}
                for row in reversed(outcomes.unapplied(state)) if (p := state.proposals[row.id]).terminal]  # fmt: skip
     told: list[dict[str, Any]] = []
     for event in reversed(events):
