@@ -108,7 +108,7 @@ def _cell_rules(plan: FilePlan, cells: Mapping[int, str]) -> list[str]:
         f"Change only {plan.changeable} of {plan.file}: call `experiment` with cells={{{example}}}, each a whole text.",
         "Write them as their owner would, and keep the names that later cells may use.",
         "They get the imports and the `inputs`, in which a fold of the training rows stands in for the test rows.",
-        f"Its labels are shuffled, so a printed score means nothing: pass them only to {plan.metric}, as now.",
+        "Its labels are shuffled, so a printed score means nothing: pass them only to the metric, as now.",
         "Keep every row. `inspect` runs a cell on the same inputs.",
     ]
     return rules + ["Keep the code down to the split as it is."] * bool(plan.fixed)

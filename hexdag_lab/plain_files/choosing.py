@@ -17,6 +17,7 @@ from ..core.votes.file_plan import FoundScore
 from .labels import Array, LabelPlace, are_equal, codes_of, column_of, places_of
 from .plain_run import PlainRun, SeenScore
 from .source import bound_by
+from .units import names_metric
 from .watching import TEST, TRAIN, SplitCall
 
 _SPLIT = "X_train, X_test, y_train, y_test = train_test_split(X, y, random_state=0)"
@@ -127,12 +128,12 @@ def _lineage(run: PlainRun, labels: Array, splits: int) -> Iterator[LabelSource]
 def found_score(run: PlainRun, candidate: ScoreCandidate) -> FoundScore:
     """Return a score as a plan lists it."""
     call = candidate.seen.call
-    return FoundScore(run.file.number(run.statements[candidate.seen.statement]), call.metric, call.value, call.text)
+    return FoundScore(run.file.number(run.statements[candidate.seen.statement]), call.label, call.score, call.text)
 
 
 def chosen_score(run: PlainRun, candidates: list[ScoreCandidate], cell: int | None, metric: str) -> ScoreCandidate:
     """Return the last score, or the last in a cell and of a metric. Raises `Refused` if none fits a study."""
-    matching = [one for one in candidates if one.seen.call.metric.startswith(metric)]
+    matching = [one for one in candidates if names_metric(metric, one.seen.call.label)]
     if cell is not None:
         matching = _in_cell(run, matching, cell)
     if not matching:

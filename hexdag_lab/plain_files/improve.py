@@ -33,6 +33,7 @@ from .preparation import FileRequest, PreparedFile, prepare
 from .running import NestedImprove
 from .running_cell import RunningCell, cells_above, running_notebook
 from .source import PlainFile
+from .units import names_metric
 
 CellNumbers = int | str | tuple[int, int] | list[int] | range
 
@@ -244,7 +245,7 @@ def unfinished_study(lab: Lab, request: FileRequest, agents: Iterable[Agent | st
     assert plan is not None
     is_other_cell = request.cell not in (None, plan.cell) and is_notebook(plan.file)
     is_other_range = request.cells not in (None, plan.may_change) and is_notebook(plan.file)
-    if is_other_cell or is_other_range or not plan.metric.startswith(request.metric):
+    if is_other_cell or is_other_range or not names_metric(request.metric, plan.metric):
         text = f"{plan.file} has the study {study.id}, of {plan.metric} and {plan.changeable}"
         fix = f"leave out the score and the cells to continue it, or end it: hexdag-lab stop-study {study.run.id}"
         raise Refused(text, rule="study", fix=fix if study.open else "decide on its proposal first")

@@ -26,6 +26,7 @@ from .child import Sender, cell_process
 from .fitting import fit, inspected
 from .labels import THREADS, are_equal
 from .private_files import forbid_writing
+from .units import Units
 from .watching import direction_of_metric
 
 MOST_REMARKS = 5
@@ -146,19 +147,23 @@ def _scores(of_folds: Any, labels: Any, metrics: list[Result]) -> Result:
 
     def function(metric: Result) -> Any:
         plain = getattr(sklearn.metrics, metric["name"])
-        if metric["at"] == 0:
+        units = Units(metric.get("is_root", False), metric.get("is_percent", False))  # the inputs of 0.3 have none
+        if metric["at"] == 0 and units == Units():
             return plain
 
-        def swapped(labels: Any, predictions: Any, **keywords: Any) -> Any:
-            return plain(predictions, labels, **keywords)
+        def as_in_file(labels: Any, predictions: Any, **keywords: Any) -> Any:
+            arguments = (labels, predictions) if metric["at"] == 0 else (predictions, labels)
+            return units.convert(plain(*arguments, **keywords))
 
-        swapped.__name__ = metric["name"]
-        return swapped
+        as_in_file.__name__ = units.label(metric["name"])
+        return as_in_file
 
     first, *others = metrics
     best = direction_of_metric(first["name"])
-    scores = {first["name"]: score_with_interval(function(first), labels, predicted, best=best, **first["keywords"])}
+    main = function(first)
+    scores = {main.__name__: score_with_interval(main, labels, predicted, best=best, **first["keywords"])}
     for other in others:
         with suppress(ValueError):  # it does not take this kind of predictions
-            scores[other["name"]] = function(other)(labels, predicted, **other["keywords"])
+            compute = function(other)
+            scores[compute.__name__] = compute(labels, predicted, **other["keywords"])
     return scores

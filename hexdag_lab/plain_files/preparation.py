@@ -142,8 +142,8 @@ class Preparation:
             file=self._file.name,
             path=self._request.path,
             directory=self._split.directory,
-            metric=call.metric,
-            value=call.value,
+            metric=call.label,
+            value=call.score,
             cell=score_cell,
             call=masked_code(call.text),
             best=direction_of_metric(call.metric),
@@ -254,7 +254,8 @@ class Preparation:
             call = candidate.seen.call
             if are_equal(candidate.predictions, chosen.predictions) and "sample_weight" not in call.keywords:
                 keywords = {name: plain_keyword(value) for name, value in call.keywords.items()}
-                metrics.setdefault(call.metric, {"name": call.metric, "keywords": keywords, "at": candidate.position})
+                metric = {"name": call.metric, "keywords": keywords, "at": candidate.position}
+                metrics.setdefault(call.label, metric | call.units._asdict())
         return list(metrics.values())
 
     def _sources(self) -> list[str]:

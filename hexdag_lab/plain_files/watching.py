@@ -17,6 +17,7 @@ from ..core.dag.code.own_code import is_library_file
 from ..core.runs.metrics import Direction
 from ..worker.process.import_hooks import on_import
 from .labels import Array, RowNumbers, as_array, length
+from .units import Units, units_of
 
 TRAIN, TEST = 0, 1  #: the sides of a split
 _DIRECTIONS: dict[str, Direction] = {
@@ -47,6 +48,17 @@ class MetricCall(NamedTuple):
     keywords: dict[str, Any]
     value: float
     text: str
+    units: Units = Units()
+
+    @property
+    def label(self) -> str:
+        """The name of the score that the file makes of it."""
+        return self.units.label(self.metric)
+
+    @property
+    def score(self) -> float:
+        """Its value, as the file reports it."""
+        return self.units.convert(self.value)
 
 
 class CallWatcher:
@@ -86,7 +98,8 @@ class CallWatcher:
                 (_, first), (_, second), *rest = signature.bind(*args, **keywords).arguments.items()
                 given = {name: item for name, item in rest if repr(item) != repr(signature.parameters[name].default)}
                 arguments = as_array(first), as_array(second)
-                self.on_metric(MetricCall(function.__name__, arguments, given, float(value), _call_text(caller)))
+                name, units = function.__name__, _call_units(caller, function.__name__)
+                self.on_metric(MetricCall(name, arguments, given, float(value), units.wrap(_call_text(caller)), units))
             return value
 
         return metric
@@ -148,6 +161,11 @@ def _caller(frame: FrameType | None) -> FrameType | None:
             return None
         frame = frame.f_back
     return frame
+
+
+def _call_units(frame: FrameType, metric: str) -> Units:
+    _, last, _, end = next(islice(frame.f_code.co_positions(), frame.f_lasti // 2, None))
+    return units_of(metric, "".join(linecache.getlines(frame.f_code.co_filename)), (last or 0, end or 0))
 
 
 def _call_text(frame: FrameType) -> str:
