@@ -356,6 +356,8 @@ class ProposalHandle(ProposalView):
     def wait(self, timeout: float | None = None) -> ProposalState:
         """Wait until the proposal is decided. `await p` does the same.
 
+        If a rejection does not decide it, a line on the standard error says whom it still waits for.
+
         Args:
             timeout: The maximum number of seconds to wait.
 
@@ -366,7 +368,7 @@ class ProposalHandle(ProposalView):
             TimeoutError: After `timeout` seconds.
             WouldBlock: In a cell, if only a click could decide it.
         """
-        wait(self._connection.feed(self._run_id), self._decided, timeout, self._needed)
+        wait(self._connection.feed(self._run_id), self._decided, timeout, self._needed, proposal=self._id)
         return self.state
 
     def wait_for_requests(self, timeout: float | None = None) -> tuple[Request, ...]:
@@ -390,14 +392,14 @@ class ProposalHandle(ProposalView):
         def reviewed(state: RunState) -> bool:
             return self._decided(state) or bool(state.proposals[self._id].requests)
 
-        wait(self._connection.feed(self._run_id), reviewed, timeout, self._needed)
+        wait(self._connection.feed(self._run_id), reviewed, timeout, self._needed, proposal=self._id)
         return self.requests
 
     def __await__(self) -> Generator[Any, None, ProposalState]:
         return self._awaited().__await__()
 
     async def _awaited(self) -> ProposalState:
-        await awaited(self._connection.feed(self._run_id), self._decided, self._needed)
+        await awaited(self._connection.feed(self._run_id), self._decided, self._needed, proposal=self._id)
         return self.state
 
     def _needed(self, state: RunState) -> str:

@@ -8,15 +8,18 @@ click before the cell has ended.
 from __future__ import annotations
 
 import asyncio
+import sys
 import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
+from math import inf
 from typing import Any
 
 from ..core.base.errors import HexdagError, Refused, WouldBlock
 from ..core.machine.decide import unasked
+from ..core.machine.explain.needed import describe_wait, needed_for, rejected_by
 from ..core.machine.questions.questions import may_answer, unanswered
 from ..core.machine.state import RunState
 from ..core.runs.run import NodeState
@@ -31,6 +34,7 @@ from ..worker.results.preview import awaited_for
 from .kernel import deaf_in_cells, in_main_thread
 
 POLL_INTERVAL = 0.2  #: seconds between looks whether only people are missing
+MAX_PROPOSALS_NAMED = 3
 FIRST_WORD, NEXT_WORD = 1.0, 5.0  #: seconds until a message shows how many are left, and between two such messages
 
 
@@ -49,29 +53,56 @@ def wait(
     stuck: Callable[[RunState], str],
     *,
     enough: Callable[[RunState], bool] = lambda _: False,
+    proposal: str = "",
 ) -> RunState:
-    """The first state for which `met` holds. TimeoutError after `timeout` seconds.
+    """The first state for which `met` holds. TimeoutError after `timeout` seconds, which says whose votes are missing.
 
     `stuck(state)` names the people without whom nothing moves, or is empty; then a notebook's main thread refuses,
-    unless the state is good `enough`."""
+    unless the state is good `enough`. `proposal` is the id of the only one that matters."""
     future = feed.until(met)
-    give_up = None if timeout is None else time.monotonic() + timeout
+    give_up = inf if timeout is None else time.monotonic() + timeout
     guarded = in_main_thread()
+    votes = _MissingVotes(feed, proposal)
     try:
         while True:
-            left = None if give_up is None else max(0.0, give_up - time.monotonic())
-            slice_ = POLL_INTERVAL if guarded and (left is None or left > POLL_INTERVAL) else left
-            try:
-                return future.result(slice_)
-            except TimeoutError:
-                if give_up is not None and time.monotonic() >= give_up:
-                    raise TimeoutError(f"still waiting after {timeout:g} s; run {feed.state.run} continues") from None
+            left = max(0.0, give_up - time.monotonic())
+            with suppress(TimeoutError):
+                return future.result(min(left, POLL_INTERVAL))
+            if time.monotonic() >= give_up:
+                parts = (f"still waiting after {timeout:g} s", f"run {feed.state.run} continues", *votes.describe())
+                raise TimeoutError("; ".join(parts))
+            votes.mention_rejections()
             if guarded and (people := stuck(state := feed.state)):
                 if enough(state):
                     return state
                 raise _would_block(people)
     finally:
         future.cancel()
+
+
+class _MissingVotes:
+    """Says whom the open proposals of a run wait for, or only the one with the id `only`."""
+
+    def __init__(self, feed: Feed, only: str) -> None:
+        self._feed = feed
+        self._only = only
+        self._mentioned: set[str] = set()
+
+    def describe(self) -> list[str]:
+        state = self._feed.state
+        texts = [describe_wait(state, proposal) for proposal in self._proposals(state)]
+        return [text for text in texts if text][:MAX_PROPOSALS_NAMED]
+
+    def mention_rejections(self) -> None:
+        """Explain once why the wait goes on after a rejection, which a program may expect to end it."""
+        state = self._feed.state
+        for proposal in self._proposals(state):
+            if proposal.id not in self._mentioned and rejected_by(state, proposal) and needed(state, proposal):
+                self._mentioned.add(proposal.id)
+                print(describe_wait(state, proposal), file=sys.stderr)
+
+    def _proposals(self, state: RunState) -> list[Proposal]:
+        return [proposal for proposal in state.open_proposals() if self._only in ("", proposal.id)]
 
 
 def await_previews(feed: Feed, names: Iterable[str] | None = None) -> None:
@@ -99,16 +130,17 @@ async def awaited(
     stuck: Callable[[RunState], str],
     *,
     enough: Callable[[RunState], bool] = lambda _: False,
+    proposal: str = "",
 ) -> RunState:
     """`wait` with `await`. It refuses only in a cell of a kernel that hears no click while a cell awaits.
 
-    In a kernel it looks now and then: an interrupt waits for a loop that turns, and ipykernel does not wake one."""
+    It looks now and then: in a kernel, an interrupt waits for a loop that turns, and ipykernel wakes none."""
     future = asyncio.wrap_future(feed.until(met))
-    if not in_main_thread():
-        return await future
-    deaf = in_deaf_cell()
+    deaf = in_main_thread() and in_deaf_cell()
+    votes = _MissingVotes(feed, proposal)
     try:
         while not (await asyncio.wait([future], timeout=POLL_INTERVAL))[0]:
+            votes.mention_rejections()
             if deaf and (people := stuck(state := feed.state)):
                 if enough(state):
                     return state
@@ -171,7 +203,7 @@ def needed(state: RunState, proposal: Proposal) -> str:
         return ""
     needs = proposal.tally(state.policy, state.at).needs
     humans = {name for name, seat in state.seats.items() if seat.human and seat.votes is None}
-    return ", ".join(needs) if needs and set(needs) <= humans else ""
+    return needed_for(state, proposal).words() if set(needs) <= humans else ""
 
 
 def to_answer(state: RunState, question: Question) -> str:

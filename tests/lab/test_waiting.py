@@ -6,6 +6,7 @@ import asyncio
 import sys
 import threading
 import time
+from importlib import import_module
 from types import SimpleNamespace
 
 import pytest
@@ -111,6 +112,7 @@ def test_who_waits_is_told_when_the_lab_closes(lab: hx.Lab, running: hx.Run) -> 
 @pytest.fixture
 def kernel(monkeypatch: pytest.MonkeyPatch) -> None:
     """This thread is the main thread of a Jupyter kernel."""
+    import_module("hexdag_lab.views.notebook.reload_offers")  # it needs the real IPython
     shell = SimpleNamespace(kernel=object())
     monkeypatch.setitem(sys.modules, "ipykernel", SimpleNamespace())
     monkeypatch.setitem(sys.modules, "IPython", SimpleNamespace(get_ipython=lambda: shell))
@@ -206,3 +208,26 @@ def test_a_cell_may_wait_for_an_agents_advice(lab, slow_dag):
     with pytest.raises(hx.WouldBlock, match="dana"):  # its advice weighs nothing, but she should see it
         p.wait(10)
     assert [b.voter for b in p.tally.ballots] == ["adviser"]
+
+
+def test_a_wait_says_whom_a_proposal_waits_for_after_a_colleague_has_rejected_it(
+    lab: hx.Lab, running: hx.Run, capsys: pytest.CaptureFixture[str]
+) -> None:
+    lab.add_agent(hx.Agent("critic"))
+    for colleague in ("lea", "sam"):
+        lab.add_agent(hx.HumanAgent(colleague))
+    p = proposed(running)
+    with pytest.raises(TimeoutError, match=f"; {p.id} waits for dana$"):
+        p.wait(0)
+    p.vote("lea", "reject")
+    text = f"{p.id} waits for dana: the rejection by lea does not decide it"
+    for wait in (p.wait, running.wait):
+        with pytest.raises(TimeoutError, match=text):
+            wait(0)
+    said = []
+    waiter = threading.Thread(target=p.wait)
+    waiter.start()
+    until(lambda: said.append(capsys.readouterr().err) or text in "".join(said))
+    p.vote("dana", "approve")
+    waiter.join()
+    assert "".join(said) + capsys.readouterr().err == text + "\n"

@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.machine.explain.needed import Needed, progress
 from hexdag_lab.core.votes.policy import Opinion, Verdict
 from hexdag_lab.core.votes.study import UNCONFINED
 from hexdag_lab.views.model.decision import decision
-from hexdag_lab.views.model.needed import Needed, progress
 from tests.lab.study.conftest import DAG, improved, slope
 from tests.runtime.kit import until
 from tests.views.protocol import only_declared_messages

@@ -14,6 +14,7 @@ from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.machine.explain.conversation import Remark, previous, requests_in, rivals, thread
+from ...core.machine.explain.needed import needed_for, progress
 from ...core.machine.explain.title import change_in_words
 from ...core.machine.explain.work import records_in
 from ...core.machine.proposals.apply_proposal import waiting
@@ -28,7 +29,6 @@ from ...core.votes.policies.weights import ORCHESTRATORS, voting_weight
 from ...core.votes.policy import Opinion, Policy, Verdict
 from ...core.votes.proposal import ENVELOPE, MEANING, Effect, Proposal, ProposalState, covered
 from . import wording
-from .needed import needed_for, progress
 from .review_data import BallotData, Card, CheckData
 from .shown_diff import review
 

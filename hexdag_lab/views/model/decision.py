@@ -11,6 +11,7 @@ from typing import Any
 
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.machine.explain.conversation import rivals
+from ...core.machine.explain.needed import as_seen_by, needed_for, progress
 from ...core.machine.explain.title import title_of
 from ...core.machine.proposals.apply_proposal import deciders
 from ...core.machine.proposals.electorate import may_vote
@@ -20,7 +21,6 @@ from ...core.runs.run import NodeState
 from ...core.votes.proposal import Effect, Proposal, ProposalState
 from . import card_model, tally, wording
 from .evidence import evidence_data, terms_data
-from .needed import as_seen_by, needed_for, progress
 from .review_data import CardData, FactData, LostWork, ParameterRow, ParameterTable
 
 MOST_ROWS = 50  #: nodes in the table of parameters

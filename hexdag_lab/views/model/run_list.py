@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from ...core.machine.explain.needed import needed_for
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import openings
@@ -13,7 +14,6 @@ from ...core.votes.study import StudyTerms
 from ...lab.study.study import Study
 from ...runtime.publish.run_view import RunView
 from . import wording
-from .needed import needed_for
 from .page_data import RunFacts, RunObjective, RunWaits
 
 

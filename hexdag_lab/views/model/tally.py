@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from ...core.machine.explain.needed import as_seen_by, leaves, needed_for
 from ...core.machine.explain.review import from_catalog, set_by_hand
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import study_terms_in
@@ -11,7 +12,6 @@ from ...core.runs.run import SETTLED
 from ...core.votes.policies.weights import Supermajority, count
 from ...core.votes.proposal import Proposal
 from ...core.votes.steer import End, Move
-from .needed import as_seen_by, leaves, needed_for
 from .shown_diff import review
 
 LOW, MIDDLE, HIGH = "low", "middle", "high"

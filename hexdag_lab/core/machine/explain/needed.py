@@ -10,17 +10,18 @@ import re
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from ...core.base.wording import listed
-from ...core.machine.state import RunState
-from ...core.votes.ballot import Ballot, Choice
-from ...core.votes.policies.people import opinion_of
-from ...core.votes.policies.weights import Supermajority
-from ...core.votes.policy import Opinion, Policy, Verdict
-from ...core.votes.proposal import Proposal
-from . import wording
+from ...base.safe_text import safe_line
+from ...base.wording import listed
+from ...votes.ballot import Ballot, Choice
+from ...votes.policies.people import opinion_of
+from ...votes.policies.weights import Supermajority
+from ...votes.policy import Opinion, Policy, Verdict
+from ...votes.proposal import Proposal, ProposalState
+from ..state import RunState
 
 MOST_TRIED = 12  #: missing voters up to which the policy is asked about each
 MOST_NAMED = 4
+MAX_NAME_LENGTH = 40
 
 
 class Needed(NamedTuple):
@@ -46,10 +47,15 @@ def as_seen_by(names: Iterable[str], viewer: str) -> list[str]:
 
 
 def _named(names: tuple[str, ...], viewer: str) -> list[str]:
-    shown = [wording.clean(name, 40) for name in as_seen_by(names, viewer)]
+    shown = [_short(name) for name in as_seen_by(names, viewer)]
     if len(shown) <= MOST_NAMED:
         return shown
     return [*shown[: MOST_NAMED - 1], f"{len(shown) - MOST_NAMED + 1} others"]
+
+
+def _short(name: str) -> str:
+    line = safe_line(name)
+    return line if len(line) <= MAX_NAME_LENGTH else line[: MAX_NAME_LENGTH - 1] + "…"
 
 
 def needed_for(state: RunState, proposal: Proposal, viewer: str = "") -> Needed:
@@ -71,6 +77,25 @@ def needed_for(state: RunState, proposal: Proposal, viewer: str = "") -> Needed:
         return Needed(some=missing)
     each = tuple(name for name in missing if not passes(other for other in missing if other != name))
     return Needed(each, () if passes(each) else tuple(name for name in missing if name not in each))
+
+
+def rejected_by(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str, ...]:
+    """Return the voters whose rejection has left a proposal open, as far as `viewer` may know."""
+    if proposal.state is not ProposalState.OPEN:
+        return ()
+    ballots = proposal.seen_by(viewer, state.policy)
+    return tuple(ballot.voter for ballot in ballots if ballot.choice is Choice.REJECT)
+
+
+def describe_wait(state: RunState, proposal: Proposal, viewer: str = "") -> str:
+    """Return "p1 waits for dana", with any rejection that has not decided it; empty if it waits for no vote."""
+    voters = needed_for(state, proposal, viewer).words(viewer)
+    if proposal.state is not ProposalState.OPEN or not voters:
+        return ""
+    text = f"{proposal.id} waits for {voters}"
+    if against := rejected_by(state, proposal, viewer):
+        return f"{text}: the rejection by {listed(_named(against, viewer))} does not decide it"
+    return text
 
 
 def leaves(policy: Policy) -> Iterator[Policy]:
