@@ -1,11 +1,15 @@
-// Builds the JupyterLab extension with JupyterLab's builder, and puts it where the extension's wheel takes it from.
+// Builds the JupyterLab extension with JupyterLab's builder, and puts it where the wheels take it from.
 
 import { spawnSync } from "node:child_process";
 import { type Files, filesIn, publish, read, ROOT } from "./output.ts";
 
 const SOURCE = "extensions/jupyterlab";
 const BUILT = `${SOURCE}/build`; // `outputDir` in its package.json
-const SHIPPED = `${SOURCE}/data/share/jupyter/labextensions/hexdag-lab`;
+// Each wheel takes one folder whole. That of hexdag-lab lacks the setting that loads the server's extension.
+const WHEELS: [data: string, description: string][] = [
+  [`${SOURCE}/data`, `${SOURCE}/install.json`],
+  ["extensions/wheel", "extensions/install.json"],
+];
 // The locked description of JupyterLab's packages. Without it, the builder would download one.
 const CORE = "extensions/node_modules/@jupyterlab/core-meta/core.package.json";
 
@@ -17,6 +21,10 @@ if (builder.status !== 0) {
   console.error(builder.error ?? builder.stdout + builder.stderr);
   process.exit(1);
 }
-const files: Files = new Map(filesIn(BUILT).map((name) => [`${SHIPPED}/${name}`, read(`${BUILT}/${name}`)]));
-files.set(`${SHIPPED}/install.json`, read(`${SOURCE}/install.json`));
-publish(files, SHIPPED);
+const built = new Map(filesIn(BUILT).map((name) => [name, read(`${BUILT}/${name}`)]));
+for (const [data, description] of WHEELS) {
+  const folder = `${data}/share/jupyter/labextensions/hexdag-lab`;
+  const files: Files = new Map([...built].map(([name, content]) => [`${folder}/${name}`, content]));
+  files.set(`${folder}/install.json`, read(description));
+  publish(files, folder);
+}

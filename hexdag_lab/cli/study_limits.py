@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import argparse
-from math import ceil
+
+from ..lab.study.short_search import SHORT_SEARCH as SHORT_SEARCH
+from ..lab.study.short_search import short_search_seconds as short_search_seconds
 
 EXPERIMENTS = 100
 NIGHT = 8 * 3600.0  #: seconds
-SHORT_SEARCH = 180.0  #: seconds; with the start and the final fits, a small notebook has its verdict in five minutes
-FEWEST_FITS = 5  #: how often the unchanged cells could run in a short search
 
 
 def limits_of(options: argparse.Namespace) -> tuple[int, float]:
@@ -22,8 +22,3 @@ def is_short_search(options: argparse.Namespace) -> bool:
     is_tuner_alone = options.agents is None or (options.named == ["tuner"] and len(options.agents) == 1)
     has_limit = options.experiments is not None or options.seconds is not None
     return is_tuner_alone and options.wait and not options.detach and not has_limit
-
-
-def short_search_seconds(baseline_seconds: float) -> float:
-    """Return the time of a short search: whole minutes, and more of them for a slow model."""
-    return max(SHORT_SEARCH, 60.0 * ceil(FEWEST_FITS * baseline_seconds / 60))

@@ -873,3 +873,6 @@ def lab_of(run: Run | Study) -> Lab:
     if (lab := _labs.get(run._connection)) is None:
         raise HexdagError(f"the lab of run {run.id} is closed; hx.Lab(…).attach({parent_of(run.id)!r}) opens it again")
     return lab
+
+
+Study.find_lab = lab_of

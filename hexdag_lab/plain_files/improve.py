@@ -14,7 +14,6 @@ from typing import Any
 
 from ..agents import Agent, name_of
 from ..core.base.errors import Refused, RunFailed
-from ..core.base.safe_text import safe
 from ..core.dag.cells import CELLS, is_notebook
 from ..core.runs.sandbox import Sandbox
 from ..core.votes.file_plan import FilePlan
@@ -24,18 +23,22 @@ from ..lab.lab import connection_of
 from ..lab.notebook.own_run import run_name
 from ..lab.pull.changed_cells import read_cells
 from ..lab.study.opening import agents_for, open_study
+from ..lab.study.short_search import short_search_seconds
 from ..lab.study.terms import StudyRequest, check_limits
 from ..tuner.agent import Tuner
 from .cell_names import prompts_of
 from .child import INSIDE, CellProcess, CellProgress, cell_process
 from .nodes import graph
 from .preparation import FileRequest, PreparedFile, prepare
+from .run_all import code_digest, digest_of, is_edited_since, is_repeat
 from .running import NestedImprove
-from .running_cell import RunningCell, cells_above, running_notebook
+from .running_cell import RunningCell, cells_above, running_notebook, wait_until_saved
+from .search import Search
 from .source import PlainFile
 from .units import names_metric
 
 CellNumbers = int | str | tuple[int, int] | list[int] | range
+EDITED = "You have edited your code since this search began. To search on the new code, stop or reject this one."
 
 
 def default_agents() -> list[Agent | str]:
@@ -51,8 +54,8 @@ def improve(
     lab: Lab | None = None,
     agents: Iterable[Agent | str] | None = None,
     goal: str = "",
-    experiments: int = 100,
-    seconds: float = 8 * 3600,
+    experiments: int | None = None,
+    seconds: float | None = None,
     timeout: float = 600,
     sandbox: Sandbox | bool = True,
     repeats: int = 5,
@@ -61,8 +64,12 @@ def improve(
 ) -> Study:
     """Open a study on an ordinary notebook or script, or continue the one that it has.
 
-    It runs the file once in a new process, and prints the plan. Experiments change the model's cells, and are scored on
-    folds of the training rows. The test rows give the verdict. The file changes only by `study.run.pull(file)`.
+    It runs the file once in a new process, and shows the plan. Experiments change the model's cells, and are scored on
+    folds of the training rows. The test rows give the verdict. The file changes only by your button in the cell, or by
+    `study.run.pull(file)`.
+
+    In a notebook, the cell shows the experiments and then the review. Without a `file`, a call that only repeats the
+    last one shows its result; `wait`, `submit`, `propose`, `cells` and `inspect` then open the next study.
 
     Args:
         file: A `.ipynb` or `.py` file that calls `train_test_split` and a metric of scikit-learn. In a notebook, it
@@ -73,8 +80,9 @@ def improve(
         lab: The lab that keeps the study. Defaults to `Lab()`.
         agents: Who may experiment besides you. Defaults to a `Tuner`.
         goal: What the agents should know and try.
-        experiments: The maximum number of experiments.
-        seconds: How long the study stays open.
+        experiments: The maximum number of experiments. Defaults to 100.
+        seconds: How long the study stays open. Defaults to three minutes, or more for a slow model, and your own
+            `submit` or `propose` reopens it. With `agents` or `experiments`, it defaults to eight hours.
         timeout: The time limit for one experiment, in seconds of work.
         sandbox: What changed code may access, as for `Run.improve`.
         repeats: How often each side is fitted afresh for the verdict, if the code is random.
@@ -93,15 +101,43 @@ def improve(
     """
     if os.environ.get(INSIDE):
         raise NestedImprove("a study does not run hx.improve")
-    terms = study_limits(goal, experiments, seconds, timeout, sandbox, repeats)
-    request = file_request(file, score, cells, folds)
+    is_short = agents is None and experiments is None and seconds is None
+    limits = (100 if experiments is None else experiments, 8 * 3600 if seconds is None else seconds)
+    terms = study_limits(goal, *limits, timeout, sandbox, repeats)
+    if agents is not None:
+        agents = [agents] if isinstance(agents, Agent | str) else list(agents)
+    running = RunningCell.now()
+    unsaved = wait_until_saved(running) if file is None else ""
+    request = file_request(file, score, cells, folds, running)
     lab = Lab() if lab is None else lab
+    names = None if agents is None else list(map(name_of, agents))
+    arguments = digest_of(
+        request.cell, request.metric, request.cells, folds, names, terms, is_short, by and name_of(by)
+    )
+
+    def open_next(search: Search) -> Study:
+        latest = file_request(file and request.path, score, cells, folds, running)
+        with planned(latest, search.report if search.is_shown else None) as (plan, wait_for_rest):
+            search.show_plan(plan)
+            prepared = wait_for_rest()
+        search.report("Starting the search")
+        code = code_digest(latest.file.texts.values())
+        plan = replace(prepared.plan, arguments=arguments, code_digest=code, is_short_search=is_short)
+        asked = terms._replace(is_shown=search.is_shown)
+        if is_short:
+            asked = asked._replace(seconds=short_search_seconds(plan.seconds))
+        return open_file_study(lab, prepared._replace(plan=plan), asked, agents, by)
+
+    search = Search(Path(request.path), open_next)
+    search.notes += filter(None, [unsaved])
     if (study := unfinished_study(lab, request, agents)) is not None:
-        print(safe(f"{study.plan}\n{continuing(study, request)}"))
-        return study
-    with planned(request) as (plan, prepared):
-        print(safe(str(replace(plan, doubts=()))))
-        return open_file_study(lab, prepared(), terms, agents, by)
+        if is_edited_since(study, request.file):
+            search.notes.append(EDITED)
+        return search.go_on(study, text=f"{study.plan}\n{continuing(study, request)}")
+    earlier = _studies_of(lab, request.path)[-1:] if file is None else []
+    if earlier and is_repeat(earlier[0], request.file, arguments):
+        return search.show_earlier(lab.attach(earlier[0].run.id).studies[-1])
+    return search.begin()
 
 
 def study_limits(
@@ -161,14 +197,21 @@ def _directory(path: Path, source: PlainFile) -> Path:
 
 
 @contextmanager
-def planned(request: FileRequest) -> Iterator[tuple[FilePlan, Callable[[], PreparedFile]]]:
-    """Run a file, and give its plan and a function that waits for the rest. That is prepared meanwhile."""
+def planned(
+    request: FileRequest, report: Callable[[str], None] | None = None
+) -> Iterator[tuple[FilePlan, Callable[[], PreparedFile]]]:
+    """Run a file, and give its plan and a function that waits for the rest. That is prepared meanwhile.
+
+    `report` gets the progress, in place of a bar."""
     with cell_process(request.directory, prepare, request) as process:
-        plan = _received(process, f"Running {request.file.name}")
-        yield plan, lambda: _received(process, "Preparing the folds")
+        plan = _received(process, f"Running {request.file.name}", report)
+        yield plan, lambda: _received(process, "Preparing the folds", report)
 
 
-def _received(process: CellProcess, title: str) -> Any:
+def _received(process: CellProcess, title: str, report: Callable[[str], None] | None) -> Any:
+    if report is not None:
+        report(title)
+        return process.receive(lambda progress: report(f"{title}: {progress.now}"))
     from rich.console import Console
     from rich.progress import BarColumn, Progress, TextColumn, TimeElapsedColumn
 

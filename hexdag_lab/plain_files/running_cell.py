@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+import time
 from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
@@ -12,6 +13,8 @@ from ..core.dag.cells import is_notebook
 from ..lab.kernel import current_shell, in_kernel
 from ..lab.notebook.follower import notebook_name
 from ..lab.notebook.headless import cells_of
+
+SAVED_WITHIN = 2.0  #: seconds; our extension saves an edited notebook when this cell is run
 
 
 class RunningCell(NamedTuple):
@@ -71,6 +74,20 @@ def find_notebook(cell: RunningCell) -> Path | None:
 
 def _has_id(path: Path, id_: str) -> bool:
     return any(cell.get("id") == id_ for cell in cells_of(path))
+
+
+def wait_until_saved(cell: RunningCell) -> str:
+    """Give the editor a moment to save what was run last. Return a warning if the file still lacks it."""
+    history = getattr(current_shell(), "history_manager", None)
+    if not cell.id or history is None:  # no editor has sent it
+        return ""
+    latest = {text.strip() for text in history.input_hist_raw[-2:]} - {""}
+    give_up = time.monotonic() + SAVED_WITHIN
+    while (path := find_notebook(cell)) is not None and not latest <= set(map(_code_of, cells_of(path))):
+        if time.monotonic() > give_up:
+            return f"The search uses {path.name} as it was last saved, which lacks a cell that you have just run."
+        time.sleep(0.1)
+    return ""
 
 
 def cells_above(path: Path, texts: Mapping[int, str], cell: RunningCell) -> dict[int, str]:

@@ -17,6 +17,7 @@ from ..lab.kernel import in_kernel
 from ..lab.lab import lab_of
 from ..lab.notebook.live_graph import LiveGraph
 from ..lab.run import run_holding
+from ..plain_files.search import Search
 from .model.drafts import draft_text
 from .render.pictures import pictures_of
 from .render.study import study_svg
@@ -56,6 +57,10 @@ def render(value: object, screen: Screen) -> Any:
             lab = lab_of(run)
             standings = lab.standings(run.agents)
             return report(run.events(), run.log(), standings, lab.owner.id, view=run.view, code=run.code())
+        case "cell", Search() as search:
+            from .notebook.study_outputs import StudyOutputs
+
+            return StudyOutputs(search)
         case "cells", Lab():
             from .notebook.reload_offers import watch_cells
 
@@ -81,12 +86,9 @@ def _board_widget(study: Study) -> dict[str, Any]:
     if not in_kernel():
         return {}
     from .notebook.widget import BenchWidget
-    from .session.board import BoardSession
-    from .session.user_session import Identity, UserSession
+    from .session.study_cell import StudyCellSession
 
-    lab = lab_of(study)
-    user = UserSession(lab, Identity(lab.owner.id, "notebook"))
-    return _bundle_of(BenchWidget(partial(BoardSession, user, study), kind="StudyBoard"))
+    return _bundle_of(BenchWidget(partial(StudyCellSession, Search.of(study)), kind="StudyCell"))
 
 
 def _card_outputs(proposal: ProposalHandle) -> list[dict[str, Any]]:

@@ -5,7 +5,6 @@ import * as application from '@jupyterlab/application';
 import * as apputils from '@jupyterlab/apputils';
 import * as coreutils from '@jupyterlab/coreutils';
 import * as launcher from '@jupyterlab/launcher';
-import * as notebook from '@jupyterlab/notebook';
 import * as services from '@jupyterlab/services';
 import * as statusbar from '@jupyterlab/statusbar';
 import * as ui from '@jupyterlab/ui-components';
@@ -13,7 +12,7 @@ import { Widget } from '@lumino/widgets';
 import cardStyle from '!../../../hexdag_lab/views/static/workbench/workbench.css?url';
 import { Client } from './client.js';
 import { el } from './dom.js';
-import { showPictures } from './pictures.js';
+import { improvePlugin } from './improve.ts';
 import { sidebar } from './sidebar.js';
 import './style.css';
 
@@ -25,7 +24,7 @@ const ICON = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 24 24" width=
   0 4.2 2.1 2.1 0 0 1 0-4.2zM8.4 12.9a2.1 2.1 0 1 1 0 4.2 2.1 2.1 0 0 1 0-4.2zM15.6 12.9a2.1 2.1 0 1 1 0 4.2 2.1 2.1 0 0 1 0-4.2z"
   /></svg>`;
 
-export default plugin();
+export default [improvePlugin, plugin()];
 
 function plugin() {
   return {
@@ -33,9 +32,10 @@ function plugin() {
     description: 'Runs and pending approvals of the labs on this machine.',
     autoStart: true,
     optional: [
-      application.ILayoutRestorer, launcher.ILauncher, statusbar.IStatusBar, apputils.ICommandPalette, notebook.INotebookTracker
+      application.ILayoutRestorer, launcher.ILauncher, statusbar.IStatusBar, apputils.ICommandPalette
     ],
-    activate(app, restorer, tiles, bar, palette, notebooks) {
+    async activate(app, restorer, tiles, bar, palette) {
+      if (!(await hasServerPart(requester(services, coreutils)))) return;
       const icon = new ui.LabIcon({ name: 'hexdag-lab:icon', svgstr: ICON });
       const client = new Client(requester(services, coreutils));
       const news = new News();
@@ -73,7 +73,6 @@ function plugin() {
         side.title.caption = waiting ? `hexdag-lab: ${waiting} need your decision` : 'hexdag-lab: runs and approvals';
         status.node.textContent = running || waiting ? `⬡ ${running} running${waiting ? ` · ${waiting} need you` : ''}` : '';
       });
-      if (notebooks) showPictures(notebooks);
     }
   };
 }
@@ -95,6 +94,12 @@ class News {
     this.waiting = cards.length;
     return fresh;
   }
+}
+
+/** The side bar needs the server's extension, which hexdag-lab itself does not install. */
+async function hasServerPart(request) {
+  const response = await request('vote', {}).catch(() => null); // it answers a GET with 405
+  return response?.status !== 404;
 }
 
 function requester(services, coreutils) {

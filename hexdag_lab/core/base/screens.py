@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Literal
 
-Screen = Literal["output", "outputs", "dashboard", "report", "cells", "panel"]
+Screen = Literal["output", "outputs", "dashboard", "report", "cells", "cell", "panel"]
 """How to show a value: as one output of a cell or as several, as the lab's pages, as an HTML file, below the
-notebook's cells, or as a Panel component."""
+notebook's cells, at once below the running cell, or as a Panel component."""
 
 _render: Callable[[object, Screen], Any] | None = None
 

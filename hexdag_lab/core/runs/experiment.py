@@ -83,6 +83,11 @@ class ExperimentRecord:
     lines: int | None = None
     discarded: str = ""
 
+    @property
+    def is_cut_short(self) -> bool:
+        """Whether it was stopped by a person or by the end of its study, which is no failure of its code."""
+        return self.failure is not None and self.failure.kind == STOPPED
+
 
 @record
 class Control:

@@ -10,7 +10,7 @@ from ..dag.cells import place
 from ..runs.metrics import Direction
 
 MOST_OTHERS = 6  #: other scores that a plan lists
-_NOT_IN_JSON = ("above", "fixed", "packages", "prompts", "first_lines", "arguments", "unchangeable", "is_short_search")
+_NOT_IN_JSON = ("above", "fixed", "packages", "prompts", "first_lines", "arguments", "code_digest", "is_short_search")
 
 
 @record
@@ -61,7 +61,7 @@ class FilePlan:
         prompts: By cell, the number that Jupyter showed beside it when the study began, as in `[5]`.
         first_lines: By cell, the start of its text.
         arguments: A digest of the arguments of `hx.improve`.
-        unchangeable: A digest of the cells that may not change.
+        code_digest: A digest of the code that `hx.improve` has read.
         is_short_search: Whether nobody has chosen its time limit, so that the owner's own experiments reopen it.
     """
 
@@ -90,13 +90,20 @@ class FilePlan:
     prompts: tuple[tuple[int, int], ...] = ()
     first_lines: tuple[tuple[int, str], ...] = ()
     arguments: str = ""
-    unchangeable: str = ""
+    code_digest: str = ""
     is_short_search: bool = False
 
     @property
     def changeable(self) -> str:
         """The cells that may change, in words: "cells 6-7"."""
         return place(self.file, *self.may_change)
+
+    @property
+    def value_text(self) -> str:
+        """The score of the unchanged file, rounded.
+
+        :meta private:"""
+        return _rounded(self.value)
 
     def on_screen(self, first: int, last: int = 0) -> str:
         """Return cells as their owner sees them: "cell [5]" or "cells [4] to [8]"; by place if they were not run.

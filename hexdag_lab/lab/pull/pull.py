@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from ...core.base.errors import Refused
 from ...core.base.safe_text import safe_line
-from ...core.dag.cells import CELLS, cells_in
+from ...core.dag.cells import CELLS, cells_in, is_notebook
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
 from ...core.machine.explain.title import MAX_TITLE_LENGTH, change_in_words, title_of
@@ -30,6 +30,7 @@ from .hunks import unified
 from .merge import Merged, merge
 from .pairs import paired_with
 from .project import Project
+from .stale_prose import stale_prose
 from .study_cells import with_cells_again, without_study_cells
 
 
@@ -110,6 +111,9 @@ def _pull_cells(state: RunState, target: Path, *, check: bool) -> Pulled:
     notes = [_not_synced(target, path) for path in paired_with(target)]
     if is_edited_above(state, document):
         notes.append(f"the code above the change was edited since the study began, so {target} may score otherwise")
+    if is_notebook(target.name):
+        old, new = (cells_in(version.dag.nodes[CELLS]).values() for version in (state.versions[0], state.versions[-1]))
+        notes += stale_prose(target, old, new)
     return Pulled(diff, commit_message(state, range(2, state.version + 1)), (), tuple(notes), ())
 
 

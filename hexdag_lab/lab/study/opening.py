@@ -71,6 +71,8 @@ def open_study(connection: Connection, run_id: str, asked: StudyRequest, by: str
     connection.held.add(terms.id)
     connection.keep_going(run_id)
     keep_experimenting(connection)
+    if asked.is_shown:
+        return study
     for remark in (*terms.cuts, *terms.warnings):
         print(safe(remark))
     if study.state is not None:

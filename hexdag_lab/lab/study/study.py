@@ -48,6 +48,7 @@ from .cell_changes import cell_change
 from .changes import change_for, look_in
 from .experiment import Experiment, send_to_study
 from .ideas import NodeIdea, function_of, values_of, with_new_nodes
+from .short_search import seconds_to_add
 
 POLL_INTERVAL = 0.05  #: seconds between two checks whether all agents have run out of ideas
 _FIX = "change that, and submit it again"
@@ -68,6 +69,7 @@ class Study:
     """
 
     run_type: ClassVar[Callable[[Connection, str], Any]]  #: :meta private:
+    find_lab: ClassVar[Callable[[Study], Any]]  #: :meta private:
 
     def __init__(self, connection: Connection, id_: str, by: str = "") -> None:
         self._connection, self.id, self._by = connection, id_, by or connection.owner.id
@@ -81,6 +83,11 @@ class Study:
     def run(self) -> Any:
         """The `Run` that it belongs to."""
         return Study.run_type(self._connection, self._run)
+
+    @property
+    def lab(self) -> Any:
+        """The `Lab` that keeps it."""
+        return Study.find_lab(self)
 
     @property
     def plan(self) -> FilePlan | None:
@@ -380,6 +387,7 @@ class Study:
         cells: Mapping[int, str] | None = None,
     ) -> Experiment:
         self._catch_up()
+        self._reopen_short_search(by)
         state, who, parent = self._started(), name_of(by or self._by), self.experiment(base)
         if (refused := barred(state, who) or closed(state, bool(look))) is not None:
             raise refused
@@ -539,6 +547,10 @@ class Study:
         self._catch_up()
         chosen, last = "best" if experiment is None else self.experiment(experiment).id, self.proposal
         study = study_of(self._started())
+        offered = study.proposing or (study.proposed[-1][0] if last is not None and not last.terminal else "")
+        if experiment is not None and offered not in ("", chosen):
+            self._reopen_short_search(by)
+            study = study_of(self._started())
         stands = last is not None and (not last.terminal or last.state is ProposalState.APPLIED)
         if last is not None and stands and not study.ended and self.experiment(chosen) == study.proposed[-1][0]:
             self.stop(by)  # it has found nothing better since
@@ -576,6 +588,14 @@ class Study:
         if not self._connection.goes_on(self.id):
             runs.continue_study(self._connection, self.id)
         self._connection.read(self.id)
+
+    def _reopen_short_search(self, by: Agent | str | None) -> None:
+        """A limit that the owner has not chosen does not stand in the way of her own work."""
+        state = self._started()
+        seconds = seconds_to_add(study_of(state), time.time())
+        is_applied = self._connection.feed(self._run).state.version > self.terms.version
+        if seconds and name_of(by or self._by) == state.owner and not is_applied:
+            self.extend(seconds=seconds, by=by)
 
     def _command(self, message: ms.Message) -> Any:
         return send_to_study(self._connection, self.id, message)

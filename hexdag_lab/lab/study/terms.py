@@ -65,6 +65,7 @@ class StudyRequest(NamedTuple):
     sandbox: Sandbox | None
     repeats: int
     plan: FilePlan | None = None
+    is_shown: bool = False  #: whether a view shows its warnings and its control, so that they are not printed
 
 
 def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> StudyTerms:

@@ -59,13 +59,14 @@ def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
         "ended_at": study.ended_at if study else None,
         "dormant": study.dormant if study else 0.0,
         "objective": terms.label,
+        "is_validation": terms.plan is not None,
         "direction": terms.best,
         "baseline": terms.baseline.mean,
         "best": study.best if study else BASELINE,
         "simplest": simplest_of(own).id if study else BASELINE,
         "most_experiments": terms.experiments,
         "most_seconds": terms.seconds,
-        "may_change": terms.may_change if terms.plan is None else (terms.changeable,),
+        "may_change": terms.may_change if terms.plan is None else (terms.plan.on_screen(*terms.plan.may_change),),
         "terms": terms_data(terms, ended=refused or (study is not None and not is_open)),
         "errors": [wording.clean(f"{name}: {why}", 300) for name, why in study.errors.items()] if study else [],
         "proposal": proposed.id if proposed else "",
@@ -124,9 +125,10 @@ def _row(study: StudyState, record: ExperimentRecord, margin: float | None) -> E
         "parent": record.parent,
         "by": wording.clean(record.by, 40),
         "reason": wording.clean(record.reason, LONGEST_CELL),
-        "state": "running" if running else "failed" if record.score is None else "succeeded",
+        "state": _state(record),
         "score": record.score,
         "seconds": round(record.seconds, 3),
+        "ended_after": round(max(0.0, record.at + record.seconds - study.opened_at), 1) if record.parent else 0.0,
         "error": "" if record.failure is None else wording.clean(str(record.failure), LONGEST_CELL),
         "same_as": record.same_as,
         "discarded": wording.clean(why_excluded(study, record), LONGEST_CELL),
@@ -136,6 +138,14 @@ def _row(study: StudyState, record: ExperimentRecord, margin: float | None) -> E
         row["figures"] = figures(study, record)
         row["figures"]["score"] = "" if record.score is None else rounded_score(record.score, margin)
     return row
+
+
+def _state(record: ExperimentRecord) -> Literal["running", "succeeded", "stopped", "failed"]:
+    if record.state is NodeState.RUNNING:
+        return "running"
+    if record.score is not None:
+        return "succeeded"
+    return "stopped" if record.is_cut_short else "failed"
 
 
 def long_text(text: str) -> str:

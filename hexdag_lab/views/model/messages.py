@@ -11,7 +11,7 @@ from typing_extensions import TypedDict  # pydantic does not read that of Python
 
 from .page_data import AgentsPage, DraftsPage, NoRunYet, RunsPage, WorkersPage
 from .review_data import ReviewData
-from .study_data import ExperimentData, ExperimentRow, StudiesData, StudyHead
+from .study_data import ExperimentData, ExperimentRow, StudiesData, StudyCellData, StudyHead
 
 # -- from the page
 
@@ -63,6 +63,14 @@ class ExperimentRequest(TypedDict):
     t: Literal["experiment"]
     id: str
     against_baseline: NotRequired[bool]
+
+
+class CellRequest(TypedDict):
+    """A button of the cell of `hx.improve()`: stop a study that is being opened, open the next, or write the file."""
+
+    t: Literal["cell"]
+    n: int  # the answer is a `DoneMessage` with this number
+    ask: Literal["stop", "search_again", "pull"]
 
 
 class ByeMessage(TypedDict):
@@ -261,7 +269,9 @@ DoMessage = (
     | DoDiscardExperiment
     | DoProposeExperiment
 )
-ToServer = HelloMessage | GraphRequest | GoMessage | BoardRequest | ExperimentRequest | ByeMessage | DoMessage
+ToServer = (
+    HelloMessage | GraphRequest | GoMessage | BoardRequest | ExperimentRequest | CellRequest | ByeMessage | DoMessage
+)
 
 # -- to the page
 
@@ -339,6 +349,7 @@ class ShownParts(TypedDict, total=False):
     drafts: DraftsPage
     review: ReviewData
     studies: StudiesData
+    study_cell: StudyCellData
 
 
 class ShowMessage(TypedDict):

@@ -44,6 +44,7 @@ class StudyHead(TypedDict):
     ended_at: float | None
     dormant: float
     objective: str
+    is_validation: bool  # whether its scores are on folds of a file's training rows
     direction: Literal["min", "max"]
     baseline: float
     best: str
@@ -90,16 +91,17 @@ class ExperimentFigures(TypedDict):
 class ExperimentRow(TypedDict):
     """An experiment in the ledger, with shortened texts. The baseline has the number 0.
 
-    It has `figures` once it has ended."""
+    It has `figures` once it has ended. "stopped": it was cut short. `ended_after` is in seconds since the opening."""
 
     id: str
     number: int
     parent: str
     by: str
     reason: str
-    state: Literal["running", "succeeded", "failed"]
+    state: Literal["running", "succeeded", "stopped", "failed"]
     score: float | None
     seconds: float
+    ended_after: float
     error: str
     same_as: str
     discarded: str
@@ -134,3 +136,41 @@ class StudiesData(TypedDict):
     studies: Sequence[str]
     study: str
     key: str
+
+
+class PlanData(TypedDict):
+    """The plan of a file's study. `cells` names those that may change, and `rows` is the plan as it is printed."""
+
+    score: str
+    may_change: str
+    first_line: str
+    cells: Sequence[str]
+    rows: Sequence[tuple[str, str]]
+
+
+class CellEdit(TypedDict):
+    """An approved change of a cell."""
+
+    name: str
+    old: str
+    new: str
+
+
+class StudyCellData(TypedDict):
+    """A study in a notebook's cell. While it is being opened, it has a `step` and no id.
+
+    `is_here`: its file is this notebook. `is_over`: it has ended, and computes no verdict.
+    `prose` points out text that still names what the `edits` replace."""
+
+    study: str
+    step: str
+    file: str
+    is_here: bool
+    plan: PlanData | None
+    warnings: Sequence[str]
+    is_over: bool
+    may_search: bool
+    proposal: str
+    is_applied: bool
+    edits: Sequence[CellEdit]
+    prose: Sequence[str]

@@ -7,6 +7,7 @@ export type ToServer =
   | GoMessage
   | BoardRequest
   | ExperimentRequest
+  | CellRequest
   | ByeMessage
   | DoVote
   | DoVoteAll
@@ -87,6 +88,14 @@ export interface ExperimentRequest {
   t: "experiment";
   id: string;
   against_baseline?: boolean;
+}
+/**
+ * A button of the cell of `hx.improve()`: stop a study that is being opened, open the next, or write the file.
+ */
+export interface CellRequest {
+  t: "cell";
+  n: number;
+  ask: "stop" | "search_again" | "pull";
 }
 /**
  * A screen is gone, for example because its cell ran again.
@@ -406,6 +415,7 @@ export interface ShownParts {
   drafts?: DraftsPage;
   review?: ReviewData;
   studies?: StudiesData;
+  study_cell?: StudyCellData;
 }
 /**
  * All runs, the latest first.
@@ -788,6 +798,44 @@ export interface StudiesData {
   key: string;
 }
 /**
+ * A study in a notebook's cell. While it is being opened, it has a `step` and no id.
+ *
+ * `is_here`: its file is this notebook. `is_over`: it has ended, and computes no verdict.
+ * `prose` points out text that still names what the `edits` replace.
+ */
+export interface StudyCellData {
+  study: string;
+  step: string;
+  file: string;
+  is_here: boolean;
+  plan: PlanData | null;
+  warnings: string[];
+  is_over: boolean;
+  may_search: boolean;
+  proposal: string;
+  is_applied: boolean;
+  edits: CellEdit[];
+  prose: string[];
+}
+/**
+ * The plan of a file's study. `cells` names those that may change, and `rows` is the plan as it is printed.
+ */
+export interface PlanData {
+  score: string;
+  may_change: string;
+  first_line: string;
+  cells: string[];
+  rows: [string, string][];
+}
+/**
+ * An approved change of a cell.
+ */
+export interface CellEdit {
+  name: string;
+  old: string;
+  new: string;
+}
+/**
  * What has changed in a study. The message with `seq` 0 has all of it. `error` says why no more changes arrive.
  */
 export interface BoardMessage {
@@ -803,7 +851,7 @@ export interface BoardMessage {
 /**
  * An experiment in the ledger, with shortened texts. The baseline has the number 0.
  *
- * It has `figures` once it has ended.
+ * It has `figures` once it has ended. "stopped": it was cut short. `ended_after` is in seconds since the opening.
  */
 export interface ExperimentRow {
   id: string;
@@ -811,9 +859,10 @@ export interface ExperimentRow {
   parent: string;
   by: string;
   reason: string;
-  state: "running" | "succeeded" | "failed";
+  state: "running" | "succeeded" | "stopped" | "failed";
   score: number | null;
   seconds: number;
+  ended_after: number;
   error: string;
   same_as: string;
   discarded: string;
@@ -859,6 +908,7 @@ export interface StudyHead {
   ended_at: number | null;
   dormant: number;
   objective: string;
+  is_validation: boolean;
   direction: "min" | "max";
   baseline: number;
   best: string;

@@ -36,6 +36,8 @@ type Props = {
   study?: string;
   /** Opens other pages, if the host has them. */
   go?: Go;
+  /** Opens the review of its proposal, if the host has no other pages. */
+  review?: (() => void) | undefined;
   /** The experiment that the host selects; "" for the best. */
   shown?: string | undefined;
   /** Called when the user selects an experiment. */
@@ -52,7 +54,7 @@ const STATUS = {
   ended: ["Ended", ""],
 };
 
-function useLedger(channel: BoardChannel, study: string | undefined): Ledger {
+export function useLedger(channel: BoardChannel, study: string | undefined): Ledger {
   const [ledger, setLedger] = useState(EMPTY);
   useLayoutEffect(() => {
     let known: Ledger | undefined;
@@ -69,7 +71,7 @@ function useLedger(channel: BoardChannel, study: string | undefined): Ledger {
   return ledger;
 }
 
-export function Board({ channel, study, go, shown, selects, follows }: Props) {
+export function Board({ channel, study, go, review, shown, selects, follows }: Props) {
   const { head, rows, selected: details, control, error } = useLedger(channel, study);
   const entries = useMemo(() => entriesOf(rows, head?.best ?? ""), [rows, head?.best]);
   const [chosen, choose] = useState("");
@@ -121,7 +123,7 @@ export function Board({ channel, study, go, shown, selects, follows }: Props) {
         <div class="board-buttons">
           {head.may_stop && <Twice label="Stop" again="Stop without a proposal?" act={stop} disabled={busy} />}
           {head.may_propose && head.best !== "baseline" && propose(head.best, `Propose best (${head.best})`, "leading")}
-          <Decision head={head} go={go} />
+          <Decision head={head} go={go ?? (head.proposal ? review : undefined)} />
         </div>
       </header>
       <Said text={said} />
@@ -232,6 +234,7 @@ function Limits({
 }) {
   useClock(head.status === "open");
   const tried = entries.filter((entry) => !entry.same_as).length - 1;
+  const scored = entries.filter((entry) => entry.number > 0 && !entry.same_as && entry.score !== null).length;
   const running = entries.filter(({ state }) => state === "running").length;
   const seconds = Math.min(head.most_seconds, (head.ended_at ?? now()) - (head.opened_at ?? 0) - head.dormant);
   const remarks = head.terms.doubts.filter((text) => !head.warnings.includes(text));
@@ -240,7 +243,8 @@ function Limits({
       <div class="gauges">
         <div>
           <p class="dim">
-            {head.objective} · {tried ? `best of ${tried.toLocaleString("en")}` : "baseline"}
+            {head.objective}
+            {head.is_validation && " (validation)"} · {scored ? `best of ${scored.toLocaleString("en")}` : "baseline"}
           </p>
           {head.figures && <Best of={head.figures} />}
         </div>

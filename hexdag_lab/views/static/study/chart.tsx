@@ -22,7 +22,7 @@ const TRUNK = 180;
 const BRANCH = 210;
 const HEIGHT = 226;
 const LABELLED = 21; // between two experiments, from which the lineage has their numbers
-const DRAWN: Outcome[] = ["dropped", "discarded", "failed", "running", "kept", "best"];
+const DRAWN: Outcome[] = ["dropped", "discarded", "stopped", "failed", "running", "kept", "best"];
 
 export function Chart({ head, entries, selected, select }: Props) {
   const box = useRef<HTMLDivElement>(null);
@@ -107,7 +107,7 @@ function drawn(entries: Entry[], direction: "min" | "max", spread: number, width
 }
 
 /** The range of scores that is drawn. The worst quarter may lie outside, so that an outlier flattens nothing. */
-function domainOf(entries: Entry[], direction: "min" | "max"): [number, number] {
+export function domainOf(entries: Entry[], direction: "min" | "max"): [number, number] {
   const sign = direction === "min" ? 1 : -1;
   const losses = entries.flatMap((entry) => (entry.score === null ? [] : [sign * entry.score])).sort((a, b) => a - b);
   const best = losses[0] ?? 0;
@@ -117,7 +117,7 @@ function domainOf(entries: Entry[], direction: "min" | "max"): [number, number] 
   return sign > 0 ? [best - margin, worst + margin] : [-worst - margin, margin - best];
 }
 
-function ticksOf(low: number, high: number): number[] {
+export function ticksOf(low: number, high: number): number[] {
   const rough = (high - low) / 5;
   const unit = 10 ** Math.floor(Math.log10(rough));
   const step = unit * ([1, 2, 5].find((factor) => factor * unit >= rough) ?? 10);

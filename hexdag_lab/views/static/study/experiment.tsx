@@ -49,7 +49,8 @@ export function Experiment({ entry, entries, details, head, tab, turn, select, c
       {entry.discarded && <p class="warn">Discarded: {entry.discarded}</p>}
       {reason && <blockquote tabIndex={0}>{reason}</blockquote>}
       <Figures entry={entry} entries={entries} head={head} />
-      {details && <WentWrong of={details} />}
+      {entry.state === "stopped" && <p class="dim">{entry.error}</p>}
+      {details && entry.state !== "stopped" && <WentWrong of={details} />}
       {entry.parent && (
         <>
           <Choice

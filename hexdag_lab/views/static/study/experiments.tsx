@@ -17,7 +17,7 @@ type Props = {
   select: (id: string) => void;
 };
 
-const FILTERS: Exclude<Filter, "all">[] = ["kept", "dropped", "discarded", "failed", "running"];
+const FILTERS: Exclude<Filter, "all">[] = ["kept", "dropped", "discarded", "stopped", "failed", "running"];
 
 const WITHOUT_METRICS = 530; // pixels that the other columns need
 const METRIC_WIDTH = 76;
@@ -32,7 +32,7 @@ export function Experiments({ entries, head, selected, select }: Props) {
   const [filter, setFilter] = useState<Filter>("all");
   const rows = useMemo(() => entries.filter(passes(filter)), [entries, filter]);
   const filters = useMemo(() => filtersOf(entries, filter), [entries, filter]);
-  const scoreHead = `Score ${head.figures?.spread ?? ""}`.trim();
+  const scoreHead = `${head.is_validation ? "Validation" : "Score"} ${head.figures?.spread ?? ""}`.trim();
   const widths = useMemo(() => widthsOf(entries, scoreHead), [entries, scoreHead]);
   const metrics = metricsOf(entries, head.best, width);
   const hasOneAuthor = entries.every(({ number, by }) => number === 0 || by === entries[1]?.by);
@@ -127,10 +127,10 @@ function columnsOf(direction: "min" | "max", scoreHead: string, metrics: string[
   return [
     column("number", "Id", ({ id }) => <button type="button">{id}</button>),
     column("outcome", "Outcome", ({ outcome }) => <OutcomeMark of={outcome} />),
-    column("reason", "Idea", ({ error, reason, same_as: original }) => (
+    column("reason", "Idea", ({ error, reason, state, same_as: original }) => (
       <span title={error || reason}>
         {original && <span class="dim">same as {original} · </span>}
-        {error && <span class="bad">{error} · </span>}
+        {state === "failed" && <span class="bad">{error} · </span>}
         {reason}
       </span>
     )),

@@ -2,7 +2,7 @@
 
 import type { BoardMessage, ExperimentData, ExperimentRow, StudyHead } from "../messages.d.ts";
 
-export type Outcome = "best" | "kept" | "dropped" | "discarded" | "failed" | "running";
+export type Outcome = "best" | "kept" | "dropped" | "discarded" | "stopped" | "failed" | "running";
 /** `change` is the score minus that of the parent. */
 export type Entry = ExperimentRow & { outcome: Outcome; change: number | null };
 /** `rows` is indexed by the number of an experiment, and starts with the baseline. */

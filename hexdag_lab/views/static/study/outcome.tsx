@@ -1,6 +1,6 @@
 // The word, shape and colour of each outcome of an experiment.
 
-import { Ban, Check, LoaderCircle, Minus, Star, X } from "lucide-preact";
+import { Ban, Check, LoaderCircle, Minus, Square, Star, X } from "lucide-preact";
 import type { Outcome } from "./ledger.ts";
 
 export const OUTCOMES = {
@@ -8,6 +8,7 @@ export const OUTCOMES = {
   kept: { Icon: Check, word: "Kept", tone: "ok" },
   dropped: { Icon: Minus, word: "Dropped", tone: "dim" },
   discarded: { Icon: Ban, word: "Discarded", tone: "warn" },
+  stopped: { Icon: Square, word: "Cut short", tone: "dim" },
   failed: { Icon: X, word: "Failed", tone: "bad" },
   running: { Icon: LoaderCircle, word: "Running", tone: "running" },
 };

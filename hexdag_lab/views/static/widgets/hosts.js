@@ -45,8 +45,21 @@ function hideWhenLive(model, el) {
     const rule = `.${CSS.escape(String(model.get("hides")))} { display: none }`;
     el.append(Object.assign(document.createElement("style"), { textContent: rule }));
     model.off("msg:custom", hide);
+    if (model.get("kind") === "StudyCell") keepEmpty(el, `.${CSS.escape(String(model.get("hides")))}`);
   };
   model.on("msg:custom", hide);
+}
+
+/**
+ * Empties a hidden picture each time it is drawn, so that a search in the page finds each text once.
+ * @param {HTMLElement} el
+ * @param {string} selector
+ */
+function keepEmpty(el, selector) {
+  const outputs = el.closest(".jp-OutputArea");
+  const empty = () => outputs?.querySelector(`${selector}:not(:empty)`)?.replaceChildren();
+  if (outputs) new MutationObserver(empty).observe(outputs, { childList: true, subtree: true });
+  empty();
 }
 
 /** @type {WeakMap<object, () => void>} */

@@ -7,6 +7,7 @@ import { GraphPicture } from "../pages/versions.js";
 import { Review } from "../review/review.tsx";
 import { WaveList } from "../run/waves.js";
 import { Board } from "../study/board.tsx";
+import { StudyCell } from "../study/cell.tsx";
 import { NodePanel } from "../node/panel.tsx";
 import { Empty } from "../workbench/parts.js";
 import { Graph, Header } from "../workbench/workbench.js";
@@ -82,4 +83,4 @@ function ProposalCard({ bench, parts }) {
 }
 
 /** @type {Record<string, (props: Props) => unknown>} */
-export const VIEWS = { Waves, NodeResult, VersionDiff, StudyBoard, ProposalCard };
+export const VIEWS = { Waves, NodeResult, VersionDiff, StudyBoard, StudyCell, ProposalCard };

@@ -239,7 +239,8 @@ export function render({ model, el, View = /** @type {unknown} */ (undefined) })
   const disconnected = () => {
     const run = bench.parts.run?.run;
     const attach = run ? ` To continue the run, call lab.attach(${JSON.stringify(run)}) in a new cell.` : "";
-    bench.gone = `The kernel of this cell has stopped, so the graph is no longer updated.${attach}`;
+    bench.gone = bench.parts.study_cell ? "The kernel of this cell has stopped. Nothing is lost: run the cell again to go on."
+      : `The kernel of this cell has stopped, so the graph is no longer updated.${attach}`;
     bench.changed();
   };
   if (model.send) model.on("comm_live_update", disconnected);

@@ -1,0 +1,56 @@
+// Lets the cell of `hx.improve()` write an approved change into the notebook that it stands in.
+
+import type { ICodeCellModel } from "@jupyterlab/cells";
+import type { NotebookPanel } from "@jupyterlab/notebook";
+import type {
+  EditState,
+  NotebookRequest,
+  OpenNotebook,
+  TextEdit,
+} from "../../../hexdag_lab/views/static/study/notebook.d.ts";
+
+export function answerCells(panel: NotebookPanel): void {
+  const notebook = openNotebook(panel);
+  panel.node.addEventListener("hexdag-lab:notebook", (event) => {
+    (event as CustomEvent<NotebookRequest>).detail.notebook = notebook;
+  });
+}
+
+function openNotebook(panel: NotebookPanel): OpenNotebook {
+  const { model } = panel.context;
+  const written = new Map<string, ICodeCellModel>(); // by the text that they got
+  /** A cell is known by its text, because she may have added or moved cells. Of two alike, neither is guessed. */
+  const cellWith = (text: string) => {
+    const code = [...model.cells].filter((cell) => cell.type === "code") as ICodeCellModel[];
+    const same = code.filter((cell) => cell.sharedModel.getSource().trimEnd() === text.trimEnd());
+    return same.length === 1 ? same[0] : same.find((cell) => cell === written.get(text));
+  };
+  const cellOf = (edit: TextEdit) => cellWith(edit.old) ?? cellWith(edit.new);
+  const stateOf = (edit: TextEdit): EditState => {
+    if (cellWith(edit.old)) return "before";
+    return cellWith(edit.new) ? "after" : "edited";
+  };
+  return {
+    stateOf,
+    promptOf: (edit) => cellOf(edit)?.executionCount ?? null,
+    replace(edits) {
+      if (edits.some((edit) => stateOf(edit) === "edited")) return false;
+      const steps = edits.map((edit) => ({ cell: cellWith(edit.old), text: edit.new }));
+      for (const { cell, text } of steps) {
+        cell?.sharedModel.setSource(text);
+        if (cell) written.set(text, cell);
+      }
+      return true;
+    },
+    reveal(edit) {
+      const index = [...model.cells].findIndex((cell) => cell === cellOf(edit));
+      panel.content.activeCellIndex = index;
+      void panel.content.scrollToItem(index, "center");
+    },
+    save: () => panel.context.save().catch(() => undefined), // JupyterLab tells her why it has not saved
+    observe(changed) {
+      model.contentChanged.connect(changed);
+      return () => model.contentChanged.disconnect(changed);
+    },
+  };
+}

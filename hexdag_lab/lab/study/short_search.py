@@ -1,0 +1,28 @@
+"""The time limit of a study for which nobody has chosen one, and when its owner's own work adds to it."""
+
+from __future__ import annotations
+
+from math import ceil
+
+from ...core.machine.studies.state import StudyState
+
+SHORT_SEARCH = 180.0  #: seconds; with the start and the final fits, a small notebook has its verdict in five minutes
+MIN_FITS = 5  #: how often the unchanged cells could run in a short search
+MIN_SECONDS_LEFT = 30.0  #: for an experiment of the owner
+
+
+def short_search_seconds(baseline_seconds: float) -> float:
+    """Return the time of a short search: whole minutes, and more of them for a slow model."""
+    return max(SHORT_SEARCH, 60.0 * ceil(MIN_FITS * baseline_seconds / 60))
+
+
+def seconds_to_add(study: StudyState, now: float) -> float:
+    """Return the time that a short search lacks for an experiment of its owner; 0 for any other study."""
+    plan = study.terms.plan
+    if plan is None or not plan.is_short_search or study.full:
+        return 0.0
+    if study.ended_at is not None:
+        is_short_of_time = study.ended_at >= study.deadline  # else somebody has ended it
+    else:
+        is_short_of_time = study.deadline - now < max(MIN_SECONDS_LEFT, MIN_FITS * plan.seconds)
+    return short_search_seconds(plan.seconds) if is_short_of_time else 0.0

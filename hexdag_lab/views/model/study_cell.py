@@ -1,0 +1,86 @@
+"""What the cell of `hx.improve()` says around the board and the review, in the words of the notebook's owner."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from ...core.base.safe_text import safe_line
+from ...core.dag.cells import CELLS, cells_in
+from ...core.machine.state import RunState
+from ...core.machine.studies.finding import warnings_of
+from ...core.machine.studies.requests import proposals_of
+from ...core.votes.file_plan import FilePlan
+from ...core.votes.proposal import Proposal, ProposalState
+from ...lab import Study
+from ...lab.pull.stale_prose import stale_prose
+from ...plain_files.search import Search
+from .study_data import CellEdit, PlanData, StudyCellData
+
+_SPOKEN_METRICS = {"r2": "R²", "roc auc": "ROC AUC", "f1": "F1"}
+
+
+def latest_proposal(study: Study) -> Proposal | None:
+    """Return a study's latest proposal, without waiting for one that is on its way."""
+    proposals = proposals_of(study.run.feed.state, study.id)
+    return proposals[-1] if proposals else None
+
+
+def study_cell(search: Search) -> StudyCellData:
+    """Return the state of a search. While a study is being opened, the one before it is no longer shown."""
+    study = None if search.step else search.study
+    plan = search.plan if study is None else study.plan
+    data: StudyCellData = {
+        "study": "",
+        "step": safe_line(search.step),
+        "file": search.path.name if search.path else "",
+        "is_here": search.is_here,
+        "plan": None if plan is None else plan_data(plan),
+        "warnings": list(search.notes),
+        "is_over": False,
+        "may_search": search.can_start,
+        "proposal": "",
+        "is_applied": False,
+        "edits": [],
+        "prose": [],
+    }
+    if study is None:
+        return data
+    data["study"] = study.id
+    data["is_over"] = study.feed.state.resting
+    proposal = latest_proposal(study)
+    if proposal is None:
+        data["warnings"] = [*search.notes, *map(safe_line, warnings_of(study.state) if study.state else ())]
+        return data
+    data["proposal"] = proposal.id
+    data["may_search"] &= proposal.terminal
+    data["is_applied"] = proposal.state is ProposalState.APPLIED
+    if plan is not None and data["is_applied"]:  # code that is not approved cannot be taken
+        edits = data["edits"] = _edits(study.run.feed.state, proposal, plan)
+        old, new = [edit["old"] for edit in edits], [edit["new"] for edit in edits]
+        data["prose"] = stale_prose(Path(search.path or plan.path), old, new)
+    return data
+
+
+def plan_data(plan: FilePlan) -> PlanData:
+    """Return a plan as one line, with the rest for a fold."""
+    changeable = range(plan.may_change[0], plan.may_change[1] + 1)
+    return {
+        "score": f"{metric_name(plan.metric)} {plan.value_text} on {plan.test_rows:,} test rows",
+        "may_change": f"{plan.on_screen(*plan.may_change)} may change",
+        "first_line": dict(plan.first_lines).get(plan.may_change[0], ""),
+        "cells": [plan.cell_name(number) for number, _ in plan.first_lines if number in changeable],
+        "rows": [(heading, safe_line(text)) for heading, text in plan.rows()],
+    }
+
+
+def metric_name(metric: str) -> str:
+    """Return a metric as people say it: "Mean absolute error", "Accuracy"."""
+    words = metric.removesuffix("_score").replace("_", " ")
+    return _SPOKEN_METRICS.get(words, words.capitalize())
+
+
+def _edits(run: RunState, proposal: Proposal, plan: FilePlan) -> list[CellEdit]:
+    old = cells_in(run.versions[proposal.base - 1].dag.nodes[CELLS])
+    new = cells_in(proposal.changeset.nodes[CELLS].new)
+    changed = [number for number in new if new[number] != old[number]]
+    return [{"name": plan.cell_name(number), "old": old[number], "new": new[number]} for number in changed]

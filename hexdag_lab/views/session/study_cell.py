@@ -1,0 +1,165 @@
+"""`StudyCellSession`: the server's side of a study in a cell. It joins the plan, the board and the review."""
+
+from __future__ import annotations
+
+import logging
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+
+from ...core.base.errors import HexdagError
+from ...lab import Study
+from ...plain_files.search import Search
+from ..model.messages import CellRequest, ToServer
+from ..model.study_cell import study_cell
+from ..model.study_data import StudyCellData
+from .board import BoardSession
+from .proposal_card import ProposalPart
+from .updates import Gone, Updates
+from .user_session import Identity, UserSession
+from .workbench import SendToPage
+
+_log = logging.getLogger(__name__)
+
+
+class StudyCellSession:
+    """Follows a search, and passes each message of the page on to the board or the review of its latest study.
+
+    Args:
+        search: What it shows.
+        send: Gets the messages for the view in static/study/cell.tsx.
+        on_change: Called when the search may have changed, and before the page hears of it. With it, the session
+            follows the search even if no page shows it.
+        warning: What the page says above the view.
+    """
+
+    def __init__(
+        self, search: Search, send: SendToPage, *, on_change: Callable[[], None] | None = None, warning: str = ""
+    ) -> None:
+        self._search, self._send, self._on_change, self._warning = search, send, on_change, warning
+        self._study: Study | None = None
+        self._board: BoardSession | None = None
+        self._card: ProposalPart | None = None
+        self._proposal = ""
+        self._is_shown = False
+        self._sent: StudyCellData | None = None
+        self._stop_observing: Callable[[], None] = lambda: None
+        self._updates = Updates(lambda _: None, lambda _: self._look(), ended=self._release)
+        search.observers.append(self._look_soon)
+        self._look_soon()
+
+    def receive(self, message: ToServer) -> None:
+        """Take a message of the page, on any thread."""
+        self._updates.do(partial(self._handle, message))
+
+    def stop(self) -> None:
+        """End the updates."""
+        with suppress(ValueError):
+            self._search.observers.remove(self._look_soon)
+        self._updates.stop()
+
+    def _look_soon(self, _: object = None) -> None:
+        self._updates.do(self._look)
+
+    def _handle(self, message: ToServer) -> None:
+        match message["t"]:
+            case "hello":
+                self._hello()
+            case "bye":
+                self._is_shown = False
+                self._release()
+                self._send({"t": "there"})
+            case "cell":  # in a thread of its own, because a file runs for a while
+                threading.Thread(target=self._answer, args=(message,), name="hexdag-action", daemon=True).start()
+            case "board" | "experiment":
+                self._pass_on(self._board, message)
+            case "do":
+                self._pass_on(self._board if "study" in message else self._card, message)
+            case "go":
+                self._pass_on(self._card, message)
+
+    def _pass_on(self, part: BoardSession | ProposalPart | None, message: ToServer) -> None:
+        if part is not None:
+            part.receive(message)
+        elif message["t"] == "do":
+            self._send({"t": "done", "n": message["n"], "text": "This study is no longer shown here."})
+
+    def _hello(self) -> None:
+        self._is_shown, self._sent = True, None
+        self._close_card()
+        self._send({"t": "show", "parts": {"me": {"name": "", "cell": True, "warning": self._warning}}})
+        self._look()
+        if self._board is not None:  # another view of the same widget may wait for it
+            self._board.receive({"t": "board"})
+
+    def _look(self) -> None:
+        if not self._is_shown and self._on_change is None:
+            return
+        try:
+            if self._search.study is not self._study:
+                self._follow(self._search.study)
+            data = study_cell(self._search)
+        except HexdagError as error:  # for example because its lab is closed
+            self._send({"t": "show", "parts": {"notice": str(error)}})
+            return
+        if self._on_change is not None:
+            self._on_change()
+        if self._is_shown:
+            self._show(data)
+
+    def _follow(self, study: Study | None) -> None:
+        self._release()
+        if study is not None:
+            self._study = study
+            self._board = BoardSession(self._user(study), study, self._send)
+            self._updates.follow(study.feed)
+            self._stop_observing = study.run.feed.observe(self._look_soon)  # the votes are in the run
+
+    def _show(self, data: StudyCellData) -> None:
+        if data["proposal"] != self._proposal:
+            self._close_card()
+        if data["proposal"] and self._card is None and (study := self._study) is not None:
+            self._proposal = data["proposal"]
+            self._card = ProposalPart(self._user(study), study.run, self._proposal, self._send, warning=self._warning)
+            self._card.receive({"t": "hello"})
+        if data != self._sent:
+            self._sent = data
+            self._send({"t": "show", "parts": {"study_cell": data}})
+
+    def _user(self, study: Study) -> UserSession:
+        return UserSession(study.lab, Identity(study.lab.owner.id, "notebook"))
+
+    def _close_card(self) -> None:
+        if self._card is not None:
+            self._card.stop()
+        self._card, self._proposal = None, ""
+
+    def _release(self) -> None:
+        self._close_card()
+        if self._board is not None:
+            self._board.stop()
+        if self._on_change is None or self._search.study is not self._study:
+            self._stop_observing()
+            self._updates.follow(None)
+            self._study, self._board = None, None
+
+    def _answer(self, request: CellRequest) -> None:
+        try:
+            self._perform(request)
+            text = ""
+        except Exception as error:  # a button waits for the answer
+            if not isinstance(error, HexdagError | OSError):
+                _log.exception("an action failed: %s", request["ask"])
+            text = str(error) or type(error).__name__
+        with suppress(Gone):
+            self._send({"t": "done", "n": request["n"], "text": text})
+
+    def _perform(self, request: CellRequest) -> None:
+        search = self._search
+        if request["ask"] == "stop":
+            search.stop()
+        elif request["ask"] == "search_again" and study_cell(search)["may_search"]:
+            search.start_next()
+        elif request["ask"] == "pull" and search.study is not None:
+            search.study.run.pull(search.path)

@@ -1,0 +1,22 @@
+// How the cell of `hx.improve()` reaches the notebook around it. Our JupyterLab extension answers; other hosts do not.
+
+export type TextEdit = { old: string; new: string };
+
+/** "before" and "after": the cell has that text of the edit. "edited": no cell has either. */
+export type EditState = "before" | "after" | "edited";
+
+export type OpenNotebook = {
+  stateOf(edit: TextEdit): EditState;
+  /** The number that the notebook shows beside the cell of an edit; null if it has not been run. */
+  promptOf(edit: TextEdit): number | null;
+  /** Makes all edits, or none if a cell was edited. Returns whether it has made them. */
+  replace(edits: readonly TextEdit[]): boolean;
+  /** Scrolls to the cell of an edit. */
+  reveal(edit: TextEdit): void;
+  save(): Promise<void>;
+  /** Calls a function after each change of the notebook. Returns a function that ends this. */
+  observe(changed: () => void): () => void;
+};
+
+/** The detail of the event "hexdag-lab:notebook", which bubbles from a cell's output. */
+export type NotebookRequest = { notebook?: OpenNotebook };

@@ -1,0 +1,144 @@
+// The search of a file as its owner follows it: who tries what, and how the best score moves. The board is in a fold.
+
+import { useMemo, useState } from "preact/hooks";
+import type { StudyCellData, StudyHead } from "../messages.d.ts";
+import { Doubts, Figure, Link, Said } from "../review/controls.tsx";
+import { useAction } from "../review/hooks.ts";
+import { counted, whichIsBetter } from "../review/numbers.ts";
+import { duration, now } from "../workbench/format.js";
+import { useClock } from "../workbench/parts.js";
+import { BestOverTime } from "./best_over_time.tsx";
+import { Board, type BoardChannel, useLedger } from "./board.tsx";
+import { entriesOf, type Entry } from "./ledger.ts";
+
+type Props = { channel: BoardChannel; data: StudyCellData; hasReview: boolean };
+
+const MAX_ROWS = 8; // besides her own code, and the steps to the best
+const REMARKS: Partial<Record<Entry["outcome"], [text: string, tone: string]>> = {
+  best: ["best", "ok"],
+  running: ["running …", "running"],
+  stopped: ["cut short", "dim"],
+  discarded: ["set aside", "dim"],
+  failed: ["failed", "bad"],
+};
+
+export function Story({ channel, data, hasReview }: Props) {
+  const { head, rows, error } = useLedger(channel, data.study);
+  const entries = useMemo(() => entriesOf(rows, head?.best ?? ""), [rows, head?.best]);
+  const [isBoardShown, showBoard] = useState(false);
+  useClock(head?.status === "open");
+  if (!head) return <p class="dim">{error}</p>;
+  const elapsed = Math.max(0, (head.ended_at ?? now()) - (head.opened_at ?? now()));
+  const details = (
+    <>
+      <div class="story">
+        <Tried entries={entries} head={head} />
+        <BestOverTime entries={entries} head={head} elapsed={elapsed} />
+      </div>
+      <p>
+        <Link act={() => showBoard(!isBoardShown)}>{isBoardShown ? "Hide the details" : "All experiments in detail"}</Link>
+      </p>
+      {isBoardShown && <Board channel={channel} study={data.study} />}
+    </>
+  );
+  if (hasReview) {
+    return (
+      <details class="search">
+        <summary>{counted(entries.length - 1, "experiment")} led to this</summary>
+        {details}
+      </details>
+    );
+  }
+  return (
+    <>
+      <Progress channel={channel} head={head} left={head.most_seconds + head.dormant - elapsed} />
+      <Doubts texts={[error, ...head.errors].filter(Boolean)} />
+      {details}
+    </>
+  );
+}
+
+function Progress({ channel, head, left }: { channel: BoardChannel; head: StudyHead; left: number }) {
+  const { said, busy, send } = useAction((action) => channel.acts(action));
+  const hasBest = head.best !== "baseline";
+  const review = () => send({ act: "propose_experiment", study: head.id, experiment: head.best });
+  return (
+    <>
+      <div class="progress-row">
+        <p role="status">{statusOf(head, left)}</p>
+        {head.may_propose && hasBest && (
+          <button type="button" disabled={busy} onClick={review}>
+            {head.status === "open" ? "Review the best now" : "Review the best"}
+          </button>
+        )}
+        {head.may_stop && (
+          <button type="button" disabled={busy} onClick={() => send({ act: "stop_study", study: head.id })}>
+            Stop
+          </button>
+        )}
+      </div>
+      {head.status === "open" && <progress value={head.most_seconds - left} max={head.most_seconds} aria-label="Time" />}
+      <Said text={said} />
+    </>
+  );
+}
+
+function statusOf(head: StudyHead, left: number): string {
+  switch (head.status) {
+    case "waiting":
+      return `The search starts once ${head.opening} is approved.`;
+    case "refused":
+      return `The search has not started: ${head.why}.`;
+    case "open":
+      if (head.idle) return `Waiting for experiments. ${head.idle}`;
+      return `Searching for up to ${duration(head.most_seconds)} · ${duration(Math.max(0, left))} left`;
+    case "proposing":
+      return "Measuring the test score of the best experiment …";
+    case "ended":
+      return `The search has ended: ${head.why}. ${head.best === "baseline" ? "No experiment beat your code." : ""}`;
+  }
+}
+
+function Tried({ entries, head }: { entries: Entry[]; head: StudyHead }) {
+  const isShown = ({ number, outcome }: Entry) =>
+    number >= entries.length - MAX_ROWS || number === 0 || outcome === "kept" || outcome === "best";
+  const shown = entries.filter(isShown);
+  const hidden = entries.length - shown.length;
+  return (
+    <table class="tried">
+      <thead>
+        <tr>
+          <th>Who</th>
+          <th>Experiment</th>
+          <th colSpan={2} title={`Measured on parts of the training rows; ${whichIsBetter(head.direction)}`}>
+            Validation score
+          </th>
+        </tr>
+      </thead>
+      <tbody>
+        {shown.map((entry) => (
+          <Row key={entry.id} entry={entry} />
+        ))}
+      </tbody>
+      {hidden > 0 && <caption class="dim">and {counted(hidden, "earlier experiment")}</caption>}
+    </table>
+  );
+}
+
+function Row({ entry }: { entry: Entry }) {
+  const isHers = entry.number === 0;
+  const [remark, tone] = REMARKS[entry.outcome] ?? [entry.same_as && "a repeat", "dim"];
+  return (
+    <tr class={entry.outcome === "best" ? "is-best" : ""}>
+      <td class="dim">{isHers ? "you" : entry.by}</td>
+      <td>
+        {isHers ? "Your code as it is" : entry.reason || "No reason given"}
+        {entry.state === "failed" && <div class="dim">{entry.error}</div>}
+      </td>
+      <td class="score">
+        <Figure text={entry.figures?.score ?? ""} />
+      </td>
+      <td class={`remark-word ${tone}`}>{!isHers && remark}</td>
+    </tr>
+  );
+}

@@ -1,0 +1,143 @@
+// Brings an approved change into the owner's cells: in the open notebook, in another file, or as text to copy.
+
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { CellEdit, StudyCellData } from "../messages.d.ts";
+import type { Acts } from "../pages/actions.d.ts";
+import { Doubts, Link } from "../review/controls.tsx";
+import type { CellBench } from "./cell.tsx";
+import type { NotebookRequest, OpenNotebook } from "./notebook.d.ts";
+
+type Update = ReturnType<typeof useUpdate>;
+type Props = { update: Update; data: StudyCellData };
+
+const reversed = ({ old, new: text }: CellEdit) => ({ old: text, new: old });
+
+/** Returns a function that gives the notebook around an element, if our extension runs there. */
+function useNotebook(element: HTMLElement, isHere: boolean): () => OpenNotebook | undefined {
+  const request = useRef<NotebookRequest>({}).current;
+  const notebook = () => {
+    // It is asked again and again, because an output is drawn before it is in the page.
+    const options = { detail: request, bubbles: true, composed: true };
+    if (isHere && !request.notebook) element.dispatchEvent(new CustomEvent("hexdag-lab:notebook", options));
+    return request.notebook;
+  };
+  const [, redraw] = useState({});
+  useEffect(() => notebook()?.observe(() => redraw({})), [notebook()]);
+  useEffect(() => {
+    const observer = new IntersectionObserver(() => redraw({}));
+    observer.observe(element);
+    return () => observer.disconnect();
+  }, []);
+  return notebook;
+}
+
+/** The update of her cells. It follows an approval in this view, as soon as the policy agrees. */
+export function useUpdate(bench: CellBench, data: StudyCellData) {
+  const notebook = useNotebook(bench.box, data.is_here);
+  const [approved, setApproved] = useState("");
+  const [pulled, setPulled] = useState({ proposal: "", error: "" });
+  const write = async () => {
+    if (!data.is_here) {
+      setPulled({ proposal: data.proposal, error: await bench.acts({ t: "cell", ask: "pull" }) });
+    } else if (notebook()?.replace(data.edits)) {
+      await notebook()?.save();
+    }
+  };
+  const undo = async () => {
+    if (notebook()?.replace(data.edits.map(reversed))) await notebook()?.save();
+  };
+  useEffect(() => {
+    if (!data.is_applied || approved !== data.proposal) return;
+    setApproved("");
+    void write();
+  }, [data.is_applied, approved]);
+  const acts: Acts = (action) => {
+    if (action.act === "vote") setApproved(action.choice === "approve" ? action.proposal : "");
+    return bench.acts(action);
+  };
+  const edited = data.edits.filter((edit) => notebook()?.stateOf(edit) === "edited");
+  return { acts, write, undo, notebook, edited, pulled: pulled.proposal === data.proposal ? pulled : undefined };
+}
+
+/** What has become of an approved change. It stands where Approve was. */
+export function UpdateOutcome({ update, data }: Props) {
+  const notebook = update.notebook();
+  const button = (label: string, onClick: () => unknown, kind = "") => (
+    <button type="button" class={kind} onClick={onClick}>
+      {label}
+    </button>
+  );
+  if (!data.is_applied) return null;
+  if (!data.is_here) {
+    if (update.pulled && !update.pulled.error) return <b class="ok">Approved, and {data.file} is updated.</b>;
+    return (
+      <>
+        <b class="ok">Approved.</b> {update.pulled?.error} {button(`Update ${data.file}`, update.write, "primary")}
+      </>
+    );
+  }
+  if (!notebook) return <b class="ok">Approved. Copy the new text below into your cells.</b>;
+  if (update.edited.length > 0) {
+    const names = update.edited.map(({ name }) => name).join("; ");
+    return (
+      <>
+        <b class="warn">Approved, but you have edited {names}.</b> Your edit stays, and nothing is overwritten.
+      </>
+    );
+  }
+  if (data.edits.some((edit) => notebook.stateOf(edit) === "before")) {
+    return (
+      <>
+        <b class="ok">Approved.</b> Your cells have the old code. {button("Update my cells", update.write, "primary")}
+      </>
+    );
+  }
+  const links = data.edits.map((edit, index) => {
+    const prompt = notebook.promptOf(edit);
+    return [index > 0 && ", ", <Link act={() => notebook.reveal(edit)}>{prompt ? `cell [${prompt}]` : "show"}</Link>];
+  });
+  return (
+    <>
+      <b class="ok">Approved, and your cells are updated:</b> {links}. {button("Undo", update.undo)}
+    </>
+  );
+}
+
+/** The approved text of each cell that cannot be written, and the prose that is now out of date. */
+export function NewText({ update, data }: Props) {
+  const isWritable = data.is_here ? update.notebook() && update.edited.length === 0 : !update.pulled?.error;
+  return (
+    <>
+      <Doubts texts={data.prose} />
+      {!isWritable && data.edits.map((edit) => <TextToCopy key={edit.name} edit={edit} />)}
+    </>
+  );
+}
+
+function TextToCopy({ edit }: { edit: CellEdit }) {
+  const code = useRef<HTMLPreElement>(null);
+  const [label, setLabel] = useState("Copy");
+  const copy = async () => {
+    try {
+      await navigator.clipboard.writeText(edit.new);
+      setLabel("Copied");
+    } catch {
+      // A page without HTTPS has no clipboard.
+      if (code.current) getSelection()?.selectAllChildren(code.current);
+      setLabel("Selected; press Ctrl+C");
+    }
+  };
+  return (
+    <section class="to-copy">
+      <div class="progress-row">
+        <p>
+          The new text of <b>{edit.name}</b>
+        </p>
+        <button type="button" onClick={copy}>
+          {label}
+        </button>
+      </div>
+      <pre ref={code}>{edit.new}</pre>
+    </section>
+  );
+}
