@@ -12,7 +12,14 @@ import { read, ROOT, STATIC } from "./output.ts";
 const FIX = process.argv.includes("--fix");
 const CHECKED = /\.([cm]?[jt]s|[jt]sx|css)$/;
 const NOT_OURS = /^(\.(?!ci$).*|node_modules|__pycache__)$/; // folders of these names, anywhere
-const BUILT = ["build", "dist", `${STATIC}/bundles`, "extensions/jupyterlab/build", "extensions/jupyterlab/data", "extensions/wheel"];
+const BUILT = [
+  "build",
+  "dist",
+  `${STATIC}/bundles`,
+  "extensions/jupyterlab/build",
+  "extensions/jupyterlab/data",
+  "extensions/wheel",
+];
 
 const full = (file: string) => path.join(ROOT, file);
 

@@ -141,7 +141,9 @@ function changesOf(before: SavedCell[], after: SavedCell[]): Change[] {
 
 function tell(name: string, conflicts: number): void {
   if (conflicts === 0) {
-    Notification.success(`${name} was changed outside JupyterLab. Its cells here have that change.`, { autoClose: 10_000 });
+    Notification.success(`${name} was changed outside JupyterLab. Its cells here have that change.`, {
+      autoClose: 10_000,
+    });
     return;
   }
   const text = `${name} was changed outside JupyterLab, in a cell that you edited. The other text is in a raw cell below yours.`;

@@ -10,7 +10,7 @@ import secrets
 import threading
 from contextlib import suppress
 from functools import partial
-from typing import Any
+from typing import Any, cast
 
 from IPython.display import DisplayHandle
 
@@ -36,7 +36,7 @@ class StudyOutputs:
 
     def __init__(self, search: Search) -> None:
         self._search = search
-        self._shell: Any = current_shell()
+        self._shell = cast(Any, current_shell())
         self._request = self._shell.parent_header
         self._css_class = f"hexdag-study-{secrets.token_hex(4)}"
         self._handles: list[DisplayHandle] = []

@@ -14,6 +14,7 @@ from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.code_change import same_node
 from ...core.machine.history import divergence_of, revisions_of
 from ...core.machine.state import RunState
+from ...core.votes.proposal import ProposalState
 from ...lab import ProposalHandle
 from ...lab.notebook.live_graph import LiveGraph
 from ...lab.notebook.taken_cells import new_imports
@@ -85,21 +86,28 @@ def _bundle(nodes: list[str], edits: CellEdits) -> Bundle:
 
 
 def offer_of_cells(proposal: ProposalHandle) -> dict[str, str]:
-    """Return the new text of the cells that a proposal changes; as plain text, after its evidence and its diff."""
+    """Return the new text of the cells that a proposal changes; as plain text, after its evidence and its diff.
+
+    Only approved code can be taken."""
     state = proposal.run_state
     change = state.proposals[proposal.id].changeset
     old = cells_in(state.versions[state.proposals[proposal.id].base - 1].dag.nodes[CELLS])
     edits = [(old[number], text) for number, text in cells_in(change.nodes[CELLS].new).items() if text != old[number]]
     lines = [*(proposal.evidence.lines() if proposal.evidence else ()), "", *proposal.diff.splitlines()]
-    offer = _offer_of(f"Proposal {proposal.id} is {proposal.state}, and has this text for your cells.", edits)
-    return {
-        "text/plain": "\n".join([*lines, "", offer["text/plain"]]),
-        "text/html": offer["text/html"],
-    }
+    if proposal.state is ProposalState.APPLIED:
+        offer = _offer_of(f"Proposal {proposal.id} is approved, and has this text for your cells.", edits)
+        return {**offer, "text/plain": "\n".join([*lines, "", offer["text/plain"]])}
+    if not proposal.terminal:
+        lines += ["", "If it is approved, your cells get this text:", *_texts_of(edits)]
+    return {"text/plain": "\n".join(lines), "text/html": ""}
+
+
+def _texts_of(edits: Sequence[tuple[str, str]]) -> list[str]:
+    return ["\n".join(map(visible, python_lines(new))) for _, new in edits if new]
 
 
 def _offer_of(head: str, edits: Sequence[tuple[str, str]]) -> dict[str, str]:
-    texts = ["\n".join(map(visible, python_lines(new))) for _, new in edits if new]
+    texts = _texts_of(edits)
     shown = "<hr>".join(f'<pre style="white-space: pre-wrap">{escape(text)}</pre>' for text in texts)
     to_run = sum(bool(new) and new_imports(old, new) is None for old, new in edits)
     advice = "Run the cell" if len(edits) == 1 else f"Run the changed cell{'s' * (to_run > 1)}"

@@ -45,7 +45,12 @@ export function BestOverTime({ entries, head, elapsed }: Props) {
         {scored
           .filter((one) => low <= one.score && one.score <= high)
           .map((one) => (
-            <circle class={records.includes(one) ? "dot is-kept" : "dot is-dropped"} cx={x(one.ended_after)} cy={y(one.score)} r="3.5">
+            <circle
+              class={records.includes(one) ? "dot is-kept" : "dot is-dropped"}
+              cx={x(one.ended_after)}
+              cy={y(one.score)}
+              r="3.5"
+            >
               <title>{one.reason}</title>
             </circle>
           ))}

@@ -88,7 +88,7 @@ function PlanLine({ plan }: { plan: PlanData | null }) {
     <details class="plan">
       <summary>
         <b>{plan.score}</b> · {plan.may_change}
-        {plan.first_line && [", from ", <code>{plan.first_line}</code>]}
+        {plan.first_line && [" ", <code>{plan.first_line}</code>]}
       </summary>
       <dl>
         {plan.rows.map(([heading, text]) => [<dt>{heading}</dt>, <dd>{text}</dd>])}

@@ -36,7 +36,9 @@ export function Story({ channel, data, hasReview }: Props) {
         <BestOverTime entries={entries} head={head} elapsed={elapsed} />
       </div>
       <p>
-        <Link act={() => showBoard(!isBoardShown)}>{isBoardShown ? "Hide the details" : "All experiments in detail"}</Link>
+        <Link act={() => showBoard(!isBoardShown)}>
+          {isBoardShown ? "Hide the details" : "All experiments in detail"}
+        </Link>
       </p>
       {isBoardShown && <Board channel={channel} study={data.study} />}
     </>
@@ -77,7 +79,9 @@ function Progress({ channel, head, left }: { channel: BoardChannel; head: StudyH
           </button>
         )}
       </div>
-      {head.status === "open" && <progress value={head.most_seconds - left} max={head.most_seconds} aria-label="Time" />}
+      {head.status === "open" && (
+        <div class="time"><i style={{ width: `${100 * (1 - left / head.most_seconds)}%` }} /></div>
+      )}
       <Said text={said} />
     </>
   );

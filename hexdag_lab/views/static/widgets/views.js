@@ -13,8 +13,7 @@ import { Empty } from "../workbench/parts.js";
 import { Graph, Header } from "../workbench/workbench.js";
 
 /**
- * @typedef {import("../messages.js").GoMessage} GoMessage
- * @typedef {{ go: (change: Omit<GoMessage, "t">) => void, acts: import("../pages/actions.d.ts").Acts }} Bench
+ * @typedef {import("../study/cell.tsx").CellBench} Bench
  * @typedef {{ bench: Bench, parts: import("../messages.js").ShownParts }} Props
  */
 

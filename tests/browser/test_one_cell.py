@@ -1,0 +1,187 @@
+"""From *Improve this notebook* to her changed cells, in a JupyterLab that has only what `pip install` gives it."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.plain_files.samples import notebook_text, write_rows
+from tests.runtime.kit import until
+
+from .conftest import JupyterLab, Pages, starting
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+WHEEL = Path(__file__).parents[2] / "extensions" / "wheel"
+PATIENCE = 90_000  # milliseconds
+LOAD = """import pandas as pd
+from sklearn.model_selection import train_test_split
+
+df = pd.read_csv("rows.csv")
+X_train, X_test, y_train, y_test = train_test_split(df[["a", "b"]], df["label"], test_size=0.4, random_state=0)"""
+MODEL = "from sklearn.linear_model import LogisticRegression\nmodel = LogisticRegression().fit(X_train, y_train)"
+SCORE = 'print(f"accuracy {model.score(X_test, y_test):.3f}")'
+CELLS = ["# A circle", LOAD, "# The model\nA logistic regression is a start.", MODEL, SCORE]
+NEIGHBOURS = MODEL.replace("linear_model", "neighbors").replace("LogisticRegression", "KNeighborsClassifier")
+#: the words of the machinery, which the cell keeps behind its folds
+JARGON = re.compile(r"holdout|baseline|objective|lineage|control\b", re.IGNORECASE)
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[JupyterLab]:
+    home = tmp_path_factory.mktemp("jupyter")
+    with starting(home) as start:
+        extension = str(WHEEL / "share" / "jupyter")
+        yield JupyterLab(start, home, tmp_path_factory.getbasetemp(), JUPYTER_PATH=extension, OMP_NUM_THREADS="1")
+
+
+class Notebook:
+    """A notebook's file, and its tab."""
+
+    def __init__(self, server: JupyterLab, pages: Pages, path: Path, cells: list[str]) -> None:
+        self.path = path
+        write_rows(path.parent)
+        path.write_text(notebook_text(cells, "python3").replace('"language": "python3"', '"language": "python"'))
+        address = f"{server.address}/lab/tree/{path.parent.name}/{path.name}?reset&token=tok"
+        self.page = pages.open(address, permissions=["clipboard-read", "clipboard-write"])
+        self.page.set_default_timeout(PATIENCE)
+        self.page.get_by_text(re.compile(r"Python 3.*\| Idle")).first.wait_for()
+        self.view = self.page.locator(".study-cell")
+
+    def editor(self, index: int) -> Any:
+        return self.page.locator(".jp-Cell").nth(index).locator(".cm-content")
+
+    def append(self, index: int, text: str) -> None:
+        self.editor(index).click()
+        self.page.keyboard.press("Control+End")
+        self.page.keyboard.type(text)
+
+    def saved(self) -> list[dict[str, Any]]:
+        try:
+            return list(json.loads(self.path.read_text())["cells"])
+        except ValueError:  # it is being written
+            return self.saved()
+
+    def saved_text(self, index: int) -> str:
+        return "".join(self.saved()[index]["source"])
+
+    def button(self, name: str) -> Any:
+        return self.view.get_by_role("button", name=name, exact=True)
+
+    def menu(self, menu: str, item: str) -> None:
+        self.page.get_by_role("menuitem", name=menu, exact=True).click()
+        self.page.locator(".lm-Menu").get_by_text(item, exact=True).click()
+
+    def screenshot(self, name: str) -> None:
+        """`HEXDAG_SCREENSHOTS=FOLDER` keeps a picture of each step."""
+        if folder := os.environ.get("HEXDAG_SCREENSHOTS"):
+            self.page.screenshot(path=Path(folder, f"{name}.png"))
+
+
+@pytest.fixture
+def opened(server: JupyterLab, pages: Pages, tmp_path: Path) -> Iterator[Any]:
+    yield lambda cells: Notebook(server, pages, tmp_path / "circle.ipynb", cells)
+    server.end_kernels()
+
+
+def test_she_presses_improve_watches_approves_and_runs_all(opened: Any, pages: Pages) -> None:
+    book = opened(CELLS)
+    page, view = book.page, book.view
+    page.get_by_role("button", name="Improve this notebook").click()
+    view.get_by_text(re.compile(r"Accuracy 0\.\d+ on 160 test rows")).wait_for()
+    expect(view.locator(".plan summary")).to_contain_text("cells [4] to [5] may change from sklearn")
+    view.get_by_text("Searching for up to 3 min").wait_for()
+    view.locator(".tried .is-best", has_text="tuner").wait_for()
+    view.locator(".tried tbody tr").nth(4).wait_for()
+    expect(view.get_by_role("img", name=re.compile("best validation score"))).to_be_visible()
+    assert not JARGON.search(view.inner_text())
+    book.screenshot("1 search")
+
+    book.button("Review the best now").click()
+    approve = book.button("Approve and update my cells")
+    approve.scroll_into_view_if_needed()
+    book.screenshot("2 review")
+    assert book.saved_text(3) == MODEL
+    approve.click()
+    view.get_by_text("your cells are updated").wait_for()
+    expect(book.editor(3)).not_to_contain_text("LogisticRegression()")
+    expect(view).to_contain_text("Your text still says “logistic regression”")
+    until(lambda: book.saved_text(3) != MODEL)
+    approved = book.saved_text(3)
+    picture = "".join(book.saved()[-1]["outputs"][0]["data"]["text/html"])
+    assert "better" in picture.lower()
+    assert "OPEN" not in picture
+    book.screenshot("3 approved")
+
+    book.button("Undo").click()
+    until(lambda: book.saved_text(3) == MODEL)
+    book.button("Update my cells").click()
+    until(lambda: book.saved_text(3) == approved)
+
+    book.menu("Kernel", "Restart Kernel and Run All Cells…")
+    page.get_by_role("button", name="Confirm Kernel Restart").click()
+    printed = page.locator(".jp-OutputArea pre", has_text=re.compile(r"^accuracy 0")).inner_text()
+    book.button("Search again").scroll_into_view_if_needed()
+    expect(view).to_contain_text("your cells are updated")
+    book.screenshot("4 run all")
+    book.button("Search again").click()
+    view.get_by_text(f"{printed.strip().capitalize()} on 160 test rows").wait_for()
+    book.button("Stop").click()
+    view.get_by_text("stopped it").wait_for()
+    assert view.get_by_text("failed").count() == 0
+    book.screenshot("5 stopped")
+    assert pages.foreign() == []
+    assert pages.errors == []
+
+
+def test_her_edit_during_the_review_stays_and_a_reason_is_text(opened: Any) -> None:
+    own = (
+        'import hexdag_lab as hx\nstudy = hx.improve(lab=hx.Lab(pool="inline"), agents=[], folds=1)\n'
+        f'study.submit(cells={{4: {NEIGHBOURS!r}}}, reason="<img src=x onerror=alert(1)> round").wait()\n'
+        "study.propose();"
+    )
+    book = opened([*CELLS, own])
+    book.append(1, "  # not saved yet")
+    book.menu("Run", "Run All Cells")
+    approve = book.button("Approve and update my cells")
+    approve.wait_for()
+    assert book.saved_text(1).endswith("# not saved yet")
+    expect(book.view).to_contain_text("<img src=x onerror=alert(1)> round")
+    assert book.page.locator("img[src=x]").count() == 0
+
+    book.append(3, "  # mine")
+    approve.click()
+    book.view.get_by_text("you have edited cell [2]").wait_for()
+    expect(book.editor(3)).to_contain_text("LogisticRegression().fit(X_train, y_train)  # mine")
+    book.button("Copy").click()
+    book.button("Copied").wait_for()
+    assert book.page.evaluate("navigator.clipboard.readText()") == NEIGHBOURS
+    book.screenshot("6 edited")
+
+
+def test_a_pull_into_the_open_notebook_survives_her_next_save(opened: Any) -> None:
+    book = opened(CELLS)
+
+    def pull(old: str, new: str) -> None:
+        book.path.write_text(book.path.read_text().replace(old, new))
+
+    book.append(1, "  # mine")
+    pull("LogisticRegression().fit", "LogisticRegression(C=3).fit")
+    book.page.keyboard.press("Control+s")
+    until(lambda: book.saved_text(1).endswith("# mine"), 60)
+    assert "C=3" in book.saved_text(3)
+
+    book.append(3, "  # mine too")
+    pull("C=3", "C=9")
+    book.page.get_by_text("in a cell that you edited").wait_for()
+    book.page.keyboard.press("Control+s")
+    until(lambda: book.saved_text(3).endswith("C=3).fit(X_train, y_train)  # mine too"), 60)
+    assert book.saved()[4]["cell_type"] == "raw"
+    assert "C=9" in book.saved_text(4)
+    assert book.page.locator(".jp-Dialog").count() == 0
