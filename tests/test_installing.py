@@ -64,6 +64,11 @@ def test_the_wheel_has_every_file_of_the_package(wheel: Path) -> None:
     assert set(tracked.stdout.split()) <= set(ZipFile(wheel).namelist())
 
 
+def test_the_wheel_installs_the_jupyterlab_extension(wheel: Path) -> None:
+    wanted = ".data/data/share/jupyter/labextensions/hexdag-lab/package.json"
+    assert any(name.endswith(wanted) for name in ZipFile(wheel).namelist())
+
+
 def test_the_wheel_declares_the_licences_of_the_bundled_code(wheel: Path) -> None:
     declared = [Path(name).name for name in ZipFile(wheel).namelist() if ".dist-info/licenses/" in name]
     assert sorted(declared) == ["LICENSE", "third-party-licenses.txt"]

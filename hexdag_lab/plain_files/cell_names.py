@@ -9,7 +9,7 @@ from ..core.base.safe_text import safe_line
 from ..core.dag.cells import is_notebook
 from ..core.dag.code.secrets import masked_code
 from ..lab.kernel import current_shell
-from ..lab.notebook.headless import cells_of
+from ..lab.pull.notebook_json import cells_of
 from .source import PlainFile
 
 MAX_LINE_LENGTH = 44

@@ -12,7 +12,7 @@ from ..core.base.errors import Refused
 from ..core.dag.cells import is_notebook
 from ..lab.kernel import current_shell, in_kernel
 from ..lab.notebook.follower import notebook_name
-from ..lab.notebook.headless import cells_of
+from ..lab.pull.notebook_json import cells_of
 
 SAVED_WITHIN = 2.0  #: seconds; our extension saves an edited notebook when this cell is run
 

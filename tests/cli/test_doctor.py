@@ -151,4 +151,8 @@ def test_it_says_whether_jupyterlab_has_the_side_bar(tmp_path: Path, monkeypatch
     assert missing.found.startswith("missing")
     assert missing.found.endswith("pip install ./extensions/jupyterlab")
     (tmp_path / "labextensions" / "hexdag-lab").mkdir(parents=True)
+    monkeypatch.setattr("jupyter_core.paths.jupyter_config_path", lambda: [str(tmp_path)])
+    assert doctor._side_bar() == missing  # the package itself brings only the browser's part
+    (tmp_path / "jupyter_server_config.d").mkdir()
+    (tmp_path / "jupyter_server_config.d" / "hexdag_jupyterlab.json").touch()
     assert doctor._side_bar() == doctor.CheckResult("side bar", "JupyterLab has it")

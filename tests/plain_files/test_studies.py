@@ -33,7 +33,7 @@ def test_a_notebook_is_improved_and_pulled_and_agents_see_only_her_cells(lab, tm
     study = hx.improve(path, lab=lab, agents=[hx.Agent("ada", role="executor")])
     assert (study.plan.metric, study.plan.cell, study.cells) == ("accuracy_score", 6, {6: MODEL})
     printed = capsys.readouterr().out
-    assert "cell 6   accuracy_score(y_test, model.predict(X_test)) = " in printed
+    assert "cell [6]   accuracy_score(y_test, model.predict(X_test)) = " in printed
     assert "such as a plot, fails in cell 3" in printed
     assert "accuracy 0." not in printed
     assert hx.improve(path, lab=lab) == study

@@ -175,3 +175,9 @@ def test_a_saved_notebook_has_a_picture_of_the_best_experiments(study: hx.Study)
     _, control, direction, id_, score, _, reason, last, *_ = picture.itertext()
     assert (control[:8], direction[:16]) == ("Control:", "Lower is better.")
     assert (id_, score, reason, last) == ("e1", "0", MARKUP, "baseline")
+
+
+def test_an_experiment_that_the_end_cuts_short_has_not_failed(study: hx.Study) -> None:
+    study.submit(code={"predict": "def predict(features):\n    import time\n    time.sleep(5)"})
+    study.stop()
+    assert [row["state"] for row in board.changed_rows(study.state, None)] == ["succeeded", "stopped"]

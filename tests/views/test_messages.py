@@ -40,7 +40,7 @@ def test_all_pages_and_panes_are_sent_as_declared_and_every_declared_part_is_sen
         finally:
             screen.bench.stop()
             gates.reset()
-    of_widgets = {"waves", "result_id", "change_svg"}
+    of_widgets = {"study_cell", "waves", "result_id", "change_svg"}
     assert set(screen.parts) == set(get_type_hints(ShownParts)) - of_widgets
 
 

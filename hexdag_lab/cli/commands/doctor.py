@@ -139,10 +139,18 @@ def _widgets() -> CheckResult:
 
 def _side_bar() -> CheckResult:
     """A lab works without it, so its lack is not a problem."""
-    if _has_extension("hexdag-lab"):
+    if _has_extension("hexdag-lab") and _has_server_extension():
         return CheckResult("side bar", "JupyterLab has it")
     command = f"{sys.executable} -m pip install ./extensions/jupyterlab"
     return CheckResult("side bar", f"missing in JupyterLab (optional); to add it, run in a clone: {command}")
+
+
+def _has_server_extension() -> bool:
+    """The package itself installs only the part of the JupyterLab extension that runs in the browser."""
+    from jupyter_core.paths import jupyter_config_path
+
+    setting = "jupyter_server_config.d/hexdag_jupyterlab.json"
+    return any(Path(place, setting).is_file() for place in jupyter_config_path())
 
 
 def _has_extension(name: str) -> bool:

@@ -6,7 +6,6 @@ The notebook is on the command line of the program that started the kernel, and 
 from __future__ import annotations
 
 import glob
-import json
 import os
 from collections.abc import Iterable
 from contextlib import suppress
@@ -17,15 +16,9 @@ from typing import Any
 
 import psutil
 
+from ..pull.notebook_json import cells_of
+
 _INJECTED = "# Parameters"  # begins the cell that papermill adds
-
-
-def cells_of(notebook: Path) -> list[dict[str, Any]]:
-    """Return the cells of a notebook's file; none if it is missing or is not a notebook."""
-    try:
-        return [cell for cell in json.loads(notebook.read_bytes())["cells"] if isinstance(cell, dict)]
-    except (OSError, ValueError, LookupError, TypeError):
-        return []
 
 
 def inherited(variable: str) -> bool:

@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Sequence
 from hashlib import sha256
+from pathlib import Path
 from typing import Any
 
 from ...json_text import Member, members_at, position_of
@@ -100,3 +101,11 @@ def _new_cell(text: str, sample: Member, source: str, ids: set[str] | None, asci
     if "\n" not in outer:
         return json.dumps(cell, ensure_ascii=ascii_only)
     return json.dumps(cell, ensure_ascii=ascii_only, indent=inner.removeprefix(outer)).replace("\n", outer)
+
+
+def cells_of(notebook: Path) -> list[dict[str, Any]]:
+    """Return the cells of a notebook's file; none if it is missing or is not a notebook."""
+    try:
+        return [cell for cell in json.loads(notebook.read_bytes())["cells"] if isinstance(cell, dict)]
+    except (OSError, ValueError, LookupError, TypeError):
+        return []

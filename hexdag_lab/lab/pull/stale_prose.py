@@ -8,7 +8,7 @@ from pathlib import Path
 
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import shortened
-from ..notebook.headless import cells_of
+from .notebook_json import cells_of
 
 MAX_QUOTE_LENGTH = 90
 _CALLED_CLASS = re.compile(r"\b([A-Z][A-Za-z]+)\(")
@@ -26,7 +26,7 @@ _SPOKEN = {
     "MLP": ("neural network",),
     "XGB": ("xgboost",),
     "LGBM": ("lightgbm",),
-    "HistGradientBoosting": ("gradient boosting",),
+    "HistGradientBoosting": ("gradient[ -]?boosting",),
 }
 
 

@@ -16,15 +16,14 @@ const RIGHT = 10;
 const TOP = 10;
 const BOTTOM = 140;
 const HEIGHT = 162;
-const MAX_EMPTY_TIME = 600; // seconds that the axis shows in advance
+const TIME_STEP = 60; // seconds by which the axis grows
 
 export function BestOverTime({ entries, head, elapsed }: Props) {
   const box = useRef<HTMLElement>(null);
   const right = (useSize(box)?.width ?? 300) - RIGHT;
   const scored = entries.filter((entry): entry is Scored => entry.score !== null && !entry.discarded);
   scored.sort((a, b) => a.ended_after - b.ended_after);
-  const planned = head.status === "open" ? Math.min(head.most_seconds, MAX_EMPTY_TIME) : 1;
-  const span = Math.max(planned, elapsed);
+  const span = TIME_STEP * Math.max(1, Math.ceil(elapsed / TIME_STEP));
   const [low, high] = domainOf(entries, head.direction);
   const x = (seconds: number) => LEFT + (right - LEFT) * Math.min(1, seconds / span);
   const y = (value: number) => BOTTOM - ((BOTTOM - TOP) * (value - low)) / (high - low);
@@ -33,7 +32,7 @@ export function BestOverTime({ entries, head, elapsed }: Props) {
   const label = `The best validation score went from ${head.figures?.before} to ${head.figures?.after}.`;
   return (
     <figure ref={box}>
-      <figcaption class="dim">Best validation score over time, {whichIsBetter(head.direction)}</figcaption>
+      <figcaption class="dim">Best so far, {whichIsBetter(head.direction)}</figcaption>
       <svg class="progress-chart" height={HEIGHT} role="img" aria-label={label}>
         {ticksOf(low, high).map((value) => [
           <line class="grid-line" x1={LEFT} x2={right} y1={y(value)} y2={y(value)} />,

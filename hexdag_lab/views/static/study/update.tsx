@@ -78,7 +78,7 @@ export function UpdateOutcome({ update, data }: Props) {
   }
   if (!notebook) return <b class="ok">Approved. Copy the new text below into your cells.</b>;
   if (update.edited.length > 0) {
-    const names = update.edited.map(({ name }) => name).join("; ");
+    const names = update.edited.map(({ name }) => name.split(":")[0]).join(" and ");
     return (
       <>
         <b class="warn">Approved, but you have edited {names}.</b> Your edit stays, and nothing is overwritten.
@@ -98,7 +98,7 @@ export function UpdateOutcome({ update, data }: Props) {
   });
   return (
     <>
-      <b class="ok">Approved, and your cells are updated:</b> {links}. {button("Undo", update.undo)}
+      <b class="ok">Approved, and your cells are updated:</b> {links}. Run the notebook to use the new code. {button("Undo", update.undo)}
     </>
   );
 }

@@ -1,0 +1,151 @@
+"""`hx.improve()` in a cell: its limits, run all, the notebook that it finds, and what a saved notebook keeps."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.lab.pull.stale_prose import stale_prose
+from hexdag_lab.plain_files import cell_names, running_cell
+from hexdag_lab.plain_files.improve import file_request
+from hexdag_lab.plain_files.running_cell import RunningCell, find_notebook, wait_until_saved
+from tests.plain_files.samples import notebook_text
+from tests.runtime.kit import until
+from tests.worker.sandbox.confined import MARKS
+
+SPLIT = """from sklearn.datasets import make_moons
+from sklearn.model_selection import train_test_split
+X_train, X_test, y_train, y_test = train_test_split(*make_moons(800, noise=0.2, random_state=0), random_state=0)"""
+MODEL = "from sklearn.linear_model import LogisticRegression\nmodel = LogisticRegression().fit(X_train, y_train)"
+SVC = "from sklearn.svm import SVC\nmodel = SVC().fit(X_train, y_train)"
+CELLS = ["# Moons, by logistic regression", SPLIT, MODEL, "print(model.score(X_test, y_test))"]
+
+
+def write(path: Path, cells: list[str]) -> Path:
+    path.write_text(notebook_text(cells))
+    return path
+
+
+@pytest.fixture
+def history(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The cells that the kernel of `Untitled.ipynb` has run."""
+    shell = SimpleNamespace(history_manager=SimpleNamespace(input_hist_raw=[""]))
+    for module in (running_cell, cell_names):
+        monkeypatch.setattr(module, "current_shell", lambda: shell)
+    monkeypatch.setattr(running_cell, "notebook_name", lambda _: str(tmp_path / "Untitled.ipynb"))
+    monkeypatch.chdir(tmp_path)
+    return shell.history_manager.input_hist_raw
+
+
+def test_a_renamed_notebook_is_found_by_its_cell_even_if_another_has_its_old_name(history, tmp_path) -> None:
+    renamed = write(tmp_path / "moons.ipynb", [*CELLS, "hx.improve()"])
+    assert find_notebook(RunningCell("hx.improve()", "c5")) == renamed
+    write(tmp_path / "Untitled.ipynb", ["pass"])
+    assert find_notebook(RunningCell("hx.improve()", "c5")) == renamed
+
+
+def test_a_notebook_that_was_never_saved_is_refused_with_the_fix(history) -> None:
+    with pytest.raises(hx.Refused, match="save it"):
+        file_request(None, None, None)
+
+
+def test_a_cell_that_was_run_but_not_saved_gets_a_warning(history, tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr(running_cell, "SAVED_WITHIN", 0)
+    write(tmp_path / "Untitled.ipynb", [*CELLS, "hx.improve()"])
+    history += [MODEL, "hx.improve()"]
+    assert wait_until_saved(RunningCell("hx.improve()", "c5")) == ""
+    history += [SVC, "hx.improve()"]
+    assert "as it was last saved" in wait_until_saved(RunningCell("hx.improve()", "c5"))
+
+
+def test_a_cell_has_the_number_of_its_latest_run_or_else_the_saved_one(history, tmp_path) -> None:
+    write(tmp_path / "Untitled.ipynb", [*CELLS, "hx.improve()", "later = 1"])
+    history += [MODEL, *["pass"] * 5, MODEL, "hx.improve()"]
+    assert file_request(None, None, None).prompts == ((2, 2), (3, 7), (4, 4))
+
+
+@pytest.mark.parametrize(
+    ("prose", "old", "new", "named"),
+    [
+        ("# We fit a Logistic Regression.", "LogisticRegression()", "SVC()", "Logistic Regression"),
+        ("# Random forests are robust", "RandomForestRegressor()", "Ridge()", "Random forests"),
+        ("# `RandomForestRegressor` it is", "RandomForestRegressor()", "Ridge()", "RandomForestRegressor"),
+        ("# An SVM", "SVC()", "LogisticRegression()", "SVM"),
+        ("# A random forest", "RandomForestRegressor()", "RandomForestRegressor(max_depth=3)", ""),
+        ("# Gradient boosting", "GradientBoostingRegressor()", "HistGradientBoostingRegressor()", ""),
+        ("# Over the bridge", "Ridge()", "Lasso()", ""),
+    ],
+)
+def test_prose_that_names_a_replaced_model_is_pointed_out(tmp_path, prose, old, new, named) -> None:
+    notes = stale_prose(write(tmp_path / "a.ipynb", [prose]), [old], [new])
+    assert [note.partition("”")[0].partition("“")[2] for note in notes] == ([named] if named else [])
+
+
+def slow(test: Any) -> Any:
+    for mark in (pytest.mark.slow, pytest.mark.timeout(400), *MARKS):
+        test = mark(test)
+    return test
+
+
+@slow
+def test_a_search_without_a_chosen_limit_is_reopened_by_her_submit_and_her_propose(tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr("hexdag_lab.plain_files.improve.short_search_seconds", lambda seconds: 0.1)
+    monkeypatch.setattr("hexdag_lab.plain_files.improve.default_agents", list)
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        study = hx.improve(write(tmp_path / "moons.ipynb", CELLS), lab=lab, folds=1)
+        assert study.lab is lab
+        assert "May change  cells [3] to [4]   from sklearn.linear_model" in str(study.plan)
+        assert study.wait() is None
+        assert study.submit(cells={3: SVC}).wait().gain > 0
+        assert study.terms.seconds == pytest.approx(180.1)
+
+        study.stop()  # she has ended it herself
+        with pytest.raises(hx.Refused, match="has ended"):
+            study.submit(cells={3: SVC.replace("SVC()", "SVC(C=2)")})
+        proposal = study.propose()
+        assert "hexdag-take-version" not in proposal._repr_mimebundle_()["text/html"]
+        proposal.vote("dana", "reject")
+        until(lambda: proposal.terminal)
+        assert SVC not in "".join(proposal._repr_mimebundle_().values())
+        assert "hexdag-take-version" not in proposal._repr_mimebundle_()["text/html"]
+
+
+@slow
+@pytest.mark.kernel
+def test_run_all_shows_the_finished_study_until_a_program_uses_it(tmp_path, monkeypatch) -> None:
+    import nbclient
+    import nbformat
+
+    own = 'import hexdag_lab as hx\nlab = hx.Lab(pool="inline")\nstudy = hx.improve(lab=lab, agents=[], folds=1)'
+    path = write(tmp_path / "moons.ipynb", [*CELLS, own])
+    monkeypatch.setenv("JPY_SESSION_NAME", str(path))
+
+    def run_all(then: str) -> tuple[str, str]:
+        """Return the picture in the cell, and what a last cell prints."""
+        notebook = nbformat.read(path, 4)
+        notebook.cells += [nbformat.v4.new_code_cell(then), nbformat.v4.new_code_cell("lab.close()")]
+        nbclient.NotebookClient(notebook, kernel_name="python3", resources={"metadata": {"path": tmp_path}}).execute()
+        [picture, _] = notebook.cells[-3].outputs
+        return picture.data["text/html"], "".join(output.get("text", "") for output in notebook.cells[-2].outputs)
+
+    picture, printed = run_all(
+        f"study.submit(cells={{3: {SVC!r}}}, reason='<b>it bends</b>').wait()\n"
+        "study.propose().vote(lab.owner, 'approve')\nstudy.run.wait()\nstudy.run.pull('moons.ipynb');"
+    )
+    assert "Your text still says “logistic regression”" in picture
+    assert "&lt;b&gt;it bends" in picture
+    assert "<b>it bends" not in picture
+    assert "model = SVC().fit(X_train, y_train)" in picture
+    assert "OPEN" not in picture
+
+    notebook = json.loads(path.read_text())
+    notebook["cells"].insert(0, {"cell_type": "markdown", "id": "new", "metadata": {}, "source": "More prose"})
+    path.write_text(json.dumps(notebook))
+    picture, printed = run_all(f"print(study.id, study.open)\nprint(study.cells[4] == {SVC!r}, study.id, study.open)")
+    assert printed == "moons~s1 False\nTrue moons-2~s1 True\n"
+    assert "The search was running" in picture
