@@ -16,8 +16,8 @@ from ...ports import CommitRefused
 from ...runtime.journal import store_schema
 from ..connection.blob_users import sqlite_path
 from ..connection.connection import Connection
+from ..pull.notebook_json import cells_of
 from .follower import notebook_name
-from .headless import cells_of
 
 MOST_CELLS = 32  #: ids that are recorded for a notebook
 

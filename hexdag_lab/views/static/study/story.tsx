@@ -80,7 +80,9 @@ function Progress({ channel, head, left }: { channel: BoardChannel; head: StudyH
         )}
       </div>
       {head.status === "open" && (
-        <div class="time"><i style={{ width: `${100 * (1 - left / head.most_seconds)}%` }} /></div>
+        <div class="time">
+          <i style={{ width: `${100 * (1 - left / head.most_seconds)}%` }} />
+        </div>
       )}
       <Said text={said} />
     </>

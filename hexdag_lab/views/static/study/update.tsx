@@ -98,7 +98,8 @@ export function UpdateOutcome({ update, data }: Props) {
   });
   return (
     <>
-      <b class="ok">Approved, and your cells are updated:</b> {links}. Run the notebook to use the new code. {button("Undo", update.undo)}
+      <b class="ok">Approved, and your cells are updated:</b> {links}. Run the notebook to use the new code.{" "}
+      {button("Undo", update.undo)}
     </>
   );
 }
