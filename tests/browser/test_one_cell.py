@@ -19,7 +19,7 @@ from .conftest import JupyterLab, Pages, starting
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 WHEEL = Path(__file__).parents[2] / "extensions" / "wheel"
-PATIENCE = 90_000  # milliseconds
+PATIENCE = 120_000  # milliseconds
 LOAD = """import pandas as pd
 from sklearn.model_selection import train_test_split
 
@@ -103,6 +103,9 @@ def test_she_presses_improve_watches_approves_and_runs_all(opened: Any, pages: P
     assert not JARGON.search(view.inner_text())
     book.screenshot("1 search")
 
+    page.keyboard.press("Control+s")
+    until(lambda: book.saved()[-1]["outputs"])
+    page.goto(page.url.replace("reset", ""))  # a reload loses neither the view nor its picture
     book.button("Review the best now").click()
     approve = book.button("Approve and update my cells")
     approve.scroll_into_view_if_needed()
@@ -185,3 +188,11 @@ def test_a_pull_into_the_open_notebook_survives_her_next_save(opened: Any) -> No
     assert book.saved()[4]["cell_type"] == "raw"
     assert "C=9" in book.saved_text(4)
     assert book.page.locator(".jp-Dialog").count() == 0
+
+    pull("A circle", "A ring")  # no pull changes prose, so JupyterLab asks as it always does
+    book.page.keyboard.press("Control+s")
+    book.page.locator(".jp-Dialog").get_by_role("button", name="Revert").click()
+    book.page.get_by_role("heading", name="A ring").wait_for()
+    book.append(1, " again")
+    book.page.keyboard.press("Control+s")
+    until(lambda: book.saved_text(1).endswith("# mine again"), 60)

@@ -19,10 +19,10 @@ export function answerCells(panel: NotebookPanel): void {
 function openNotebook(panel: NotebookPanel): OpenNotebook {
   const { model } = panel.context;
   const written = new Map<string, ICodeCellModel>(); // by the text that they got
+  const codeCells = () => [...model.cells].filter((cell) => cell.type === "code") as ICodeCellModel[];
   /** A cell is known by its text, because she may have added or moved cells. Of two alike, neither is guessed. */
   const cellWith = (text: string) => {
-    const code = [...model.cells].filter((cell) => cell.type === "code") as ICodeCellModel[];
-    const same = code.filter((cell) => cell.sharedModel.getSource().trimEnd() === text.trimEnd());
+    const same = codeCells().filter((cell) => cell.sharedModel.getSource().trimEnd() === text.trimEnd());
     return same.length === 1 ? same[0] : same.find((cell) => cell === written.get(text));
   };
   const cellOf = (edit: TextEdit) => cellWith(edit.old) ?? cellWith(edit.new);
@@ -46,6 +46,16 @@ function openNotebook(panel: NotebookPanel): OpenNotebook {
       const index = [...model.cells].findIndex((cell) => cell === cellOf(edit));
       panel.content.activeCellIndex = index;
       void panel.content.scrollToItem(index, "center");
+    },
+    keepPicture({ css_class: name, html, text }) {
+      for (const { outputs } of codeCells()) {
+        for (let index = 0; index < outputs.length; index++) {
+          const old = [outputs.get(index).data["text/html"] ?? ""].flat().join("");
+          if (!old.startsWith(`<div class="${name}">`) || old === html) continue;
+          const data = { "text/html": html, "text/plain": text };
+          outputs.set(index, { output_type: "display_data", data, metadata: {} });
+        }
+      }
     },
     save: () => panel.context.save().catch(() => undefined), // JupyterLab tells her why it has not saved
     observe(changed) {

@@ -37,7 +37,11 @@ export class PulledCells {
     });
     const [save, revert] = [context.save.bind(context), context.revert.bind(context)];
     context.save = () => this.inTurn(() => this.merge().then(save));
-    context.revert = () => this.inTurn(() => revert().then(() => void (this.saved = this.openCells())));
+    // It does not wait for its turn, because a save calls it if she answers "File Changed" with Revert.
+    context.revert = async () => {
+      await revert();
+      this.saved = beingSaved = this.openCells();
+    };
     const timer = setInterval(() => !document.hidden && this.inTurn(() => this.merge()), POLL_INTERVAL);
     context.disposed.connect(() => clearInterval(timer));
   }

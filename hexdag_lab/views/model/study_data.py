@@ -156,6 +156,14 @@ class CellEdit(TypedDict):
     new: str
 
 
+class SavedPicture(TypedDict):
+    """The output that stands for a view in a saved notebook. Its element has `css_class`."""
+
+    css_class: str
+    html: str
+    text: str
+
+
 class StudyCellData(TypedDict):
     """A study in a notebook's cell. While it is being opened, it has a `step` and no id.
 
@@ -174,3 +182,4 @@ class StudyCellData(TypedDict):
     is_applied: bool
     edits: Sequence[CellEdit]
     prose: Sequence[str]
+    picture: NotRequired[SavedPicture]

@@ -18,6 +18,7 @@ from ...core.base.errors import HexdagError
 from ...core.dag.cells import statements_of
 from ...lab.kernel import NEEDS_IPYKERNEL_7, current_shell, deaf_in_cells
 from ...plain_files.search import Search
+from ..model.study_data import SavedPicture
 from ..render.study_cell import HTML, PLAIN, study_cell_pictures
 from ..session.study_cell import StudyCellSession
 from .widget import BenchWidget
@@ -40,11 +41,11 @@ class StudyOutputs:
         self._request = self._shell.parent_header
         self._css_class = f"hexdag-study-{secrets.token_hex(4)}"
         self._handles: list[DisplayHandle] = []
-        self._picture: dict[str, str] = {}
+        self._picture = self._draw()
         self._is_sure = True  # whether the host has got the picture
         self._lock = threading.RLock()
         warning = NEEDS_IPYKERNEL_7 if deaf_in_cells() else ""
-        session = partial(StudyCellSession, search, on_change=self._update_picture, warning=warning)
+        session = partial(StudyCellSession, search, update_picture=self._update_picture, warning=warning)
         self._widget = BenchWidget(session, kind="StudyCell", hides=self._css_class)
         self._display()
         self._shell.events.register("post_run_cell", self._after_cell)
@@ -98,20 +99,19 @@ class StudyOutputs:
         picture[HTML] += _WITHOUT_DEAD_WIDGET.format(self._css_class)
         return picture
 
-    def _update_picture(self) -> None:
+    def _update_picture(self) -> SavedPicture:
         with self._lock, suppress(HexdagError):  # a closed lab leaves the last picture
-            if not self._handles:
-                return
-            picture = self._draw()
-            if picture != self._picture:
-                self._picture, self._is_sure = picture, False
-                self._handles[0].update(picture, raw=True)
+            before, self._picture = self._picture, self._draw()
+            if self._handles and self._picture != before:
+                self._is_sure = False
+                self._handles[0].update(self._picture, raw=True)
+        return {"css_class": self._css_class, "html": self._picture[HTML], "text": self._picture[PLAIN]}
 
     def _after_cell(self, _: object) -> None:
         """nbconvert drops what arrives between two cells, so the picture is sent again from within one."""
         with self._lock:
             was_sure, before = self._is_sure, self._picture
             self._update_picture()
-            if self._handles and not was_sure and self._picture is before:
+            if self._handles and not was_sure and self._picture == before:
                 self._handles[0].update(self._picture, raw=True)
             self._is_sure = True

@@ -13,7 +13,7 @@ from ...lab import Study
 from ...plain_files.search import Search
 from ..model.messages import CellRequest, ToServer
 from ..model.study_cell import study_cell
-from ..model.study_data import StudyCellData
+from ..model.study_data import SavedPicture, StudyCellData
 from .board import BoardSession
 from .proposal_card import ProposalPart
 from .updates import Gone, Updates
@@ -29,15 +29,20 @@ class StudyCellSession:
     Args:
         search: What it shows.
         send: Gets the messages for the view in static/study/cell.tsx.
-        on_change: Called when the search may have changed, and before the page hears of it. With it, the session
-            follows the search even if no page shows it.
+        update_picture: Brings the saved picture up to date, and returns it. With it, the session follows the search
+            even if no page shows it.
         warning: What the page says above the view.
     """
 
     def __init__(
-        self, search: Search, send: SendToPage, *, on_change: Callable[[], None] | None = None, warning: str = ""
+        self,
+        search: Search,
+        send: SendToPage,
+        *,
+        update_picture: Callable[[], SavedPicture] | None = None,
+        warning: str = "",
     ) -> None:
-        self._search, self._send, self._on_change, self._warning = search, send, on_change, warning
+        self._search, self._send, self._update_picture, self._warning = search, send, update_picture, warning
         self._study: Study | None = None
         self._board: BoardSession | None = None
         self._card: ProposalPart | None = None
@@ -94,7 +99,7 @@ class StudyCellSession:
             self._board.receive({"t": "board"})
 
     def _look(self) -> None:
-        if not self._is_shown and self._on_change is None:
+        if not self._is_shown and self._update_picture is None:
             return
         try:
             if self._search.study is not self._study:
@@ -103,8 +108,8 @@ class StudyCellSession:
         except HexdagError as error:  # for example because its lab is closed
             self._send({"t": "show", "parts": {"notice": str(error)}})
             return
-        if self._on_change is not None:
-            self._on_change()
+        if self._update_picture is not None:
+            data["picture"] = self._update_picture()
         if self._is_shown:
             self._show(data)
 
@@ -139,7 +144,7 @@ class StudyCellSession:
         self._close_card()
         if self._board is not None:
             self._board.stop()
-        if self._on_change is None or self._search.study is not self._study:
+        if self._update_picture is None or self._search.study is not self._study:
             self._stop_observing()
             self._updates.follow(None)
             self._study, self._board = None, None

@@ -1,5 +1,7 @@
 // How the cell of `hx.improve()` reaches the notebook around it. Our JupyterLab extension answers; other hosts do not.
 
+import type { SavedPicture } from "../messages.d.ts";
+
 export type TextEdit = { old: string; new: string };
 
 /** "before" and "after": the cell has that text of the edit. "edited": no cell has either. */
@@ -13,6 +15,8 @@ export type OpenNotebook = {
   replace(edits: readonly TextEdit[]): boolean;
   /** Scrolls to the cell of an edit. */
   reveal(edit: TextEdit): void;
+  /** Replaces the output that stands for the view. After a reload, the kernel's own updates no longer reach it. */
+  keepPicture(picture: SavedPicture): void;
   save(): Promise<void>;
   /** Calls a function after each change of the notebook. Returns a function that ends this. */
   observe(changed: () => void): () => void;

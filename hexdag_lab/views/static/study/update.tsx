@@ -46,6 +46,7 @@ export function useUpdate(bench: CellBench, data: StudyCellData) {
   const undo = async () => {
     if (notebook()?.replace(data.edits.map(reversed))) await notebook()?.save();
   };
+  useEffect(() => data.picture && notebook()?.keepPicture(data.picture), [data.picture, notebook()]);
   useEffect(() => {
     if (!data.is_applied || approved !== data.proposal) return;
     setApproved("");
