@@ -816,6 +816,7 @@ export interface StudyCellData {
   is_applied: boolean;
   edits: CellEdit[];
   prose: string[];
+  picture?: SavedPicture;
 }
 /**
  * The plan of a file's study. `cells` names those that may change, and `rows` is the plan as it is printed.
@@ -834,6 +835,14 @@ export interface CellEdit {
   name: string;
   old: string;
   new: string;
+}
+/**
+ * The output that stands for a view in a saved notebook. Its element has `css_class`.
+ */
+export interface SavedPicture {
+  css_class: string;
+  html: string;
+  text: string;
 }
 /**
  * What has changed in a study. The message with `seq` 0 has all of it. `error` says why no more changes arrive.
