@@ -371,7 +371,8 @@ class Proposal:
             return str(self.steers) if self.raises is None else f"raise the budget by {self.raises}"
         change = self.changeset
         named = {*change.added, *change.removed, *change.changed}
-        rewired = sorted({down for up, down in change.edges if down not in named and up not in change.removed})
+        removed = set(change.removed)
+        rewired = sorted({down for up, down in change.edges if down not in named and up not in removed})
         verbs = (("add", change.added), ("remove", change.removed), ("change", change.changed), ("rewire", rewired))
         return ", ".join(f"{verb} {_span(names)}" for verb, names in verbs if names) or change.summary
 
@@ -492,13 +493,13 @@ def _beyond(ballot: Ballot, before: Effect, now: Effect) -> str:
 
 def kind_of(changeset: Changeset) -> str:
     """The kind of a change: add_node, add_subgraph, replace_node, remove, rewire, results, or composite."""
-    added, removed, changed = changeset.added, changeset.removed, changeset.changed
+    added, removed, changed = set(changeset.added), set(changeset.removed), set(changeset.changed)
     if (changeset.results or changeset.inputs) and not changeset.nodes and not changeset.edges:
         return "results"
     if added and not removed and not changed and all(down in added for _, down in changeset.edges):
         return "add_node" if len(added) == 1 else "add_subgraph"
     if len(changed) == 1 and not added and not removed and all(down in changed for _, down in changeset.edges):
         return "replace_node"
-    if removed and not added and not changed and all(set(edge) & set(removed) for edge in changeset.edges):
+    if removed and not added and not changed and all(set(edge) & removed for edge in changeset.edges):
         return "remove"
     return "rewire" if not changeset.nodes else "composite"

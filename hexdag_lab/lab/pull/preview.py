@@ -16,6 +16,7 @@ from ...core.machine.state import RunState
 from ...core.votes.proposal import Proposal
 
 MOST_WORK = 20_000  #: nodes times versions of a run; a merge reads the history of each node
+MAX_NODES = 150  #: a merge takes milliseconds for each node, and a page waits for it
 MOST_BEHIND = 5  #: versions by which a change may be behind the run, and still be shown in today's file
 
 
@@ -35,7 +36,10 @@ def reviewed_diff(state: RunState, proposal: Proposal, *, earlier: FunctionText 
 def diff_in_file(state: RunState, old: Dag, new: Dag, labels: tuple[str, str]) -> TextDiff | None:
     """Return how the owner's file differs between two graphs; None if it is unknown, or would not show it all."""
     follower = _follower(state)
-    if not (state.defined_in or follower) or cells_in(new.nodes.get(CELLS)) or len(new) * state.version > MOST_WORK:
+    if not (state.defined_in or follower) or cells_in(new.nodes.get(CELLS)):
+        return None
+    nodes = max(len(old), len(new))
+    if nodes > MAX_NODES or nodes * state.version > MOST_WORK:
         return None
     from .file_diff import file_diff, projects_of  # libcst is slow to load
 

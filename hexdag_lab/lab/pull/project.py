@@ -6,7 +6,7 @@ import ast
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, lru_cache
 from pathlib import PurePath
 
 from ...core.dag.code.own_code import package_of
@@ -302,6 +302,7 @@ def node_decorator(function: ast.AST) -> ast.expr | None:
     return next(filter(is_node, getattr(function, "decorator_list", ())), None)
 
 
+@lru_cache(maxsize=1024)  # a merge asks for each node, and paths are slow to parse
 def _module_path(file: str) -> tuple[str, ...]:
     path = PurePath(file)
     return path.parent.parts if path.name == "__init__.py" else path.with_suffix("").parts

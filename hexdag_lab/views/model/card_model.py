@@ -256,6 +256,10 @@ def waits_for_person(state: RunState, proposal: Proposal) -> bool:
 def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES) -> tuple[str, ...]:
     """A change line by line: "+ fit_10 (C=2.83, gamma=0.022) after board, split". `dag` is the graph it changes."""
     lines = []
+    upstreams: dict[str, list[str]] = {}
+    for (up, down), edge in changeset.edges.items():
+        if edge.new:
+            upstreams.setdefault(down, []).append(up)
     for sign, names in (("+", changeset.added), ("-", changeset.removed), ("~", changeset.changed)):
         for name in names:
             spec = changeset.nodes[name].new or dag.nodes.get(name)
@@ -263,7 +267,7 @@ def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES) -> tuple[s
                 lines.append(f"{sign} {spec.params['file']}")
                 continue
             params = ", ".join(f"{key}={_short(value)}" for key, value in own_params(spec).items()) if spec else ""
-            after = ", ".join(sorted(up for (up, down), edge in changeset.edges.items() if down == name and edge.new))
+            after = ", ".join(sorted(upstreams.get(name, ())))
             line = f"{sign} {name}"
             line += f" ({params})" if params and sign != "-" else ""
             lines.append(line + (f" after {after}" if after and sign == "+" else ""))

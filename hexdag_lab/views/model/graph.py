@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
+from itertools import count
 from typing import Any
 
 from ...core.base.frozen import FrozenDict
@@ -243,12 +244,18 @@ def layout(
     if not before:
         return dict(_fresh(dag))
     places: dict[str, tuple[int, int]] = {}
+    taken_rows: dict[int, list[int]] = {}
+    for column, row in taken:
+        taken_rows.setdefault(column, []).append(row)
     for column, wave in enumerate(dag.waves):
         kept = {name: before[name][1] for name in wave if name in before and before[name][0] == column}
-        used = {*kept.values(), *(row for at, row in taken if at == column)}
+        used = {*kept.values(), *taken_rows.get(column, ())}
         places |= {name: (column, row) for name, row in kept.items()}
+        searched: dict[int, int] = {}  # how far around a row all is used, so that a sweep is not searched anew
         for name in sorted(set(wave) - set(kept), key=lambda n: (_wanted(dag, n, places), n)):
-            row = _nearest_free(_wanted(dag, name, places), used)
+            wanted = max(0, round(_wanted(dag, name, places)))
+            row = _nearest_free(wanted, used, searched.get(wanted, 0))
+            searched[wanted] = abs(row - wanted)
             used.add(row)
             places[name] = (column, row)
     return places
@@ -284,10 +291,6 @@ def _wanted(dag: Dag, name: str, places: Places) -> float:
     return _mean([float(places[up][1]) for up in dag.dependencies(name) if up in places], 0.0)
 
 
-def _nearest_free(wanted: float, taken: set[int]) -> int:
-    row = max(0, round(wanted))
-    for distance in range(len(taken) + 1):
-        for candidate in (row + distance, row - distance):
-            if candidate >= 0 and candidate not in taken:
-                return candidate
-    return row + len(taken) + 1
+def _nearest_free(wanted: int, taken: set[int], min_distance: int) -> int:
+    rows = (row for distance in count(min_distance) for row in (wanted + distance, wanted - distance))
+    return next(row for row in rows if row >= 0 and row not in taken)

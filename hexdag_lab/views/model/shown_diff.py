@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Hashable
 from hashlib import sha256
 from typing import Any, NamedTuple
@@ -19,6 +20,7 @@ LONG = 2000  #: characters; a page gets a longer diff only once
 MOST_KEPT = 256
 
 _kept: dict[Hashable, Any] = {}
+_computing = threading.Lock()
 
 
 class ShownDiff(NamedTuple):
@@ -73,10 +75,13 @@ def between(state: RunState, old: int, new: int) -> ShownDiff:
 
 
 def _once(key: Hashable, compute: Callable[[], Any]) -> Any:
-    if (found := _kept.get(key)) is None:
-        if len(_kept) >= MOST_KEPT:
-            _kept.clear()
-        found = _kept[key] = compute()
+    if (found := _kept.get(key)) is not None:
+        return found
+    with _computing:  # pages that open meanwhile wait for this diff, and do not slow it down with their own
+        if (found := _kept.get(key)) is None:
+            if len(_kept) >= MOST_KEPT:
+                _kept.clear()
+            found = _kept[key] = compute()
     return found
 
 

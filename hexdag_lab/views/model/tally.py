@@ -59,6 +59,7 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
     """The most serious thing that a proposal does. It is low only if it adds nodes with code that the run has."""
     effect, change, electorate = proposal.effect, proposal.changeset, proposal.electorate
     reviewed, terms = review(state, proposal), study_terms_in(state, proposal)
+    added = set(change.added)
     high = {
         "cancels the run": isinstance(proposal.steers, End),
         "lets agents run code without a sandbox": terms is not None and terms.sandbox is None,
@@ -77,7 +78,7 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
         "runs new code": reviewed.new_code,
         "changes inputs": change.inputs,
         "removes existing nodes": change.removed,
-        "changes existing nodes": change.changed or any(down not in change.added for _, down in change.edges),
+        "changes existing nodes": change.changed or any(down not in added for _, down in change.edges),
         "runs nodes again, or restores their results": change.results,
         "comes from a study": proposal.evidence is not None,
     }

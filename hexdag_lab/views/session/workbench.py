@@ -28,7 +28,7 @@ from .updates import Gone, Updates
 from .user_session import Identity, UserSession, outcome_of
 
 AGAIN = 0.5  #: seconds between two attempts to open the run of a cell
-FIRST_WITHIN = 2.0  #: seconds that a page waits for its first messages
+FIRST_WITHIN = 1.2  #: seconds that a page waits for its first messages; then it is sent without them
 PAGES = ("Decide", "Run", "Studies", "Runs", "Compare", "Agents", "Workers", "Drafts")
 REVIEW = "Review"  #: the page of one proposal, which the navigation does not list
 #: the pages of earlier releases, whose addresses people have kept
