@@ -280,7 +280,7 @@ def _studied(state: RunState, proposal: Proposal) -> list[str]:
 
 def _terms(proposal: Proposal) -> Iterator[str]:
     if (terms := proposal.opens) is not None:
-        yield "It opens a study on these terms:\n" + framed_lines("\n".join(terms.lines()), proposal.by)
+        yield "It opens a study on these terms:\n" + framed_lines("\n".join(terms.lines()), proposal.proposer)
 
 
 def _evidence(proposal: ProposalView) -> tuple[str, ...]:

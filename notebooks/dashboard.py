@@ -1,8 +1,8 @@
-"""The dashboard for `panel serve notebooks/dashboard.py`: the same pages as `hexdag-lab serve`.
+"""The dashboard for `panel serve notebooks/dashboard.py --warm`: the same pages as `hexdag-lab serve`.
 
 It watches the lab of the store in HEXDAG_STORE (default: the one in this directory), also while the notebook that leads
-it is busy. When the first page is opened, it prints a token for the lab's owner. Without a token or a login, a page on
-this machine can only look, and a page on another host shows nothing.
+it is busy. It prints an address that signs the lab's owner in: at once with `--warm`, else when the first page is
+opened. Without that or a login, a page on this machine can only look, and a page on another host shows nothing.
 
 With `panel serve --basic-auth users.json`, whoever logs in votes under the login's name. With OAuth, where anybody may
 log in, only those vote whom HEXDAG_LOGINS names: "marie@example.org=marie lea@example.org=lea".
@@ -25,11 +25,12 @@ lab, tokens = pn.state.as_cached("hexdag-lab", lab_and_tokens)
 starters: list[str] = []
 with suppress(hx.StoreUnavailable):  # the page says so, and continues when the store answers
     starters = [run.by for run in lab.runs()]
+address = dashboard.address_of(__file__)
 for owner in access.owners(lab.owner.id, starters):
-    if owner not in tokens.values():  # the first run may start after the server
+    if address and owner not in tokens.values():  # the first run may start after the server
         (token,) = dashboard.tokens_for(owner)
         tokens[token] = owner
-        print(f"to vote as {owner}, open this page with ?token={token}", flush=True)
+        print(f"to vote as {owner}, open {address}?token={token}", flush=True)
 
 logins = access.logins_of(os.environ.get("HEXDAG_LOGINS", "").split())
 dashboard.session(lab, tokens, logins).servable(title=dashboard.TITLE)

@@ -120,5 +120,5 @@ def thread_text(
     verbs, share = {"proposal": "proposed", "request": "requested changes to"}, tokens // 2
     each = max(share // len(remarks), LEAST_TOKENS)
     lines = [f"{one.by} {verbs[one.kind]} {one.proposal}: {framed_lines(one.text, one.by, each)}" for one in remarks]
-    since = framed_lines(revision_diff(state, proposal, values=values, hidden=hidden).text, proposal.by, share)
+    since = framed_lines(revision_diff(state, proposal, values=values, hidden=hidden).text, proposal.proposer, share)
     return "\n".join(["", f"It revises {old.id}. The review so far:", *lines, f"Changes since {old.id}:", since])

@@ -33,7 +33,7 @@ from ..core.machine.state import RunState
 from ..core.machine.studies.opening import terms_of
 from ..core.runs.metrics import objective_of
 from ..core.votes.ballot import Ballot
-from ..core.votes.proposal import ProposalState, run_of
+from ..core.votes.proposal import ProposalState, made_by, run_of
 from ..core.votes.study import parent_of
 from ..lab import Lab, ProposalHandle, Run
 from ..lab.agents.invitation import Guest, shared_catalog
@@ -232,10 +232,12 @@ class Toolbox:
     def versions(self, run: str = "") -> dict[str, Any]:
         """The versions of a run's graph, the latest last: who made them, why, and by which proposal."""
         found = self._run(run)
-        told = [
-            {"version": v.number, "by": v.by, "reason": framed(v.reason, v.by, SHORT), "proposal": v.proposal or ""}
-            for v in found.versions
-        ]
+        proposals, told = found.feed.state.proposals, []
+        for version in found.versions:
+            proposal = version.proposal or ""
+            by = made_by(version.by, proposals.get(proposal))
+            reason = framed(version.reason, by, SHORT)
+            told.append({"version": version.number, "by": by, "reason": reason, "proposal": proposal})
         return {"run": found.id, "latest": len(told), "versions": told}
 
     def compare(self, a: int | str, b: int | str = "", run: str = "") -> dict[str, Any]:

@@ -302,7 +302,7 @@ def proposal_text(
     if proposal.raises is None:
         what = diff_text(hidden.change(proposal.changeset), hidden.graph(state.dag))
     lines = [
-        f"Proposal {proposal.id} by {proposal.proposer}, {proposal.kind}. The change, as the lab has computed it:",
+        f"Proposal {proposal.id} by {proposal.byline}, {proposal.kind}. The change, as the lab has computed it:",
         what,
     ]
     effect = proposal.effect
@@ -317,18 +317,18 @@ def proposal_text(
         lines.append(note.text)
     diff = _diff(state, proposal, values, hidden)
     if diff.unseen:
-        lines.append(f"Not in the diff: {framed('; '.join(diff.unseen), proposal.by)}")
+        lines.append(f"Not in the diff: {framed('; '.join(diff.unseen), proposal.proposer)}")
     if proposal.checks:
         lines.append(
             "Checks: " + "; ".join(f"{'holds' if c.ok else 'FAILS'}: {c.message or c.rule}" for c in proposal.checks)
         )
-    lines.append(f"What the proposer says for it: {framed(proposal.reason or 'nothing', proposal.by)}")
+    lines.append(f"What the proposer says for it: {framed(proposal.reason or 'nothing', proposal.proposer)}")
     *facts, reason = _cut(lines, tokens)
     if evidence:
         facts.append("The evidence of its study:\n" + framed_lines("\n".join(evidence), "the study"))
     if diff.text:  # it gets the tokens that are left, and says itself how many lines did not fit
         left = diff_tokens or tokens - tokens_of("\n".join([*facts, _DIFF, reason]))
-        facts.append(f"{_DIFF}\n{framed_lines(diff.text, proposal.by, left)}")
+        facts.append(f"{_DIFF}\n{framed_lines(diff.text, proposal.proposer, left)}")
     return "\n".join([*facts, reason])
 
 

@@ -172,16 +172,16 @@ def _lines(run: Run, console: Console, watch: LeaderWatch, seen: int) -> None:
         over = run.view.state.resting
         for event in run.events(after=seen):
             seen = event.seq
-            if not isinstance(event, SILENT) and (text := _line(seen_by(event, "", run.view.state))):
+            if not isinstance(event, SILENT) and (text := _line(event, run.view.state)):
                 console.print(f"{seen:>5}  {text}", soft_wrap=True)
         if over or watch.gone():
             return
         time.sleep(FRAME)
 
 
-def _line(event: ev.AnyEvent) -> str:
+def _line(event: ev.AnyEvent, state: RunState) -> str:
     reason = wording.clean(event.proposal.reason, 120) if isinstance(event, ev.ProposalMade) else ""
-    return sentence(event) + (f', "{reason}"' if reason else "")
+    return sentence(seen_by(event, "", state), proposals=state.proposals) + (f', "{reason}"' if reason else "")
 
 
 # -- Reads lines while the screen is redrawn. The terminal does not echo or buffer them, so the screen can show them.

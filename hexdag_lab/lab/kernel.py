@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import sys
 import threading
+from itertools import pairwise
+from pathlib import PurePath
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -25,6 +27,15 @@ def deleted_cells(shell: InteractiveShell) -> list[str]:
 def in_kernel() -> bool:
     """Whether this process is a Jupyter kernel."""
     return hasattr(current_shell(), "kernel")
+
+
+def panel_serve_arguments() -> list[str] | None:
+    """Return the arguments of `panel serve` if that command has started this process."""
+    words = sys.orig_argv  # Panel replaces `sys.argv` while it runs an app
+    for index, (program, command) in enumerate(pairwise(words)):
+        if (PurePath(program).stem, command) == ("panel", "serve"):
+            return words[index + 2 :]
+    return None
 
 
 def in_cell() -> bool:

@@ -30,7 +30,7 @@ from ..core.machine.state import RunState
 from ..core.runs.region import Region
 from ..core.runs.value import Kept
 from ..core.runs.worker import Worker
-from ..core.votes.agent import Caps, RoleName, Seat
+from ..core.votes.agent import EXECUTOR, Caps, RoleName, Seat
 from ..core.votes.ballot import ChoiceLike
 from ..core.votes.budget import Budget
 from ..core.votes.policies.presets import Preset, policy_of
@@ -52,7 +52,7 @@ from ..runtime.stores import checked_store
 from . import runs
 from .agent_bench import bench_of
 from .agents.invitation import Invitation, command_of, invite, seat_guests
-from .agents.seats import EXECUTOR, seated, seats_of
+from .agents.seats import seated, seats_of
 from .connection import registry
 from .connection.client import LabClient
 from .connection.connect import LeaderOptions
@@ -63,6 +63,7 @@ from .connection.paths import address_of, key_of, login
 from .connection.registry import Announcement
 from .drafts.draft import SharedDraft
 from .file_check import check_files
+from .inbox import Inbox
 from .inputs import check_start
 from .kernel import current_shell, in_kernel, keep_app_globals, public_names
 from .notebook.defining_file import defining_file, this_notebook
@@ -562,7 +563,7 @@ class Lab:
                         check_files(self._connection, run.id)  # a changed file outdates the evidence
                     found += [run.proposal(p.id) for p in state.open_proposals() if undecided(state, p, now)]
                     found += [run.question(q.id) for q in state.open_questions() if q.due is None or q.due > now]
-        return sorted(found, key=lambda p: (-p.priority, p.at))
+        return Inbox(sorted(found, key=lambda p: (-p.priority, p.at)))
 
     def proposal(self, proposal: str) -> ProposalHandle:
         """Return a proposal by its id, such as "run-1/p2".

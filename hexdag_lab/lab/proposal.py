@@ -24,6 +24,7 @@ from ..core.votes.budget import Budget
 from ..core.votes.evidence import Evidence
 from ..core.votes.proposal import Proposal, ProposalState, Request
 from ..core.votes.steer import Steer
+from ..runtime.publish.feed import Feed
 from ..runtime.publish.receipts import receipt
 from ..runtime.publish.results_shown import Receipt
 from ..runtime.publish.run_view import ProposalView, RunView
@@ -154,11 +155,16 @@ class ProposalHandle(ProposalView):
         from IPython.display import publish_display_data
 
         try:
-            outputs = screens.show(self, "outputs")
+            screens.show(self, "outputs")
         except ImportError:
-            outputs = [{"text/plain": repr(self)}]
-        for output in outputs:
-            publish_display_data(output)
+            publish_display_data({"text/plain": repr(self)})
+
+    @property
+    def followed(self) -> tuple[Feed, str]:
+        """The feed of its run, and its id.
+
+        :meta private:"""
+        return self._connection.feed(self._run_id), self._id
 
     def try_out(
         self, by: Agent | str | None = None, *, sample: bool = True, via: str = "notebook", seen: str = ""

@@ -13,6 +13,7 @@ from ..core.base.errors import HexdagError
 from ..core.base.screens import Screen
 from ..core.dag.cells import cells_in
 from ..lab import Lab, ProposalHandle, Run, SharedDraft, Study
+from ..lab.inbox import Inbox
 from ..lab.kernel import in_kernel
 from ..lab.lab import lab_of
 from ..lab.notebook.live_graph import LiveGraph
@@ -43,7 +44,9 @@ def render(value: object, screen: Screen) -> Any:
         case "output", ProposalHandle() as proposal:
             return _card_pictures(proposal, css_class="hexdag-card")
         case "outputs", ProposalHandle() as proposal:
-            return _card_outputs(proposal)
+            return _display_card(proposal)
+        case "outputs", Inbox() as inbox:
+            return _display_inbox(inbox)
         case "output", _:
             return pictures_of(value)
         case "dashboard", Lab() as lab:
@@ -91,22 +94,45 @@ def _board_widget(study: Study) -> dict[str, Any]:
     return _bundle_of(BenchWidget(partial(StudyCellSession, Search.of(study)), kind="StudyCell"))
 
 
-def _card_outputs(proposal: ProposalHandle) -> list[dict[str, Any]]:
-    """Return the live card, and below it a picture that it hides.
+def _display_card(proposal: ProposalHandle) -> None:
+    """Display the live card, and below it a picture that it hides and that a saved notebook keeps.
 
     They are two outputs, because without a kernel JupyterLab shows nothing of an output that has a widget."""
+    from IPython.display import publish_display_data
+
+    from .notebook.proposal_outputs import display_until_decided
+
     css_class = f"hexdag-card-{secrets.token_hex(4)}"
-    pictures = {PLAIN: repr(proposal), **_card_pictures(proposal, css_class=css_class)}
+    widget = _card_widget(proposal, hides=css_class)
+
+    def draw() -> dict[str, str]:
+        pictures = {PLAIN: repr(proposal), **_card_pictures(proposal, css_class=css_class)}
+        if widget:
+            pictures[HTML] += _WITHOUT_DEAD_WIDGET.format(css_class)
+        return pictures
+
+    if widget:
+        publish_display_data(widget)
+    display_until_decided(draw, [proposal.followed])
+
+
+def _card_widget(proposal: ProposalHandle, *, hides: str) -> dict[str, Any]:
     if not in_kernel():
-        return [pictures]
+        return {}
     try:
         from .notebook.widget import ProposalWidget
 
-        widget = ProposalWidget(run_holding(proposal), proposal.id, hides=css_class)
+        return _bundle_of(ProposalWidget(run_holding(proposal), proposal.id, hides=hides))
     except (ImportError, HexdagError):  # there are no widgets, or the lab is gone
-        return [pictures]
-    pictures[HTML] += _WITHOUT_DEAD_WIDGET.format(css_class)
-    return [_bundle_of(widget), pictures]
+        return {}
+
+
+def _display_inbox(inbox: Inbox) -> None:
+    from .notebook.proposal_outputs import display_until_decided
+
+    handles = list(inbox)  # she may change the list
+    proposals = [handle.followed for handle in handles if isinstance(handle, ProposalHandle)]
+    display_until_decided(lambda: {PLAIN: "[" + ",\n ".join(map(repr, handles)) + "]"}, proposals)
 
 
 def _card_pictures(proposal: ProposalHandle, *, css_class: str) -> dict[str, str]:

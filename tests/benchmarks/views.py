@@ -24,6 +24,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from statistics import median, quantiles
 from typing import Any
+from urllib.request import urlopen
 
 import psutil
 
@@ -182,6 +183,25 @@ def first_card(bench: Bench) -> float:
     return median(found)
 
 
+def first_page(nodes: int = 5000) -> tuple[float, float]:
+    """Seconds in which a new server sends its first page: of a run of one node, and of one of so many. Each run has an
+    open proposal."""
+    seconds = []
+    for count in (1, nodes):
+        store = f"sqlite:///first-page-{count}/lab.db"
+        with hx.Lab(pool="inline", store=store) as lab:
+            lab.add_agent(hx.Agent("critic"))
+            run = lab.start(hx.Dag.of(*(hx.NodeSpec(f"n{n}", work, params={"seconds": 0.0}) for n in range(count))))
+            run.wait(120)
+            run.set_params("n0", {"seconds": 0.1}, by="critic")
+            with process("hexdag_lab", "--store", store, "serve", "--port", "0") as (_, address):
+                began = time.perf_counter()
+                with urlopen(address, timeout=60) as page:
+                    page.read()
+                seconds.append(time.perf_counter() - began)
+    return seconds[0], seconds[1]
+
+
 def long_review(bench: Bench, lines: int = 2000) -> float:
     """Seconds from navigation to the frame in which *Review* has a diff of so many changed lines, the first of them
     highlighted; median of three. The browser has nothing cached."""
@@ -312,7 +332,13 @@ def loading(bench: Bench, nodes: int) -> list[tuple[str, str, str]]:
     """The rows on how soon a page appears. `nodes`: of the largest graph."""
     opened, reviewed = first_card(bench), long_review(bench)
     small, large, huge = (first_render(bench, count) for count in (100, 5000, nodes))
+    one, many = first_page()
     return [
+        (
+            "a new server's first page with an open proposal, 1 / 5,000 nodes",
+            f"{one:.2f} / {many:.2f} s, {many / one:.1f} times",
+            "2 s",
+        ),
         ("a cold start to the first card on *Decide*", f"{opened:.2f} s", "1.5 s"),
         ("navigation to *Review* with a diff of 2,000 changed lines", f"{reviewed:.2f} s", "1 s"),
         (

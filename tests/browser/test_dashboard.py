@@ -115,8 +115,10 @@ def test_panels_own_server_serves_the_same_pages(lab: Process, start: Start, pag
     served.line("Starting Bokeh server with process id")
     page = pages.open(f"http://127.0.0.1:{port}/dashboard")
     page.get_by_text("Not signed in (read-only)").wait_for(timeout=60_000)
-    token = served.line("token=").rpartition("token=")[2]
-    page = pages.open(f"http://127.0.0.1:{port}/dashboard?token={token}")
+    page.get_by_text("Open the address that `panel serve` printed").first.wait_for()
+    address = served.line("token=").split()[-1]
+    token = address.rpartition("token=")[2]
+    page = pages.open(address)
     assert token not in page.evaluate("location.href")
     page.reload()
     open_proposals(page)

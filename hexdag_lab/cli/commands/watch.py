@@ -202,7 +202,8 @@ def _replay(options: argparse.Namespace) -> None:
             return
         for event in run.events():
             when = time.strftime("%H:%M:%S", time.localtime(event.at))
-            console.print(f"{event.seq:5}  {when}  {sentence(event)}", soft_wrap=True)
+            text = sentence(event, proposals=run.feed.state.proposals)
+            console.print(f"{event.seq:5}  {when}  {text}", soft_wrap=True)
 
 
 def _story(options: argparse.Namespace) -> None:

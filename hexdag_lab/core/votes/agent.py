@@ -23,6 +23,7 @@ class Role(StrEnum):
     OBSERVER = "observer"
 
 
+EXECUTOR = "executor"  #: the lab's own agent, which proposes for nodes that do not name one
 RoleName = Literal["orchestrator", "executor", "observer"]
 
 

@@ -14,6 +14,7 @@ from ..base.safe_text import safe_line
 from ..dag.changeset import Changeset
 from ..dag.conflict import Conflict
 from ..runs.experiment import Evaluation
+from .agent import EXECUTOR
 from .ballot import Ballot, Choice
 from .budget import Budget
 from .evidence import Evidence
@@ -319,10 +320,19 @@ class Proposal:
 
     @property
     def proposer(self) -> str:
-        """The name to show. It differs from `by` for a study's proposal that people have written."""
+        """The name to show. It differs from `by` for a node without an agent, and for what people wrote in a study."""
+        if self.by == EXECUTOR and self.node:
+            return self.node
         if self.by != THE_STUDY or self.evidence is None or not self.evidence.steps:
             return self.by
         return self.chosen_by or self.evidence.steps[-1].by
+
+    @property
+    def byline(self) -> str:
+        """The proposer, with the node that has proposed in an agent's name: "scout (node search)"."""
+        if self.node and self.node != self.proposer:
+            return f"{self.proposer} (node {self.node})"
+        return self.proposer
 
     @property
     def follows(self) -> str:
@@ -489,6 +499,11 @@ def _beyond(ballot: Ballot, before: Effect, now: Effect) -> str:
     if ballot.most_cost is not None and will.estimate is not None:
         will = replace(will, estimate=replace(will.estimate, spend=(0.0, 0.0)))
     return _more(seen, will)
+
+
+def made_by(by: str, proposal: Proposal | None) -> str:
+    """The name to show for a version that is recorded as made by `by`: that of the node, if one has proposed it."""
+    return proposal.proposer if proposal is not None and proposal.node else by
 
 
 def kind_of(changeset: Changeset) -> str:

@@ -27,7 +27,7 @@ from ...core.base.serial import dumps, loads
 from ...core.base.urls import without_password
 from ...core.dag.catalog import Catalog, Operation
 from ...core.machine import messages as ms
-from ...core.votes.agent import Caps, Role, RoleName
+from ...core.votes.agent import EXECUTOR, Caps, Role, RoleName
 from ...pickling.ship import pack_value, unpack
 from ...ports import CommitRefused, Store
 from ...runtime.journal import store_schema
@@ -35,7 +35,7 @@ from ...runtime.journal.hmac_key import HmacKey, make_secret, secret_of
 from ..connection.connection import Connection
 from ..connection.paths import home_of
 from ..run_index import checked_id, run_rows
-from .seats import EXECUTOR, seat_of
+from .seats import seat_of
 
 LIMITS = Caps(proposals=100, nodes=20, depth=10)  #: of an agent that is invited without others
 

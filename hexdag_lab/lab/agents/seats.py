@@ -7,15 +7,13 @@ from typing import Any
 
 from ...agents import Agent, HumanAgent
 from ...core.base.errors import SchemaError
-from ...core.votes.agent import Role, Seat, weight_of
+from ...core.votes.agent import EXECUTOR, Role, Seat, weight_of
 from ...core.votes.ballot import Choice
 from ...runtime.agents.agent_runner import Functions
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.journal.agent_keys import Keys
 from ..connection.connection import Connection
 from ..kernel import keep_app_globals
-
-EXECUTOR = "executor"  #: the lab's own agent, which proposes for nodes that do not name one
 
 
 def seats_of(connection: Connection) -> tuple[Seat, ...]:

@@ -59,6 +59,8 @@ TAKEN_BACK = (
     "To keep an idea out of the run, submit it in the cell that defines it, or give it a new name and no @hx.node"
 )
 _TURNED_DOWN = frozenset({ProposalState.REJECTED, ProposalState.EXPIRED, ProposalState.WITHDRAWN})
+_IN_GRAPH = frozenset({ProposalState.APPLIED, ProposalState.SUPERSEDED})
+_NOT_IN_GRAPH = "its cell is not in the graph: "
 _RACES = frozenset({"running", "not-run", "blocked"})  #: checks that fail if a node has moved on meanwhile
 
 
@@ -85,6 +87,7 @@ class GraphSync(NamedTuple):
         dropped: The statements that wire a node and drop the outcome, such as `total.after(a)`.
         proposed: The nodes that were proposed as text, and that the notebook lacks.
         overridden: A sentence for each default that a cell has just edited, and that `params=` overrides.
+        asked: The open proposal that `problem` speaks of, if any.
     """
 
     problem: str = ""
@@ -97,6 +100,28 @@ class GraphSync(NamedTuple):
     dropped: tuple[str, ...] = ()
     proposed: tuple[str, ...] = ()
     overridden: tuple[str, ...] = ()
+    asked: str = ""
+
+    def behind_in(self, state: RunState) -> Mapping[str, str]:
+        """Return `behind` for a later state, in which the proposal may be decided."""
+        if not self.asked or not (proposal := state.proposals[self.asked]).terminal:
+            return self.behind
+        if proposal.state in _IN_GRAPH:
+            return {name: why for name, why in self.behind.items() if why != _NOT_IN_GRAPH + self.problem}
+        outcome = _NOT_IN_GRAPH + edit_status(state, proposal)
+        return {name: outcome if why == _NOT_IN_GRAPH + self.problem else why for name, why in self.behind.items()}
+
+
+def edit_status(state: RunState, proposal: Proposal) -> str:
+    """Say what has become of the proposal of a cell's edit."""
+    if not proposal.terminal:
+        people = needed(state, proposal)
+        return f"{proposal.id} waits for a vote" + (f" of {people}" if people else "")
+    if proposal.state is ProposalState.APPLIED:
+        return f"{proposal.id} is applied"
+    if proposal.state is ProposalState.SUPERSEDED:
+        return f"{proposal.id} is superseded: {proposal.why}"
+    return f"{proposal.id} is {proposal.state}, so the graph is unchanged: {proposal.why}{_advice(state, proposal)}"
 
 
 class LiveGraph(FollowingRun):
@@ -156,7 +181,8 @@ class LiveGraph(FollowingRun):
     @property
     def view(self) -> RunView:
         """The run as it is now, without an update."""
-        return RunView(self.feed.state, self.read, behind=self.sync.behind)
+        state = self.feed.state
+        return RunView(state, self.read, behind=self.sync.behind_in(state))
 
     @property
     def read(self) -> Read:
@@ -355,27 +381,38 @@ class LiveGraph(FollowingRun):
         problem = "\n".join(
             f"{name} stays as it is: {one.problem}" for name, one in self.defined.items() if one.problem
         )
-        held, seconds = dict[str, str](), 0.0
+        held, seconds, asked = dict[str, str](), 0.0, ""
         if found.problem:
             problem = f"the graph is unchanged: {found.problem}"
-            behind |= dict.fromkeys(found.differing, f"its cell is not in the graph: {found.problem}")
+            behind |= dict.fromkeys(found.differing, _NOT_IN_GRAPH + found.problem)
         else:
             try:
                 planned = self._planned(found)
                 why, held, seconds = self._propose(planned), planned.held, planned.seconds
+                asked = self._asked[0] if why and self._asked else ""
             except HexdagError as error:
                 why = f"the graph is unchanged: {error}"
             if why:
                 problem, held = why, {}
                 changed = (*found.change.touches, *readers(state.dag, state.inputs, found.change))
-                behind |= dict.fromkeys(changed, f"its cell is not in the graph: {why}")
+                behind |= dict.fromkeys(changed, _NOT_IN_GRAPH + why)
         dropped, (undefined, proposed) = self._definitions.dropped(), self._lacking()
         cells = {
             name: self.defined[name].spec for name in found.differing if name in self.defined and name in state.dag
         }
         overridden = tuple(text for name, cell in cells.items() for text in dead_defaults(state.dag.nodes[name], cell))
         return GraphSync(
-            problem, behind, found.waiting, undefined, held, found.rewritten, seconds, dropped, proposed, overridden
+            problem,
+            behind,
+            found.waiting,
+            undefined,
+            held,
+            found.rewritten,
+            seconds,
+            dropped,
+            proposed,
+            overridden,
+            asked,
         )
 
     def _planned(self, found: GraphUpdate) -> Refresh:
@@ -425,16 +462,14 @@ class LiveGraph(FollowingRun):
             proposal = self.feed.state.proposals[made.id]
         if proposal is not None and not proposal.terminal:
             self._asked = proposal.id, frozenset(self._wanted)
-            people = needed(self.feed.state, proposal)
-            return f"{proposal.id} waits for a vote" + (f" of {people}" if people else "")
+            return edit_status(self.feed.state, proposal)
         self._asked = None
         if not planned.deferred and not (proposal and _lost_race(proposal)):
             self._wanted.clear()
             self._retried.clear()
-        if proposal is None or proposal.state in (ProposalState.APPLIED, ProposalState.SUPERSEDED):
+        if proposal is None or proposal.state in _IN_GRAPH:
             return ""
-        advice = _advice(self.feed.state, proposal)
-        return f"{proposal.id} is {proposal.state}, so the graph is unchanged: {proposal.why}{advice}"
+        return edit_status(self.feed.state, proposal)
 
     def _lacking(self) -> tuple[tuple[str, ...], tuple[str, ...]]:
         """Return the notebook's former nodes, and the proposed ones that it lacks.

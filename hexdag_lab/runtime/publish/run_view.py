@@ -155,7 +155,7 @@ class ProposalView:
 
     @property
     def proposer(self) -> str:
-        """The person or agent that its card names."""
+        """The person, agent or node that its card names."""
         return self._proposal.proposer
 
     @property

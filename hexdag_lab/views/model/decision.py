@@ -40,7 +40,7 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
         **shown,  # type: ignore[typeddict-item]  # mypy expects the optional keys here
         "run": state.run,
         "heading": heading(state, proposal),
-        "by": wording.clean(proposal.proposer, 40),
+        "by": wording.clean(proposal.byline, 80),
         "at": proposal.at,
         "why": wording.clean(proposal.why, 300) if proposal.terminal else "",
         "risk": risk.tier,

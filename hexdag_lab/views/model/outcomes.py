@@ -29,8 +29,8 @@ def versions(state: RunState) -> tuple[VersionRow, ...]:
         proposal = state.proposals.get(version.proposal) if version.proposal else None
         change = proposal.summary if proposal else f"{len(version.dag)} node{'s' * (len(version.dag) != 1)}"
         votes = _votes(proposal, state) if proposal else ""
-        by = proposal.proposer if proposal else version.by
-        rows.append(VersionRow(version.number, clean(by, 40), change, clean(version.reason, 80), votes))
+        by = proposal.byline if proposal else version.by
+        rows.append(VersionRow(version.number, clean(by, 80), change, clean(version.reason, 80), votes))
     return tuple(rows)
 
 
@@ -78,7 +78,7 @@ def unapplied(state: RunState) -> tuple[UnappliedRow, ...]:
     return tuple(
         UnappliedRow(
             p.id,
-            clean(p.proposer, 40),
+            clean(p.byline, 80),
             p.summary,
             clean(p.reason, 80),
             _votes(p, state),

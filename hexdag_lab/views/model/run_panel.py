@@ -170,7 +170,7 @@ def history(
                for row in reversed(outcomes.unapplied(state)) if (p := state.proposals[row.id]).terminal]  # fmt: skip
     told: list[dict[str, Any]] = []
     for event in reversed(events):
-        text = sentence(seen_by(event, viewer, state))
+        text = sentence(seen_by(event, viewer, state), proposals=state.proposals)
         if text and search.lower() in text.lower():
             told.append({"seq": event.seq, "at": event.at, "text": wording.clean(text, 300)})
             if len(told) == MOST_EVENTS:

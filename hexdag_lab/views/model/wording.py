@@ -6,10 +6,12 @@ import math
 
 from ...core.base.safe_text import ANSI
 from ...core.base.wording import duration, shortened
+from ...lab.kernel import panel_serve_arguments
 
+_SERVER = "hexdag-lab serve" if panel_serve_arguments() is None else "panel serve"
 NOT_SIGNED_IN = (
-    "You cannot {} because you are not signed in as a member. Open the address that `hexdag-lab serve` printed, or "
-    "log in under a name that the lab knows."
+    "You cannot {} because you are not signed in as a member. "
+    f"Open the address that `{_SERVER}` printed, or log in under a name that the lab knows."
 )
 
 

@@ -12,10 +12,11 @@ from ...core.dag.code.source.literals import literal
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.node import SOURCE, NodeSpec
 from ...lab.kernel import in_kernel
-from ...lab.notebook.live_graph import LiveGraph
+from ...lab.notebook.live_graph import LiveGraph, edit_status
 from ...lab.results import listed
 from ...runtime.publish.run_view import RunView
 from .node_displays import NodeDisplays
+from .proposal_outputs import display_until_decided
 
 
 class LiveCells:
@@ -30,6 +31,9 @@ class LiveCells:
         view = self._graph.view
         remarks, marks, held = list(dict.fromkeys(self._remarks(view))), self._marks(view), self._graph.sync.held
         new = [line for line in remarks if line not in self._told]
+        if self._graph.sync.asked and self._graph.sync.problem in new and in_kernel():
+            new.remove(self._graph.sync.problem)
+            self._show_vote(self._graph.sync.asked)
         fresh = [line for line, nodes in marks.items() if line not in self._told and held.keys().isdisjoint(nodes)]
         if held:
             what = ", ".join(f"{name} ({why})" for name, why in held.items())
@@ -42,6 +46,16 @@ class LiveCells:
             self._offer(view)
         self._told = {*remarks, *marks}
         self._displays.synced()
+
+    def _show_vote(self, proposal: str) -> None:
+        """Say that an edit waits for a vote, and later how it was decided. A printed line could not be replaced."""
+        feed = self._graph.feed
+
+        def draw() -> dict[str, str]:
+            state = feed.state
+            return {"text/plain": safe(edit_status(state, state.proposals[proposal]))}
+
+        display_until_decided(draw, [(feed, proposal)])
 
     def _remarks(self, view: RunView) -> Iterator[str]:
         sync, defined = self._graph.sync, self._graph.defined

@@ -218,6 +218,9 @@ def _show_inbox(lab: Lab) -> None:
         if isinstance(proposal, QuestionHandle):
             console.print(terminal.question(proposal.run_state, proposal.id, time.time(), lab.owner.id))
             continue
+        if in_kernel():
+            display(proposal)  # its card, which follows the vote
+            continue
         state = lab.open_run(run_of(proposal.id)).view.state
         terminal.print_card(console, state, state.proposals[proposal.id], lab.owner.id)
         print(f'lab.vote("{proposal.id}", lab.owner, "approve" | "reject" | "abstain" | "request_changes", "why")')

@@ -100,8 +100,8 @@ class NodeDisplays:
             for group in [names] if len(names) > MOST_NODES else [[name] for name in names]:
                 area = _Area(group, self._cell_began, cell)
                 self._areas.update({name: (nodes[name], area) for name in group})
-                area.shown = _filled(self._bundles(self._graph.view, area), 1 + self._places(area))
                 cell.areas.append(area)
+                area.shown = _filled(self._bundles(self._graph.view, area), 1 + self._places(area))
             for bundle in cell.shown:
                 cell.handles.append(handle := DisplayHandle())
                 handle.display(dict(bundle.data), metadata=dict(bundle.metadata), raw=True)
@@ -193,7 +193,15 @@ class NodeDisplays:
         source = rec, (feed.log.seq, feed.displayed.get(name)) if live else None
         if source != area.outputs[0]:
             area.outputs = source, [] if rec is None else outputs_of(view, name, feed, graph.read, graph.owner)
-        return [state_lines([(mark, name, words)]), *self.offers.of(view.state, name), *area.outputs[1]]
+        return [state_lines([(mark, name, words)]), *self._offer(view, area), *area.outputs[1]]
+
+    def _offer(self, view: RunView, area: _Area) -> list[Bundle]:
+        """Return *Take this version* for a cell's first node, so that no result pushes it out of sight."""
+        names = [one.names[0] for one in area.cell.areas if self._areas[one.names[0]][1] is one]
+        if area.names != names[:1]:
+            return []
+        offers = (self.offers.of(view.state, name) for name in names)
+        return next(filter(None, offers), [])
 
     def _is_pending(self, view: RunView, name: str) -> bool:
         """Whether a node's cell has code that the graph is about to get."""

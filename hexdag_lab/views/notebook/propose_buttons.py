@@ -40,6 +40,10 @@ class AskWidget(ipywidgets.HBox):  # type: ignore[misc]  # ipywidgets has no typ
             self.said.value = escape(str(error))
         else:
             self._finish(repr(self.proposal))
+            if isinstance(self.proposal, ProposalHandle):
+                feed, id_ = self.proposal.followed
+                decided = feed.until(lambda state: state.proposals[id_].terminal)
+                decided.add_done_callback(lambda _: self._finish(repr(self.proposal)))
 
     def _finish(self, text: str) -> None:
         self.said.value = escape(text)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
+from difflib import unified_diff
 from html import escape
 from typing import TYPE_CHECKING
 
@@ -19,6 +20,7 @@ from ...lab import ProposalHandle
 from ...lab.notebook.live_graph import LiveGraph
 from ...lab.notebook.taken_cells import new_imports
 from ..render.module import STATIC
+from ..render.pictures import listing
 from .node_outputs import Bundle
 
 if TYPE_CHECKING:
@@ -106,9 +108,17 @@ def _texts_of(edits: Sequence[tuple[str, str]]) -> list[str]:
     return ["\n".join(map(visible, python_lines(new))) for _, new in edits if new]
 
 
+def _diff_of(old: str, new: str) -> list[str]:
+    lines = list(unified_diff(python_lines(old), python_lines(new), lineterm=""))
+    hunks = ["…" if line.startswith("@@") else visible(line) for line in lines[2:]]  # without the names of the sides
+    return hunks[1:]
+
+
 def _offer_of(head: str, edits: Sequence[tuple[str, str]]) -> dict[str, str]:
     texts = _texts_of(edits)
-    shown = "<hr>".join(f'<pre style="white-space: pre-wrap">{escape(text)}</pre>' for text in texts)
+    diffs = "<hr>".join(listing(_diff_of(old, new), ()) for old, new in edits)
+    whole = "<hr>".join(f'<pre style="white-space: pre-wrap">{escape(text)}</pre>' for text in texts)
+    shown = f"{diffs}<details><summary>The whole text, to copy</summary>{whole}</details>"
     to_run = sum(bool(new) and new_imports(old, new) is None for old, new in edits)
     advice = "Run the cell" if len(edits) == 1 else f"Run the changed cell{'s' * (to_run > 1)}"
     advice += "; the imports need no run, and the results stay." if 0 < to_run < len(edits) else "; the results stay."

@@ -15,7 +15,8 @@ from ..model import card_model
 from .pictures import HTML, SVG, change_svg, listing
 from .terminal import study_lines
 
-SAVED = "This is the card as it was when the cell ran. Run the cell again for its buttons."
+SAVED = "The change is shown as it was when the cell ran."
+FOR_BUTTONS = " Run the cell again for its buttons."
 
 
 def graph_svg(state: RunState, proposal: Proposal) -> str:
@@ -46,7 +47,7 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str) -> dic
         _image(svg) if svg else "",
         listing(card["source"] or (), card["unseen"]),
         *(f"<div>{escape(vote)}</div>" for vote in card["votes"]),
-        f"<p><i>{SAVED}</i></p>",
+        f"<p><i>{SAVED}{'' if proposal.terminal else FOR_BUTTONS}</i></p>",
     ]
     style = "font:13px/1.45 system-ui,sans-serif;border:1px solid #8886;border-radius:8px;padding:8px 14px"
     html = f'<div class="{css_class}" style="{style}">{"".join(parts)}</div>'

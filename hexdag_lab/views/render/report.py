@@ -83,7 +83,7 @@ def report(
         "events": [
             [event.seq, wording.clean(text, 300), event.node]
             for event in (seen_by(event, viewer, state) for event in events)
-            if (text := sentence(event))
+            if (text := sentence(event, proposals=state.proposals))
         ],
         "lines": [
             [one.at, one.node, wording.printed(one.text, LONGEST_LINE), one.stream, one.left_out] for one in lines

@@ -51,7 +51,14 @@ def _svg(
     title: str,
 ) -> str:
     curves = [curve(places[up], places[down], 'stroke="#8888"') for up, down in edges]
-    return sheet(places, title, [*curves, *(_node(name, state, mark, *places[name]) for name, state, mark in nodes)])
+    labels = [_wave_label(column) for column in sorted({column for column, _ in places.values()})]
+    boxes = [_node(name, state, mark, *places[name]) for name, state, mark in nodes]
+    return sheet(places, title, [*labels, *curves, *boxes])
+
+
+def _wave_label(column: int) -> str:
+    x = MARGIN + column * COLUMN + WIDTH // 2
+    return f'<text x="{x}" y="{MARGIN - 7}" fill="#888" font-size="11" text-anchor="middle">Wave {column + 1}</text>'
 
 
 def sheet(places: Places, title: str, parts: list[str]) -> str:

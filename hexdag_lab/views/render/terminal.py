@@ -207,7 +207,7 @@ def card(
     shown = card_model.card(state, proposal, now, viewer)
     reason, source, objective = shown["reason"], shown["source"], shown["objective"]
     lines = study_lines(state, proposal) + [Text(line, "dim") for line in shown["thread"]]
-    lines += [Text(f'"{reason}"  — {wording.clean(proposal.proposer, 40)}', "italic")] if reason else []
+    lines += [Text(f'"{reason}"  — {wording.clean(proposal.byline, 80)}', "italic")] if reason else []
     for line in card_model.changes(proposal.changeset, state.dag, card_model.MOST_CHANGES - bool(diff_is)):
         lines.append(Text("  " + line, SIGNS.get(line[:1], "dim"), overflow="ellipsis", no_wrap=True))
     if source and diff_is:

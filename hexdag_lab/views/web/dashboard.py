@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import argparse
 import gc
 import json
 import signal
 from collections.abc import Callable, Mapping
 from contextvars import Context
 from functools import cache, partial
+from pathlib import Path
 from typing import Any, ClassVar
+from urllib.parse import quote
 
 import panel as pn
 import param
@@ -18,6 +21,7 @@ from panel.io.resources import BASE_TEMPLATE, get_dist_path
 from tornado.ioloop import IOLoop
 
 from ...lab import Lab
+from ...lab.kernel import panel_serve_arguments
 from ..component import Component, on_loop, packed
 from ..model.messages import ToPage
 from ..render.module import bundle_text
@@ -28,9 +32,10 @@ from . import api
 from .access import GUEST, Access, checked_options, is_local, tokens_for
 from .sign_in import FORGET_TOKEN, cookies_of, exchange_token, passwords, request_of
 
-__all__ = ["TITLE", "in_cell", "run", "serve", "session", "tokens_for"]
+__all__ = ["TITLE", "address_of", "in_cell", "run", "serve", "session", "tokens_for"]
 
 TITLE = "hexdag_lab"
+PANEL_PORT = 5006  #: the default of `panel serve`
 SIGN_IN = "This lab is not public. Open the address with the token that its server printed, or log in."
 NO_LOGINS = "Nobody can log in, because the server cannot use its login file. The server's log says why."
 REFUSAL = BASE_TEMPLATE.environment.from_string('<!DOCTYPE html><title>{{ title }}</title><p lang="en">{{ why }}</p>')
@@ -144,6 +149,31 @@ def _refusal(document: Document, user: str | None) -> str:
     if request is None:  # the server is warming up
         return ""
     return "" if is_local(request.remote_ip or "", request.host_name, request.headers) else SIGN_IN
+
+
+def address_of(script: str) -> str:
+    """Return the address at which `panel serve` shows a script; empty if that is not known yet.
+
+    It comes from the command line. A token is added to it, so a visitor's request must not choose its host."""
+    parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+    parser.add_argument("--port", type=int, default=PANEL_PORT)
+    for option in ("--address", "--prefix", "--ssl-certfile"):
+        parser.add_argument(option, default="")
+    options, _ = parser.parse_known_args(panel_serve_arguments() or [])
+    port = options.port or _port_of_session()
+    if not port:
+        return ""
+    scheme = "https" if options.ssl_certfile else "http"
+    host = "localhost" if options.address in ("", "0.0.0.0", "::") else options.address
+    host = f"[{host}]" if ":" in host else host
+    path = "/".join(filter(None, [options.prefix.strip("/"), quote(Path(script).stem)]))
+    return f"{scheme}://{host}:{port}/{path}"
+
+
+def _port_of_session() -> int:
+    """Return the port on which the session's request has arrived; 0 while the server is warming up."""
+    request: Any = pn.state.curdoc and request_of(pn.state.curdoc)
+    return int(request.connection.stream.socket.getsockname()[1]) if request else 0
 
 
 def in_cell(lab: Lab, agent: str) -> Any:

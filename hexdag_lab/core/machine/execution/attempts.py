@@ -20,6 +20,7 @@ from ...runs.attempt import Input, Task, content_of
 from ...runs.region import Reach, regions_of
 from ...runs.run import NodeRecord, NodeState, RunStatus
 from ...runs.value import Kept
+from ...votes.agent import EXECUTOR
 from ...votes.proposal import Proposal, ProposalState
 from .. import effects as ef
 from .. import events as ev
@@ -39,7 +40,6 @@ from .lost_results import make_again, needed
 from .readiness import current_wave
 
 NOTHING = Kept("json", 4, sha256(b"null").hexdigest(), b"null")  #: None, which clean-up gets where there is no result
-EXECUTOR = "executor"  #: the lab's own agent: proposes for nodes that do not name one
 _RESULT = ("fence", "seconds", "result", "worker", "preview", "files", "output")  #: in the order of `RunState.held`
 _NUMBERED = re.compile("(.+)-([1-9][0-9]{0,8})")
 

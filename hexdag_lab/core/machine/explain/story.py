@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
+from ...base.frozen import FrozenDict
 from ...base.safe_text import safe_line
 from ...replica.clock import Clock
 from ...replica.order import Happened, Place, merged
 from ...runs.region import clock
 from ...votes.digits import margin_of, rounded_score
+from ...votes.proposal import Proposal, made_by
 from .. import events as ev
 from ..state import RunState
 
@@ -29,7 +31,8 @@ def story(events: Iterable[ev.AnyEvent], node: str) -> list[str]:
     """One line for each event that concerns a node, in order. If its code has changed, attempts name the version of
     it."""
     events = tuple(events)
-    codes, told = _codes(events, node), [(event, sentence(event, node)) for event in events]
+    proposals = {event.proposal.id: event.proposal for event in events if isinstance(event, ev.ProposalMade)}
+    codes, told = _codes(events, node), [(event, sentence(event, node, proposals=proposals)) for event in events]
     return [f"{event.seq:>4}  {text}{codes.get(event.seq, '')}" for event, text in told if text]
 
 
@@ -49,10 +52,14 @@ def _codes(events: Iterable[ev.AnyEvent], node: str) -> dict[int, str]:
     return found if len(seen - {""}) > 1 else {}
 
 
-def sentence(event: ev.AnyEvent, node: str | None = None) -> str:
-    """An event in one line; with `node`, empty unless it concerns that node. Empty where nothing happened to see."""
+def sentence(event: ev.AnyEvent, node: str | None = None, *, proposals: Mapping[str, Proposal] = FrozenDict()) -> str:
+    """An event in one line; with `node`, empty unless it concerns that node. Empty where nothing happened to see.
+
+    With the run's `proposals`, a version is credited to the node that has proposed it."""
     if node is not None and not _concerns(event, node):
         return ""
+    if isinstance(event, ev.VersionCommitted):
+        event = replace(event, by=made_by(event.by, proposals.get(event.proposal)))
     if event.node is not None:
         return safe_line(_about_node(event))
     return safe_line(_about_proposal(event) if event.proposal is not None else _about_run(event, node))
@@ -255,7 +262,7 @@ def _about_node(event: ev.AnyEvent) -> str:  # noqa: C901
 def _about_proposal(event: ev.AnyEvent) -> str:
     match event:
         case ev.ProposalMade() if (proposal := event.proposal).renews:
-            return f"{proposal.renews} of {proposal.by} is renewed as {proposal.id}: {proposal.summary}"
+            return f"{proposal.renews} of {proposal.proposer} is renewed as {proposal.id}: {proposal.summary}"
         case ev.ProposalMade():
             proposal = event.proposal
             return f"{proposal.proposer} proposes {proposal.id}: {proposal.summary}"

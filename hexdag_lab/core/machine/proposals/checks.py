@@ -14,11 +14,11 @@ from ...dag.dag import unbound_params
 from ...runs.inputs import inputs_after
 from ...runs.plan import Plan, plan
 from ...runs.run import SETTLED
-from ...votes.agent import Seat
+from ...votes.agent import EXECUTOR, Seat
 from ...votes.budget import Budget
 from ...votes.proposal import Check, Effect, Proposal, ProposalState
 from ..budget.limits import changed, wanted
-from ..execution.attempts import EXECUTOR, capable, cut_off
+from ..execution.attempts import capable, cut_off
 from ..state import RunState
 from .impact import effect_now, effect_of, gains
 

@@ -5,8 +5,12 @@ import { COLUMN, HEIGHT, MARGIN, ROW, WIDTH } from "./scene.js";
 
 export const SMALL = .35; // below this zoom, text is left out
 
-// The background: a time axis, if nodes are placed by time.
+// The background: a band for each wave, or a time axis if nodes are placed by time.
 export function paintGround(c, scene, colours, area) {
+  for (const { number, x, w } of scene.bands) {
+    c.fillStyle = colours.bands[number % 2];
+    c.fillRect(x, area.y, w, area.h);
+  }
   if (scene.layout === "time") paintSeconds(c, scene, colours, area);
 }
 
@@ -195,6 +199,9 @@ function text(c, words, item, colours, left = 26, down = 18) {
 
 export function paintAll(c, scene, colours, chosen, area) {
   paintGround(c, scene, colours, area);
+  c.font = `12px ${FONT}`;
+  c.fillStyle = colours.dim;
+  for (const { number, x } of scene.bands) c.fillText(`Wave ${number}`, x + MARGIN, MARGIN);
   paintEdges(c, scene, colours, chosen);
   for (const item of scene.items) paintItem(c, scene, item, colours, false, item === chosen, false);
 }

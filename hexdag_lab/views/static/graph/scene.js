@@ -19,6 +19,7 @@ export class Scene {
     this.collapsed = new Set(); // labels of groups
     this.items = []; // {key, node | group, x, y, w}
     this.at = []; // node -> its item
+    this.bands = []; // {number, x, w} of each wave; none in the layout "time"
     this.bounds = { w: 1, h: 1 };
     this.room = null; // the size of a view whose height is given; tall waves then take several columns
     this.rows = Infinity; // nodes of a wave in one column
@@ -86,6 +87,7 @@ export class Scene {
     if (!this.graph) return;
     if (this.layout === "time") this.placeInTime(now);
     else this.placeInWaves();
+    this.bands = this.layout === "time" ? [] : this.bandsOfWaves();
     let w = WIDTH, h = HEIGHT;
     for (const item of this.items) { w = Math.max(w, item.x + item.w); h = Math.max(h, item.y + HEIGHT); }
     this.bounds = { w: w + MARGIN, h: h + MARGIN };
@@ -118,6 +120,17 @@ export class Scene {
       item.x = MARGIN + item.column * COLUMN;
       item.y = TOP + MARGIN + item.row * ROW;
     }
+  }
+
+  bandsOfWaves() {
+    const spans = new Map(); // a tall wave may take several columns
+    this.at.forEach(({ x }, n) => {
+      const wave = this.graph.columns[n];
+      const [first, last] = spans.get(wave) ?? [x, x];
+      spans.set(wave, [Math.min(first, x), Math.max(last, x)]);
+    });
+    const bands = [...spans].map(([wave, [first, last]]) => ({ number: wave + 1, x: first - MARGIN, w: last - first + COLUMN }));
+    return bands.sort((a, b) => a.number - b.number);
   }
 
   closeGaps() {

@@ -3,7 +3,8 @@
 
 import { colours, element, isDark, STATES } from "./theme.js";
 import { paintEdges, paintGround, paintItem, SMALL } from "./paint.js";
-import { HEIGHT, MARGIN } from "./scene.js";
+import { HEIGHT, MARGIN, TOP } from "./scene.js";
+import { LABEL_HEIGHT, WaveLabels } from "./wave_labels.js";
 
 const MAP_WIDE = 170, MAP_HIGH = 100;
 const THEME_EVERY = 500; // milliseconds between two checks of the page's theme
@@ -27,6 +28,7 @@ export class Screen {
     const layer = "position:absolute;left:0;top:0;width:100%;height:100%;";
     this.ground = document.createElement("canvas"); // the background, copied to the visible canvas
     this.canvas = element("canvas", this.box, { tabIndex: 0 }, layer + "outline-offset:-2px;touch-action:pan-y");
+    this.waveLabels = new WaveLabels(this.box);
     this.map = element("canvas", this.box, {}, `position:absolute;right:6px;bottom:6px;width:${MAP_WIDE}px;height:${MAP_HIGH}px;border:1px solid #8888;cursor:pointer;touch-action:none`);
     this.map.setAttribute("aria-hidden", "true");
     this.map.remove(); // it is added when the graph does not fit
@@ -65,9 +67,11 @@ export class Screen {
 
   fit() {
     const size = this.box.getBoundingClientRect(), { w, h } = this.scene.bounds;
-    const most = this.fills ? 1.2 : 1, zoom = Math.max(LEAST_ZOOM, Math.min(most, (size.width || 800) / w, (size.height || 420) / h));
+    const most = this.fills ? 1.2 : 1, height = size.height || 420;
+    const top = Math.max(0, LABEL_HEIGHT - (TOP + MARGIN) * height / h); // the margin of a shrunk graph is too small for the labels
+    const zoom = Math.max(LEAST_ZOOM, Math.min(most, (size.width || 800) / w, (height - top) / h));
     const middle = (room, part) => (this.fills ? Math.max(0, (room - part * zoom) / 2) : 0);
-    Object.assign(this.view, { x: middle(size.width, w), y: middle(size.height, h), zoom });
+    Object.assign(this.view, { x: middle(size.width, w), y: top + middle(size.height - top, h), zoom });
   }
 
   zoomAt(factor, x, y) {
@@ -128,6 +132,7 @@ export class Screen {
       paintGround(g, scene, palette, { y: -v.y / v.zoom, h: size.height / v.zoom });
       paintEdges(g, scene, palette, this.chosen);
       c.drawImage(this.ground, 0, 0);
+      if (!this.theme?.unlabelled) this.waveLabels.show(scene.bands, v, palette);
       place(c);
       for (const item of scene.items) this.item(c, item, size, small);
     } else {

@@ -24,6 +24,8 @@ export type CardProps = {
 };
 type FormProps = { card: CardData; deciding: Deciding; open: CardProps["open"] };
 
+const SIDES = { approve: "for", reject: "against", request_changes: "asked for changes" };
+
 export function Card({ card, acts, compact = false, folded = false, open }: CardProps) {
   const deciding = useDeciding(card, acts);
   const Form = isDecided(card) && (folded || !card.renewable) ? Decided : compact ? Compact : Whole;
@@ -124,7 +126,17 @@ function Compact({ card, deciding, open }: FormProps) {
   );
 }
 
-/** A decided proposal takes one line in its place. */
+/** "Proposed by scout · for: planner, dana · against: critic". */
+function Sides({ card: { by, ballots } }: { card: CardData }) {
+  const sides = Object.entries(SIDES).flatMap(([choice, side]) => {
+    const cast = ballots.filter((ballot) => ballot.choice === choice);
+    const names = cast.map(({ voter, person, trust }) => (trust === null && !person ? `${voter} (advice)` : voter));
+    return names.length ? [`${side}: ${names.join(", ")}`] : [];
+  });
+  return <span class="dim sides">{[`Proposed by ${by}`, ...sides].join(" · ")}</span>;
+}
+
+/** A decided proposal is folded to its outcome, its proposer and its votes. */
 function Decided({ card, deciding, open }: FormProps) {
   const [opened, setOpened] = useState(false);
   const mayRenew = card.renewable && card.may_vote;
@@ -133,10 +145,11 @@ function Decided({ card, deciding, open }: FormProps) {
       <summary>
         <b class={card.state === "APPLIED" ? "ok" : "dim"}>{outcomeOf(card)}</b> <span>{card.heading}</span>
         {card.receipt && <small class="dim"> {card.receipt}</small>}
+        <Sides card={card} />
         <Said text={deciding.said} />
       </summary>
       <p class="dim">
-        {card.by} · {ago(card.at)}
+        {ago(card.at)}
         {card.why && ` · ${card.why}`}
         {open && opened && [" · ", <Link act={open}>Review</Link>]}
       </p>

@@ -10,8 +10,8 @@ import { type Column, Table } from "../table/table.tsx";
 import { clock } from "../workbench/format.js";
 import { Twice } from "../workbench/parts.js";
 
-type Change = { at: number; by: string; change: string; reason: string };
-type Version = Change & { number: number; votes: string; score: string };
+type Change = { at: number; by: string; change: string; reason: string; votes: string };
+type Version = Change & { number: number; score: string };
 type Unapplied = Change & { id: string; state: string; why: string };
 type Row = Version | Unapplied;
 /** As `history` of views/model/run_panel.py makes it, with the two versions that are compared. */
@@ -54,7 +54,12 @@ export function History({ pane, current, go, acts }: Props) {
       )}
     </div>
   );
-  const outcome = ({ state, why }: Unapplied) => <span class="dim">{why ? `${state}: ${why}` : state}</span>;
+  const outcome = ({ votes, state, why }: Unapplied) => (
+    <>
+      {votes && <div>{votes}</div>}
+      <span class="dim">{why ? `${state}: ${why}` : state}</span>
+    </>
+  );
   const score: Column<Row> = { head: pane.objective, kind: "line", cell: (row) => "number" in row && row.score };
   const columns: Column<Row>[] = [
     { head: "version", cell: (row) => ("number" in row ? idOf(row) : "–") },

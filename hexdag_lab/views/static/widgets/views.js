@@ -36,7 +36,7 @@ function Waves({ bench, parts }) {
   return html`<section class="run" aria-label=${`Waves of ${run.run}`}>
     <${Header} run=${run} me=${me} bench=${bench} />
     <${WaveList} waves=${waves} selected=${selected} select=${(/** @type {string} */ node) => bench.go({ node })} />
-    <div class="picture"><${Graph} bench=${bench} node=${selected} groups=${false} /></div>
+    <div class="picture"><${Graph} bench=${bench} node=${selected} groups=${false} unlabelled /></div>
   </section>`;
 }
 

@@ -75,13 +75,13 @@ class Bench {
 }
 
 // The graph draws itself; Preact only gives it a place.
-export function Graph({ bench, node, groups = true }) {
+export function Graph({ bench, node, groups = true, unlabelled = false }) {
   const at = useRef(), host = useRef(() => {});
   useEffect(() => {
     let searching = 0;
     const heard = { "msg:custom": (fn) => { bench.graph = [fn]; }, "msg:host": (fn) => { host.current = fn; } };
     const model = {
-      get: (name) => ({ theme: { fills: true }, groups })[name],
+      get: (name) => ({ theme: { fills: true, unlabelled }, groups })[name],
       on: (kind, fn) => heard[kind]?.(fn),
       off: () => { bench.graph = []; },
       send(message) {

@@ -246,6 +246,8 @@ class Capture:
         """Return whether a name is unused in a module, or already stands for this value."""
         if (module, name) in self._values:
             return _same(self._values[module, name], value)
+        if _is_defined_as(value, module, name):  # a worker has a copy of it, and the module may have a newer one
+            return True
         live_globals = _globals_of(module)
         return name not in live_globals or _same(live_globals[name], value)
 
@@ -463,6 +465,12 @@ def _longest_submodule(path: Sequence[str]) -> str | None:
 def _globals_of(module: str) -> Mapping[str, Any]:
     """Return the globals of a module; none if it is not loaded."""
     return vars(sys.modules[module]) if module in sys.modules else {}
+
+
+def _is_defined_as(value: Any, module: str, name: str) -> bool:
+    """Return whether a value is the function or class that a statement at the top of a module has given this name."""
+    written = _under_decorators(value)
+    return isinstance(written, FunctionType | type) and (module_of(written), written.__qualname__) == (module, name)
 
 
 def _is_decorated(value: Any) -> bool:

@@ -1,0 +1,79 @@
+"""Outputs of a cell that speak of proposals. They are kept up to date, so that none says that a decided one waits."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
+from typing import Any
+
+from IPython.display import DisplayHandle
+
+from ...core.base.errors import HexdagError
+from ...core.votes.proposal import Proposal
+from ...lab.kernel import current_shell, in_kernel
+from ...runtime.publish.feed import Feed
+
+Draw = Callable[[], Mapping[str, Any]]
+"""Returns an output by media type, for the proposals as they are now."""
+
+
+def display_until_decided(draw: Draw, proposals: Iterable[tuple[Feed, str]]) -> None:
+    """Display an output, and replace it whenever one of some proposals, given by feed and id, has changed."""
+    output = _ProposalOutput(draw, list(proposals))
+    if in_kernel() and not output.is_final:  # a terminal cannot replace what it has shown
+        output.follow()
+
+
+class _ProposalOutput:
+    def __init__(self, draw: Draw, proposals: list[tuple[Feed, str]]) -> None:
+        self._draw, self._proposals = draw, proposals
+        self._lock = threading.Lock()
+        self._stops: list[Callable[[], None]] = []
+        self._drawn = self._read()
+        self._data = dict(draw())
+        self._may_be_lost = False
+        self._handle = DisplayHandle()
+        self._handle.display(self._data, raw=True)
+
+    @property
+    def is_final(self) -> bool:
+        shown = zip(self._proposals, self._drawn, strict=True)
+        return all(feed.ended or proposal.terminal for (feed, _), proposal in shown)
+
+    def follow(self) -> None:
+        shell: Any = current_shell()
+        feeds = {id(feed): feed for feed, _ in self._proposals}
+        self._stops = [feed.observe(self._on_event) for feed in feeds.values()]
+        self._stops.append(lambda: shell.events.unregister("post_run_cell", self._after_cell))
+        shell.events.register("post_run_cell", self._after_cell)
+        self._on_event()  # it may have been decided while it was drawn
+
+    def _read(self) -> list[Proposal]:
+        return [feed.state.proposals[id_] for feed, id_ in self._proposals]
+
+    def _on_event(self, _: object = None) -> None:
+        with self._lock:
+            if self._redraw():
+                self._handle.update(self._data, raw=True)
+                self._may_be_lost = True
+
+    def _after_cell(self, _: object) -> None:
+        """nbconvert drops what arrives between two cells, so the output is sent again from within one."""
+        with self._lock:
+            if self._redraw() or self._may_be_lost:
+                self._handle.update(self._data, raw=True)
+            self._may_be_lost = False
+            is_final = self.is_final
+        while is_final and self._stops:
+            self._stops.pop()()
+
+    def _redraw(self) -> bool:
+        """Draw the output again if a proposal has changed. Return whether it looks different."""
+        proposals, before = self._read(), self._data
+        if all(now is drawn for now, drawn in zip(proposals, self._drawn, strict=True)):
+            return False
+        self._drawn = proposals
+        with suppress(HexdagError):  # the lab is closed, or the run deleted
+            self._data = dict(self._draw())
+        return self._data != before
