@@ -159,7 +159,13 @@ def _running(toolbox: Toolbox, study: Study, idea: Idea, base: Experiment) -> Ex
             change = cell_change(state, base.id, idea.cells or {})
         else:
             change = change_for(
-                state, shipping, parent=base.id, code=code, params=idea.params or {}, remove=idea.remove or ()
+                state,
+                shipping,
+                by=toolbox.agent,
+                parent=base.id,
+                code=code,
+                params=idea.params or {},
+                remove=idea.remove or (),
             )
         if id_ := own.get(state.dag.apply(change).digest):
             return study.experiment(id_)

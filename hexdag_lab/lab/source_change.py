@@ -81,7 +81,7 @@ class TextEditor:
         offered: The owner's functions, imports and constants, also those that no node uses.
         by_owner: Whether the owner has written the text. Only she may give her names another meaning in it.
         dag: The graph that is changed. Defaults to the run's.
-        only_looks: Whether the text only looks at results, and so never reaches a file.
+        pullable: Whether the text must mean the same in the owner's file, unless it is `by_owner`.
     """
 
     def __init__(
@@ -92,9 +92,9 @@ class TextEditor:
         *,
         by_owner: bool,
         dag: Dag | None = None,
-        only_looks: bool = False,
+        pullable: bool = True,
     ) -> None:
-        self._only_looks = only_looks
+        self._pullable = pullable
         self._state, self._shipping, self._by_owner = state, shipping, by_owner
         self._dag = state.dag if dag is None else dag
         sources = {id(spec.source): spec.source for spec in self._dag.nodes.values() if spec.source}.values()
@@ -200,7 +200,7 @@ class TextEditor:
             nodes = {function.name, *(other for other in self._dag if other in names_in(source).bound)}
             hers = {key: part for (where, key), part in known.items() if where == module}
             check_bindings(name, source, hers, nodes)
-            if not self._only_looks:
+            if self._pullable:
                 check_pullable(name, source, function.name, hers, nodes)
         check_imports(name, source, known, by_owner=self._by_owner)
         classes = [value.place for value in objects_in(params_of(name, values)[0])]

@@ -94,3 +94,12 @@ def test_the_layout_in_memory_and_a_value_that_holds_itself_do_not_matter():
     loop = [None] * 100
     loop[:] = [loop] * 100
     assert fingerprint_of(loop) == fingerprint_of(loop)
+
+
+@pytest.mark.parametrize(
+    ("gains", "varied"),
+    [([5, 4, 6, 5, 5], True), ([5, 4], True), ([5, 4, 6, 5, 0], False), ([0.7] * 5, False), ([5, 4] * 3, False)],
+)
+def test_a_few_folds_are_varied_if_all_differ_and_not_all_by_the_same(gains, varied):
+    before = np.linspace(10, 11, len(gains))
+    assert compared([before], [before - gains], 0.95).varied == varied

@@ -19,6 +19,7 @@ from .value import Kept
 
 MB, GB = 10**6, 10**9
 LEAST_MEMORY = 50 * MB  #: Python itself needs that much
+MIN_DIFFERENCES = 6  #: for a verdict: five rows that all fall one way still have a chance of 1 in 16
 _UNITS = {"": 1, "k": 1000, "m": MB, "g": GB, "t": 1000 * GB, "ki": 2**10, "mi": 2**20, "gi": 2**30, "ti": 2**40}
 _SIZE = re.compile(r"\s*(\d{1,18}(?:\.\d+)?)\s*([kmgt]i?)?b?\s*", re.IGNORECASE)
 _NONE: FrozenDict[Any] = FrozenDict()
@@ -221,6 +222,7 @@ class Measure:
     metrics    the result's other numbers;  directions  of those that are an `hx.score`
     noise      the standard error of the change from the earlier values whose SHA-256 is `against`
     interval   of a comparison's change;  differing  the number of its rows or groups that differ
+    varied     a comparison of a short sequence, such as folds, in which all values differ, and not all by the same
     """
 
     mean: float
@@ -237,6 +239,7 @@ class Measure:
     directions: FrozenDict[Direction] = _NONE
     noise: float | None = None
     against: str = ""
+    varied: bool = False
 
     @property
     def units(self) -> int:

@@ -75,6 +75,7 @@ class StudyTerms:
     names      the owner's functions, imports and constants at the opening;  modules  her modules, for `Confined`
                holdout_modules  the same with what only the holdout uses, for the holdout's own nodes
     plan       if the run was made from an ordinary notebook or script, the same in that file's words
+    leak       where changed code can read the holdout's labels, with the fix; empty if they were not found
     """
 
     id: str
@@ -108,6 +109,7 @@ class StudyTerms:
     baseline_seconds: float = 0.0
     doubts: tuple[str, ...] | None = None
     plan: FilePlan | None = None
+    leak: str = ""
 
     @property
     def label(self) -> str:

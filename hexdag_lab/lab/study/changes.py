@@ -36,6 +36,7 @@ def change_for(
     state: RunState,
     shipping: Shipping,
     *,
+    by: str,
     parent: str,
     code: Mapping[str, NodeIdea],
     params: Mapping[str, Mapping[str, Any]],
@@ -45,8 +46,8 @@ def change_for(
 ) -> Changeset:
     """Return the change from the baseline to an edit of the experiment `parent`. Raises `DagError`, `Refused`.
 
-    The owner's text has the limits of an agent's, because agents build on it and propose it. It may also use the
-    `current_names` that the study lacks."""
+    The owner's text has the limits of an agent's, because agents build on it and propose it. But it may also use
+    the `current_names` that the study lacks, and need not fit into her file yet: `pull` tells her what to move."""
     study, gone = study_of(state), tuple(remove)
     for name in (*code, *params, *gone):  # the core checks this too, but the editor would complain of something else
         if name in state.dag and name not in study.terms.may_change:
@@ -64,13 +65,14 @@ def change_for(
     base = _without_dropped_values(before, texts, shipping)
     if not look:
         texts = {name: with_imports_on_top(text, names, {*base, *texts}) for name, text in texts.items()}
-    editor = TextEditor(state, shipping, names, by_owner=False, dag=base, only_looks=look)
+    pullable = not look and by != state.owner
+    editor = TextEditor(state, shipping, names, by_owner=False, dag=base, pullable=pullable)
     step = editor.edited(texts, params=params, remove=gone)
     dag = base.apply(Changeset(step.base, _shipped(shipping, step), step.edges))
     unused = set(before) - set(state.dag) - {*code} - dag.above(study.terms.objective, *(code.keys() & set(dag)))
     for name in sorted(unused.intersection(dag), key=dag.level, reverse=True):  # nodes that earlier experiments added
         dag = dag.remove_node(name)
-    if code and not look:
+    if code and pullable:
         check_one_namespace(state.dag, dag, code, names)
     net = Changeset.between(state.dag, dag)
     return Changeset(net.base, net.nodes, net.edges)

@@ -400,6 +400,7 @@ class Study:
                 change = change_for(
                     state,
                     shipping,
+                    by=who,
                     parent=parent.id,
                     code=code,
                     params=params,
@@ -421,6 +422,7 @@ class Study:
         """Wait until the study has ended. `await study` does the same.
 
         If all its agents are functions of this process and none has another idea, it ends as it does at its limits.
+        So does a study without agents that has had `experiments=` submissions, repeats included, once none runs.
 
         Args:
             timeout: The maximum number of seconds to wait.
@@ -466,15 +468,20 @@ class Study:
         return [name for name in able if idle.get((self.id, name), -1) < study.tried + len(study.extensions)]
 
     def end_if_done(self) -> None:
-        """End the study as at its limits, if all its agents are done and nothing runs.
+        """End the study as at its limits, if nothing runs and no more experiments are to be expected.
 
         :meta private:"""
         state = self._started()
         study = study_of(state)
-        able = any(barred(state, name) is None for name in study.terms.agents)
-        if able and not (study.ended or study.queue or self.at_work()):
+        if study.ended or study.queue:
+            return
+        if study.has_all_submissions:
+            why = f"it has made its {study.terms.experiments:,} experiments"
+        elif any(barred(state, name) is None for name in study.terms.agents) and not self.at_work():
             why = "its agents have no more ideas"
-            self._command(ms.EndStudy(time.time(), state.owner, propose="best", if_better=True, why=why))
+        else:
+            return
+        self._command(ms.EndStudy(time.time(), state.owner, propose="best", if_better=True, why=why))
 
     def stop(self, by: Agent | str | None = None) -> None:
         """End the study without a proposal. Running experiments are stopped. `propose` still works afterwards.

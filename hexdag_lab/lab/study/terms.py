@@ -44,6 +44,7 @@ from ..file_check import checked_state
 from ..results import remake_lost
 from .baseline import fingerprint, holdout_doubts, objective_score, with_holdout
 from .file_warnings import closed_files, open_labels
+from .label_leak import describe_leak
 
 STORED_WITHIN = 2.0  #: seconds to wait for a large result to be stored, before the study makes its own copy
 LONGEST_GOAL = 4000  #: characters
@@ -158,6 +159,7 @@ def _with_warnings(
     """Add what the approver should know. `is_assumed`: only the objective's name says which way is better."""
     dag = view.dag
     terms, held_out = with_holdout(view, terms)
+    terms = replace(terms, leak=describe_leak(view, terms, held_out, connection.shipping))
     lacking = [
         text
         for name in sorted(chain(dag, terms.may_change, terms.objective))

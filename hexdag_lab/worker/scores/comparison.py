@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from ...core.base.errors import SchemaError
 from ...core.base.field_types import LARGEST
-from ...core.runs.sandbox import Measure
+from ...core.runs.sandbox import MIN_DIFFERENCES, Measure
 from .score import Score
 
 LARGEST_SCORE = 1e18  #: the journal takes numbers below 2**63, and a gain is the difference of two scores
@@ -61,9 +61,12 @@ def compared(before: Sequence[Values], after: Sequence[Values], confidence: floa
         raise SchemaError("the score's values are too large to compare; scale them down")
 
     differs = _other_predictions(before, after)
+    varied = False
     if differs is None:
         differs = np.abs(differences) > rounding * np.abs(old).mean(axis=0)
-    return Measure(change * scale, interval=(low * scale, high * scale), differing=int(differs.sum()))
+        is_constant = np.ptp(differences) <= rounding * max(np.abs(old).max(), np.abs(new).max())
+        varied = len(differences) < MIN_DIFFERENCES and bool(differs.all()) and not is_constant
+    return Measure(change * scale, interval=(low * scale, high * scale), differing=int(differs.sum()), varied=varied)
 
 
 def noise_of(before: Values, after: Values) -> float | None:

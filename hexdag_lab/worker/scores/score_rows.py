@@ -79,11 +79,15 @@ class ScoredRows:
 
     def digest(self) -> str:
         """Return the SHA-256 of everything that has a value for each row, except the predictions."""
-        digest = sha256()
-        for name, hashes in self._hashes.items():
-            if name != "predictions":
-                digest.update(name.encode() + hashes.astype("<u8").tobytes())
-        return digest.hexdigest()
+        return rows_digest({name: hashes for name, hashes in self._hashes.items() if name != "predictions"})
+
+
+def rows_digest(columns: Mapping[str, Hashes]) -> str:
+    """Return the `Score.digest` of the hashes of "labels", and of "groups" and weights if there are any."""
+    digest = sha256()
+    for name, hashes in columns.items():
+        digest.update(name.encode() + hashes.astype("<u8").tobytes())
+    return digest.hexdigest()
 
 
 def _is(value: Any, library: str, *names: str) -> bool:

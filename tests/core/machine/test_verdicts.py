@@ -256,5 +256,5 @@ def test_a_holdout_without_an_interval_says_why_and_leads_with_a_score():
     dag, terms = diary.state.dag, diary.terms
     assert "Let it return hx.score(metric, labels, predictions)" in unchecked(dag, terms, Measure(0.5))
     assert "no interval: one group" in unchecked(dag, terms, Measure(0.5, rows=50, groups=1, why="one group"))
-    assert "has only 5 values" in too_small(terms, Measure(0.5, 5))
-    assert too_small(terms, Measure(0.5, 6)) == ""
+    assert "has only 5 groups" in too_small(terms, Measure(0.5, rows=50, groups=5))
+    assert too_small(terms, Measure(0.5, rows=50, groups=6)) == too_small(terms, Measure(0.5, 5)) == ""

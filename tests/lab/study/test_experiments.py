@@ -217,3 +217,20 @@ def test_code_that_is_too_deep_and_a_reason_that_is_no_text_are_refused(run, stu
 def test_code_that_was_read_with_its_byte_order_mark_is_accepted(study):
     code = "\ufeffdef predict(features):\n    return [3 * value for value in features]\n"
     assert study.submit(code={"predict": code}).wait(30).score == 0
+
+
+def test_waiting_ends_a_study_without_agents_after_its_submissions_although_one_is_a_repeat(run):
+    study = improved(run, experiments=3, sandbox=False)
+    for value in (2.0, 3.0):
+        study.submit(**slope(value), base="baseline").wait(30)
+    with pytest.raises(TimeoutError):
+        study.wait(0)
+    study.submit(**slope(2.0), base="baseline")
+    assert study.wait(30).evidence.experiment == "e2"
+
+
+def test_only_the_owner_may_seed_a_generator_above_her_function(study):
+    code = {"predict": "import random\n\nrandom.seed(0)\n\n\ndef predict(features):\n    return features\n"}
+    with pytest.raises(hx.Refused, match="move it into predict"):
+        study.submit(code=code, by="claude")
+    assert study.submit(code=code).wait(30).score == study.baseline.score

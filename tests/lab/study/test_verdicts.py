@@ -289,3 +289,18 @@ def test_repeats_is_a_small_whole_number(run, repeats):
     with pytest.raises(ValueError, match="repeats must be a whole number from 1 to 100, such as 5"):
         improved(run, repeats=repeats)
     assert run.studies == []
+
+
+@pytest.mark.parametrize(("spread", "verdict"), [(0.1, "better"), (0.0, "unclear")])
+def test_five_folds_get_the_t_interval_unless_all_differ_by_the_same(lab, spread, verdict):
+    run = finished(
+        lab,
+        hx.NodeSpec("labels", lambda: [spread * fold for fold in (0, 1, 2, 1, 0)]),
+        hx.NodeSpec("predict", lambda level=4.1: level),
+        hx.NodeSpec("valid", lambda predict: abs(predict - 0.1)),
+        hx.NodeSpec("folds", lambda predict, labels: [(predict - label) ** 2 for label in labels]),
+    )
+    study = run.improve("valid", best="min", may_change=["predict"], holdout="folds", sandbox=False)
+    study.submit(params={"predict": {"level": 0.3}}).wait(60)
+    evidence = study.propose().evidence
+    assert (evidence.verdict, "by the same amount" in evidence.why) == (verdict, verdict == "unclear")

@@ -95,7 +95,7 @@ def _verdict(state: RunState, chosen: ExperimentRecord, fits: Fits) -> tuple[Hol
     if terms.plan is not None and fits.change.interval is not None and fits.change.differing:
         is_gain = (fits.change.mean > 0) == (best == "max")
         outlook = rows_to_settle(baseline.rows or 0, fits.change.mean, fits.change.interval, is_gain=is_gain)
-    if why := few_differences(baseline, fits.change.differing):
+    if why := few_differences(baseline, fits.change):
         return "unclear", f"{why} {outlook}".rstrip()
     verdict = verdict_of(best, fits.change.interval)
     if verdict == "better" and only_seeds(state.dag, chosen.change):

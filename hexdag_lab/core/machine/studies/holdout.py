@@ -7,12 +7,11 @@ from typing import NamedTuple
 
 from ...dag.dag import Dag
 from ...runs.metrics import Direction, named_direction
-from ...runs.sandbox import Measure
+from ...runs.sandbox import MIN_DIFFERENCES, Measure
 from ...votes.evidence import HoldoutVerdict
 from ...votes.study import StudyTerms, better
 from .scope import holdout_counts
 
-FEWEST_DIFFERENCES = 6  #: five rows that all fall one way still have a chance of 1 in 16
 RISK = 0.05  #: outside the interval of a study's first proposal
 
 
@@ -82,8 +81,11 @@ def unchecked(dag: Dag, terms: StudyTerms, baseline: Measure | None) -> str:
     if not holdout_counts(dag, terms.may_change, node):
         return (
             f"The holdout {node} does not count, because changed code can read or influence all its inputs. "
-            f"Let it take its labels from a node that is neither above nor below {' or '.join(terms.may_change)}."
+            f"Let it take its labels from a node that is neither above nor below {' or '.join(terms.may_change)}, "
+            "and keep those labels out of all that changed code takes."
         )
+    if terms.leak:
+        return terms.leak
     if baseline is not None and (why := without_interval(terms, baseline)):
         return why
     return holdout_direction(dag, terms, baseline).doubt
@@ -103,12 +105,12 @@ def without_interval(terms: StudyTerms, measure: Measure) -> str:
 
 
 def too_small(terms: StudyTerms, baseline: Measure) -> str:
-    """Return a warning if a holdout has an interval, but too few rows for any verdict but "unclear"; else ""."""
-    if not 2 <= baseline.units < FEWEST_DIFFERENCES:
+    """Return a warning if an `hx.score` has an interval, but too few rows for any verdict but "unclear"; else ""."""
+    if baseline.rows is None or not 2 <= baseline.units < MIN_DIFFERENCES:
         return ""
     return (
         f"The holdout {terms.holdout_label} has only {baseline.units} {baseline.unit}, and a verdict needs "
-        f"{FEWEST_DIFFERENCES} that differ. Score more, with hx.score(metric, labels, predictions)."
+        f"{MIN_DIFFERENCES} that differ. Score more {baseline.unit}."
     )
 
 
@@ -127,14 +129,20 @@ def verdict_of(best: Direction, interval: tuple[float, float] | None) -> Holdout
     return "better" if (low > 0) == (best == "max") else "worse"
 
 
-def few_differences(baseline: Measure, differing: int) -> str:
-    """Return why too few rows differ for a verdict; "" if there are enough."""
-    if differing >= FEWEST_DIFFERENCES:
+def few_differences(baseline: Measure, change: Measure) -> str:
+    """Return why too few rows differ for a verdict; "" if there are enough, or if they are a few folds or seeds."""
+    differing = change.differing
+    if differing >= MIN_DIFFERENCES or change.varied:
         return ""
+    if differing == baseline.count:
+        return (
+            f"All {differing} values differ by the same amount, so they do not show how much it varies. "
+            f"A verdict then needs {MIN_DIFFERENCES} values."
+        )
     if differing == 0:
         return f"None of the {baseline.units:,} {baseline.unit} differs, so the change has no effect on the holdout."
     verb = "differs" if differing == 1 else "differ"
     return (
-        f"Only {differing} of {baseline.units:,} {baseline.unit} {verb}, and a verdict needs {FEWEST_DIFFERENCES}. "
+        f"Only {differing} of {baseline.units:,} {baseline.unit} {verb}, and a verdict needs {MIN_DIFFERENCES}. "
         "A larger holdout may settle it."
     )

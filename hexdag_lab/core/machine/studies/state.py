@@ -86,6 +86,13 @@ class StudyState(NamedTuple):
         return self.used >= self.terms.experiments
 
     @property
+    def has_all_submissions(self) -> bool:
+        """Whether it has no agents, and a submission for each experiment that its terms allow, repeats included.
+
+        A study that was reopened first needs a new one."""
+        return not self.terms.agents and self.tried >= self.terms.experiments and self.tried > self.tried_before
+
+    @property
     def unproposed_best(self) -> str:
         """The experiment that it proposes at its limits; "" if none beats the baseline, or it was proposed before."""
         if self.best == BASELINE or any(id_ == self.best for id_, _ in self.proposed):
