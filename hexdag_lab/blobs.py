@@ -260,7 +260,8 @@ class FileBlobs:
             raise self._unavailable(what, error, fix, word) from (error if self.where == self.url else None)
 
     def _unavailable(self, what: str, error: Exception, fix: str, word: str = "at") -> StoreUnavailable:
-        return StoreUnavailable(without_secrets(f"{what} {word} {self.url}: {error}; {fix}", self.url))
+        reason = str(error) or type(error).__name__
+        return StoreUnavailable(without_secrets(f"{what} {word} {self.url}: {reason}; {fix}", self.url))
 
     def _path(self, sha256: str) -> str:
         return f"{self._root}/{sha256[:2]}/{sha256}"

@@ -6,6 +6,7 @@ The implementations are in `runtime`, and `testing` has a conformance suite for 
 
 from __future__ import annotations
 
+import logging
 from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol, runtime_checkable
 
@@ -114,6 +115,13 @@ class StoreAway(StoreUnavailable):
 
 class StoreFull(StoreUnavailable):
     """A store has no room, and has written nothing of a commit. The leader of a lab continues once there is room."""
+
+
+def log_level_of(error: Exception) -> int:
+    """Return the level at which a repeated write logs its failure. The leader warns of a full or absent store once.
+
+    :meta private:"""
+    return logging.DEBUG if isinstance(error, StoreAway | StoreFull) else logging.WARNING
 
 
 @runtime_checkable

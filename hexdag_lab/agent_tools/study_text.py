@@ -64,7 +64,8 @@ def overview(study: Study) -> dict[str, Any]:
         found["simplest"] = {"id": simplest.id, "score": _rounded(simplest.score), **size}
     if not study.open:
         return found
-    left = f"{terms.experiments - record.used} experiments, {span(max(0.0, record.deadline - time.time()))}"
+    count = "any number of" if terms.max_experiments is None else terms.experiments - record.used
+    left = f"{count} experiments, {span(max(0.0, record.deadline - time.time()))}"
     rules = _node_rules(state.dag, terms) if terms.plan is None else _cell_rules(terms.plan, study.cells)
     if terms.sandbox is not None:
         rules.append(f"Sandbox: {'; '.join(terms.sandbox.allows())}.")

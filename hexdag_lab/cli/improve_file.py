@@ -22,7 +22,7 @@ from ..core.runs.sandbox import Sandbox
 from ..core.votes.ballot import Choice
 from ..core.votes.file_plan import FilePlan
 from ..core.votes.proposal import ProposalState
-from ..core.votes.study import PAUSES
+from ..core.votes.study import PAUSES, UNLIMITED
 from ..lab import Lab, ProposalHandle, Study
 from ..lab.study.terms import StudyRequest
 from ..plain_files.improve import (
@@ -92,7 +92,7 @@ def _say_it_continues(study: Study, request: FileRequest, options: argparse.Name
     if absent := [name for name in map(name_of, options.agents or ()) if name not in terms.agents]:
         print(safe(f"Its terms do not name {listed(absent)}. To change its agents, end it and start again."))
     if options.experiments not in (None, terms.experiments) or options.seconds not in (None, terms.seconds):
-        print(f"Its limits stay {span(terms.seconds)} or {terms.experiments:,} experiments.")
+        print(f"Its limits stay {_describe_limits(terms.seconds, terms.experiments)}.")
         print(f"`hexdag-lab extend-study {run}` raises them, and `hexdag-lab finish-study {run}` ends it now.")
 
 
@@ -100,7 +100,11 @@ def _limits_in_words(options: argparse.Namespace) -> str:
     if is_short_search(options):
         return f"{span(SHORT_SEARCH)}, or more for a slow model; --seconds 3600 searches longer"
     experiments, seconds = limits_of(options)
-    return f"{span(seconds)} or {experiments:,} experiments"
+    return _describe_limits(seconds, experiments)
+
+
+def _describe_limits(seconds: float, experiments: int) -> str:
+    return span(seconds) if experiments >= UNLIMITED else f"{span(seconds)} or {experiments:,} experiments"
 
 
 def _has_lab(store: str) -> bool:

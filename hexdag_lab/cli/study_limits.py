@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import argparse
 
+from ..core.votes.study import experiment_limit
 from ..lab.study.short_search import SHORT_SEARCH as SHORT_SEARCH
 from ..lab.study.short_search import short_search_seconds as short_search_seconds
 
-EXPERIMENTS = 100
 NIGHT = 8 * 3600.0  #: seconds
 
 
 def limits_of(options: argparse.Namespace) -> tuple[int, float]:
     """Return the number of experiments and the seconds that were asked for, or else those of a night."""
-    experiments = EXPERIMENTS if options.experiments is None else options.experiments
+    experiments = experiment_limit(options.experiments, options.seconds)
     return experiments, NIGHT if options.seconds is None else options.seconds
 
 

@@ -18,6 +18,7 @@ from ..core.dag.cells import CELLS, is_notebook
 from ..core.runs.sandbox import Sandbox
 from ..core.votes.file_plan import FilePlan
 from ..core.votes.proposal import ProposalState
+from ..core.votes.study import experiment_limit
 from ..lab import Lab, Run, Study
 from ..lab.lab import connection_of
 from ..lab.notebook.own_run import run_name
@@ -80,7 +81,7 @@ def improve(
         lab: The lab that keeps the study. Defaults to `Lab()`.
         agents: Who may experiment besides you. Defaults to a `Tuner`.
         goal: What the agents should know and try.
-        experiments: The maximum number of experiments. Defaults to 100.
+        experiments: The maximum number of experiments. Defaults to 100, or to no limit if `seconds` is given.
         seconds: How long the study stays open. Defaults to three minutes, or more for a slow model, and your own
             `submit` or `propose` reopens it. With `agents` or `experiments`, it defaults to eight hours.
         timeout: The time limit for one experiment, in seconds of work.
@@ -102,7 +103,7 @@ def improve(
     if os.environ.get(INSIDE):
         raise NestedImprove("a study does not run hx.improve")
     is_short = agents is None and experiments is None and seconds is None
-    limits = (100 if experiments is None else experiments, 8 * 3600 if seconds is None else seconds)
+    limits = (experiment_limit(experiments, seconds), 8 * 3600 if seconds is None else seconds)
     terms = study_limits(goal, *limits, timeout, sandbox, repeats)
     if agents is not None:
         agents = [agents] if isinstance(agents, Agent | str) else list(agents)

@@ -53,6 +53,7 @@ class ConfinedPool:
         self._running: list[int] = []
         self.tasks: dict[int, Task] = {}
         self.discarded: set[str] = set()
+        self._rows: dict[str, int] = {}
 
     def offer(self) -> ms.PoolChanged:
         return ms.PoolChanged(self._world.now, self._slots, 0, (frozenset(),) * self._slots)
@@ -132,12 +133,13 @@ class ConfinedPool:
         if spec is None or (task.code, task.params) != (spec.blob or "", spec.data):
             return False
         notes = (self._world.notes.get(given.kept.sha256, {}) for given in task.inputs if given.kept is not None)
-        return all(note.get("unchanged", True) for note in notes)
+        return all(note["unchanged"] for note in notes if note.get("study") == task.run)
 
     def _measure(self, task: Task, result: Kept) -> Measure | None:
         if task.confined is None or task.confined.metric is None:
             return None
         rows = ROWS - (not self._is_unchanged(task) and self._rng.random() < 0.05)
+        rows = self._rows.setdefault(result.sha256, rows)  # code that drops a row only at times would be random
         return Measure(self.score_of(result.sha256), rows, values=result if task.confined.paired else None)
 
     def _change(self, comparison: ScoreComparison) -> Measure:

@@ -158,7 +158,7 @@ class StudyAudit:
     def _is_result(self, digest: str, dag: Dag, node: str) -> bool:
         """Whether a node of a graph has made this result, of inputs that the same holds for."""
         note, spec = self._notes.get(digest, {}), dag.nodes[node]
-        if "study" not in note:
+        if note.get("study") != self._state.run:  # the run may have adopted it from an earlier study
             given = self._state.nodes[node].result if self._is_as_before(dag, node) else None
             return given is not None and digest == given.sha256 and self._terms.basis[node].sha256 in ("", digest)
         if (note["node"], note["code"], note["params"]) != (node, spec.blob or "", dict(spec.data)):

@@ -140,3 +140,11 @@ def test_the_tuner_says_once_and_before_the_start_that_it_has_nothing_to_tune(sh
     assert terminal.end() == 0
     assert terminal.shown.count("nothing to tune") == 1
     assert "failed" not in terminal.shown
+
+
+@pytest.mark.parametrize(
+    ("flags", "limits"), [("--seconds 3600", "1 h\n"), ("--seconds 3600 --experiments 7", "1 h or 7 experiments\n")]
+)
+def test_seconds_alone_lift_the_limit_of_experiments(shell, flags, limits):
+    write_notebook(shell.home)
+    assert f"Limits      {limits}" in shell("improve", "circle.ipynb", "--check", *flags.split())

@@ -118,6 +118,7 @@ def test_a_search_for_installed_packages_is_no_read(
     lab: hx.Lab, project: Path, monkeypatch: pytest.MonkeyPatch, module: str
 ) -> None:
     monkeypatch.syspath_prepend(project)  # as in a notebook
+    monkeypatch.syspath_prepend(project.parent / "gone")  # as the scratch folder of a closed Dask worker
 
     def release() -> str:
         return __import__(module, fromlist=["version"]).version("pandas")

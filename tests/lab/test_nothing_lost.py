@@ -188,6 +188,7 @@ def test_a_full_disk_refuses_commands_and_results_wait_for_room(
     tmp_path: Path, full: threading.Event, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("hexdag_lab.runtime.leader.leader_lease.LEASE_SECONDS", 0.3)
+    caplog.set_level("DEBUG", "hexdag_lab")
     gate = tmp_path / "gate"
     with opened(tmp_path) as lab:
         run = lab.start(hx.Dag.of(hx.NodeSpec("held", held, params={"gate": str(gate)}), big), run_id="r")
@@ -198,6 +199,7 @@ def test_a_full_disk_refuses_commands_and_results_wait_for_room(
         with pytest.raises(hx.StoreUnavailable, match="free some space, then continue"):
             run.set_params("big", {"k": 2})
         until(lambda: caplog.text.count("the lease could not be renewed") > 3)  # it has expired
+        assert [record.levelname for record in caplog.records].count("WARNING") == 1
         full.clear()
         assert run.wait(30) == {"held": 1, "big": big(1)}
         assert run.state.nodes["held"].started == 1

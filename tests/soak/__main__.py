@@ -125,7 +125,6 @@ def soak(options: argparse.Namespace, folder: Path) -> tuple[list[str], str]:
         watchers.end()
         findings += found()
         lab.close()
-        service.end()
     findings += left_behind(mark, temporary)
     growth = grown(memory)
     findings += [f"{name} grew to {by:.2f} times its size" for name, by in growth.items() if by > FLAT]

@@ -28,7 +28,7 @@ class Service:
     """Processes that lead the lab or stand by: there are always two, whatever becomes of them."""
 
     def __init__(self, folder: Path, store: str) -> None:
-        self._folder, self._store = folder, store
+        self._folder, self.store = folder, store
         self.clock = folder / "clock"  #: how far the clocks of these processes are off
         self.clock.write_text("0")
         self._all: list[Process] = []
@@ -38,7 +38,7 @@ class Service:
         """Start what is missing. The first one leads, the others stand by."""
         self._all = [one for one in self._all if one.process.poll() is None]
         while len(self._all) < 2:
-            words = ("--store", self._store, "--ttl", f"{TTL:g}", "--workers", "2", "--owner", "dana")
+            words = ("--store", self.store, "--ttl", f"{TTL:g}", "--workers", "2", "--owner", "dana")
             with self._clocked():
                 self._all.append(Process(self._folder, self.started, "standby", words, None))
             self.started += 1
@@ -157,9 +157,12 @@ def stage(kind: str, folder: Path) -> Iterator[tuple[Service, Any, str]]:
     """The service of a lab in a store of a kind, its server if it has one, and its URL."""
     with server_of(kind, folder) as (url, server):
         service = Service(folder, f"{url}?lab=soak" if server is not None else url)
-        service.keep()
-        give_up = time.monotonic() + 120
-        while service.leader is None:
-            assert time.monotonic() < give_up, "nobody leads the lab"
-            time.sleep(0.1)
-        yield service, server, service._connection.store
+        try:
+            service.keep()
+            give_up = time.monotonic() + 120
+            while service.leader is None:
+                assert time.monotonic() < give_up, "nobody leads the lab"
+                time.sleep(0.1)
+            yield service, server, service.store
+        finally:
+            service.end()

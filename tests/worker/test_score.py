@@ -371,3 +371,14 @@ def test_a_few_rows_of_a_rare_class_give_no_interval(positives, has_interval):
     labels = np.arange(150) < positives
     score = hx.score(lambda labels, risk: risk[labels].mean(), labels, np.linspace(1, 0, 150), best="max")
     assert (len(score.parts) > 0, "so that at least 6 have it" in score.why) == (has_interval, not has_interval)
+
+
+def test_every_metric_of_scikit_learn_has_its_direction() -> None:
+    from sklearn import metrics
+
+    from hexdag_lab.worker.scores.score import _direction
+
+    scorers = [metrics.get_scorer(name) for name in metrics.get_scorer_names() if "likelihood_ratio" not in name]
+    expected = {scorer._score_func.__name__: "max" if scorer._sign > 0 else "min" for scorer in scorers}
+    expected |= {"davies_bouldin_score": "min", "silhouette_score": "max", "mean_tweedie_deviance": "min"}
+    assert {name: _direction(name, None) for name in expected} == expected

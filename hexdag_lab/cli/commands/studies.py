@@ -14,12 +14,12 @@ from ...core.base.safe_text import safe
 from ...core.runs.run import NodeState
 from ...core.runs.sandbox import Sandbox
 from ...core.votes.proposal import ProposalState
-from ...core.votes.study import UNCONFINED
+from ...core.votes.study import DEFAULT_EXPERIMENTS, UNCONFINED, describe_limit
 from ...lab import Experiment, Lab, Run, Study
 from ...text_files import read_text
 from ..named_agents import add_options, named_agents
 from ..parser import Commands, improving_lab, must_exist, node_parameter, pair, screen, watched
-from ..study_limits import EXPERIMENTS, limits_of
+from ..study_limits import limits_of
 
 POOL = 'where experiments run if no process leads the lab: "dask" (own workers), "inline" or a scheduler address'
 SANDBOX_FLAGS = ("read", "env", "network", "gpu", "memory", "shared_memory")
@@ -94,7 +94,7 @@ def _add_terms(improve: argparse.ArgumentParser) -> None:
     text = "who may experiment besides you; default: agents with an experiment function, and invited assistants"
     improve.add_argument("--agents", **names, help=text)
     improve.add_argument("--goal", default="", metavar="TEXT", help="what the agents should know and try")
-    text = f"the maximum number of experiments; default: {EXPERIMENTS}"
+    text = f"the maximum number of experiments; default: {DEFAULT_EXPERIMENTS}, or no limit with --seconds"
     improve.add_argument("--experiments", type=int, metavar="N", help=text)
     text = "how long it stays open; default: 8 hours, or 3 minutes if you wait for the tuner on a file and set no limit"
     improve.add_argument("--seconds", type=float, help=text)
@@ -299,7 +299,7 @@ def _extend(options: argparse.Namespace) -> int:
             print_proposal(lab, run, proposal.id, screen())
             return 1 if proposal.terminal else 0
         how = f"open; continue with hexdag-lab attach {run.id}" if lab.leads else status(lab, study)
-        print(f"study {study.id} may make {study.terms.experiments:,} experiments, and is {how}")
+        print(f"study {study.id} may make {describe_limit(study.terms.experiments)}, and is {how}")
     return 0
 
 

@@ -16,7 +16,7 @@ from typing import Any
 from ...core.votes.proposal import ProposalState, run_of
 from ...core.votes.study import parent_of
 from ...lab import Lab
-from ...lab.run_index import GOING_ON
+from ...lab.run_index import GOING_ON, RunRow
 from ...runtime.stores import where
 from ..parser import Commands, screen, version, watched
 
@@ -64,6 +64,14 @@ def add(commands: Commands) -> None:
     commands.add("story", _story, "list what happened to a node", "run", "node")
 
 
+def _status(row: RunRow) -> str:
+    if row.status not in GOING_ON or row.led:
+        return row.status
+    if row.status == "RUNNING" and row.open and row.done == row.nodes:  # nothing is left to compute
+        return "waits for a vote: hexdag-lab inbox"
+    return f"{row.status} (orphaned: hexdag-lab attach {row.id})"
+
+
 def _runs(options: argparse.Namespace) -> None:
     from rich.table import Table
 
@@ -72,9 +80,7 @@ def _runs(options: argparse.Namespace) -> None:
         rows, survives = lab.runs(), lab.durability.words
         studies = lab.open_studies()
     for row in rows:
-        orphaned = row.status in GOING_ON and not row.led
-        status = f"{row.status} (orphaned: hexdag-lab attach {row.id})" if orphaned else row.status
-        table.add_row(row.id, status, f"v{row.version}", f"{row.done}/{row.nodes}", str(row.open), row.by)
+        table.add_row(row.id, _status(row), f"v{row.version}", f"{row.done}/{row.nodes}", str(row.open), row.by)
     screen().print(table if rows else f"no runs in {where(options.store)}")
     for study in studies:
         run = parent_of(study.id)

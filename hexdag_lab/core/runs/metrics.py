@@ -26,7 +26,7 @@ NodeMetrics = Mapping[str, Mapping[str, float]]
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
 _LOSS = re.compile(
     r"\w*(?:loss|losses|crossentropy)|m?errors?|err|n?r?msl?e|w?mae|medae|[sw]?mape|mase|perplexity|ppl|nll|nloglik"
-    r"|wer|cer|brier|deviance|fid|w?aicc?|bic"
+    r"|wer|cer|brier|bouldin|deviance|fid|w?aicc?|bic"
 )
 _GAIN = re.compile(
     r"acc|accuracy|(?:roc|pr)?auc|auroc|auprc|precision|recall|sensitivity|specificity|fbeta|mcc|kappa|dice"

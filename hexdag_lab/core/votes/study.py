@@ -19,6 +19,8 @@ PAUSES = (
     "The study pauses when this kernel or script ends, and resumes after lab.attach(…). "
     'With hx.Lab(controller="process") it keeps running.'
 )
+DEFAULT_EXPERIMENTS = 100
+UNLIMITED = 10**9 - 1  #: the `experiments` of a study that only its time limits
 THE_STUDY = "study"  #: a proposal's `by` if people wrote all its experiments; they may then vote on it
 MEAN_OF = "mean of "  #: begins the name of a score that is the mean of a sequence
 
@@ -26,6 +28,18 @@ MEAN_OF = "mean of "  #: begins the name of a score that is the mean of a sequen
 def study_id(run: str, number: int) -> str:
     """Return the id of a run's study, which is also the id of the unlisted run that journals it."""
     return f"{run}{MARK}s{number}"
+
+
+def experiment_limit(experiments: int | None, seconds: float | None) -> int:
+    """Return the number of experiments that a study may make. Who sets only its time wants all of it used."""
+    if experiments is not None:
+        return experiments
+    return DEFAULT_EXPERIMENTS if seconds is None else UNLIMITED
+
+
+def describe_limit(experiments: int) -> str:
+    """Return "100 experiments", or "any number of experiments"."""
+    return "any number of experiments" if experiments >= UNLIMITED else f"{experiments:,} experiments"
 
 
 def is_study(run: str) -> bool:
@@ -145,6 +159,17 @@ class StudyTerms:
         doubts = tuple(text for text in self.warnings if text != PAUSES) if self.doubts is None else self.doubts
         return (*self.cuts, *([UNCONFINED] if self.sandbox is None else []), *doubts)
 
+    @property
+    def max_experiments(self) -> int | None:
+        """The limit of experiments; None if only the time is limited."""
+        return None if self.experiments >= UNLIMITED else self.experiments
+
+    def describe_use(self, used: int) -> str:
+        """Return "3 of 100 experiments", or "3 experiments" if only the time is limited."""
+        if self.max_experiments is None:
+            return f"{used:,} experiment{'s' * (used != 1)}"
+        return f"{used:,} of {self.experiments:,} experiments"
+
     def gain(self, before: float, after: float) -> float:
         """Return by how much one score is better than an earlier one; negative if it is worse."""
         return before - after if self.best == "min" else after - before
@@ -156,7 +181,7 @@ class StudyTerms:
         said = [
             f"{who} may run code in place of {self.changeable} without a vote, "
             f"to {way} {self.label} (now {rounded(self.baseline.mean, None)}).",
-            f"Limits: {self.experiments:,} experiments, {span(self.seconds)} in all, {span(self.timeout)} for each.",
+            f"Limits: {describe_limit(self.experiments)}, {span(self.seconds)} in all, {span(self.timeout)} for each.",
         ]
         if self.sandbox is None:
             said.append(UNCONFINED)

@@ -91,7 +91,7 @@ class _LabelSearch:
     def _inputs_of(self, nodes: Iterable[str]) -> list[str]:
         """Return the nodes and the inputs of the run whose values some nodes get."""
         state = self._view.state
-        names = set()
+        names: set[str] = set()
         for node in nodes:
             names.update(wire.up for wire in state.dag.wires(node))
             names.update(taken(state.dag.entries[node], state.inputs))

@@ -192,7 +192,7 @@ class Study:
 
     @property
     def idle(self) -> str:
-        """Why none of its agents can work; empty if one can, if an experiment runs, or if it is not open."""
+        """Why its experiments wait, as for a full disk, or why none of its agents can work; else empty."""
         state = self.feed.state
         return "" if state.study is None else safe_line(why_idle(state))
 
@@ -656,7 +656,7 @@ class Study:
         best = state.experiments[state.best]
         before, after = rounded_pair(terms.baseline.mean, best.score or 0.0, margin_of(noise_of(state, best)))
         scores = before if best.id == BASELINE else f"{before} -> {after}"
-        count = f"{state.used} of {terms.experiments} experiments"
+        count = terms.describe_use(state.used)
         return f"<Study {self.id}: {self.status}, {count}, {terms.label} {scores}>"
 
     def __panel__(self) -> Any:

@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 from ...core.base.errors import HexdagError, LabInUse, StoreUnavailable
 from ...core.base.serial import dumps, loads
 from ...core.runs.worker import Worker
-from ...ports import CommitRefused, Lease, Store, StoreAway
+from ...ports import CommitRefused, Lease, Store, StoreAway, log_level_of
 from ..journal import store_schema
 from ..thread import cancelled
 
@@ -104,7 +104,7 @@ class Lead:
                     async with self._turn:  # the mark of an uncertain commit must stay until it is read
                         await self._insist(lease)
             except StoreUnavailable as error:
-                _log.warning("the lease could not be renewed: %s", error)
+                _log.log(log_level_of(error), "the lease could not be renewed: %s", error)
 
     async def commit(
         self,
@@ -238,7 +238,7 @@ async def _renewed(store: Store, name: str, owner: str, ttl: float, lease: list[
             taken = await store.acquire(name, owner, ttl)
             lease[:] = [taken] if taken is not None else []
     except StoreUnavailable as error:
-        _log.warning("the lease %r could not be renewed: %s", name, error)
+        _log.log(log_level_of(error), "the lease %r could not be renewed: %s", name, error)
 
 
 class Repetition:
@@ -263,7 +263,7 @@ async def say_as_leader(store: Store, key: str, rows: Sequence[Any], lease: Leas
     try:
         done = await store.commit(puts={key: dumps((lease.owner, tuple(rows)))}, fence=lease)
     except HexdagError as error:
-        _log.warning("other processes cannot see %s for now: %s", key, error)
+        _log.log(log_level_of(error), "other processes cannot see %s for now: %s", key, error)
         return False
     return not isinstance(done, CommitRefused)
 

@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe
 from ...core.base.wording import shortened
-from ...ports import CommitRefused, Lease, Store
+from ...ports import CommitRefused, Lease, Store, log_level_of
 from ..journal import store_schema
 
 PER_NODE, PER_RUN = 200, 4000  #: lines
@@ -179,7 +179,7 @@ async def keep_logs(store: Store, logs: Callable[[], Mapping[str, Log]], lease: 
         try:
             done = not puts or not isinstance(await store.commit(puts=puts, fence=lease()), CommitRefused)
         except HexdagError as error:
-            _log.warning("node output cannot be shown to other processes right now: %s", error)
+            _log.log(log_level_of(error), "node output cannot be shown to other processes right now: %s", error)
             done = False
         if not done:
             for log in found.values():

@@ -64,7 +64,7 @@ def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
         "baseline": terms.baseline.mean,
         "best": study.best if study else BASELINE,
         "simplest": simplest_of(own).id if study else BASELINE,
-        "most_experiments": terms.experiments,
+        "most_experiments": terms.max_experiments,
         "most_seconds": terms.seconds,
         "may_change": terms.may_change if terms.plan is None else (terms.plan.on_screen(*terms.plan.may_change),),
         "terms": terms_data(terms, ended=refused or (study is not None and not is_open)),

@@ -68,7 +68,7 @@ def _decisions(state: RunState, viewer: str) -> Iterator[RunWaits]:
 def _studies(studies: Sequence[Study]) -> Iterator[RunWaits]:
     for study in studies:
         if (state := study.state) is not None and not state.ended:
-            text = f"study: {state.used:,} of {state.terms.experiments:,} experiments"
+            text = f"study: {state.terms.describe_use(state.used)}"
             yield {"kind": "study", "text": text, "tone": ""}
 
 

@@ -49,7 +49,7 @@ class StudyHead(TypedDict):
     baseline: float
     best: str
     simplest: str
-    most_experiments: int
+    most_experiments: int | None
     most_seconds: float
     may_change: Sequence[str]
     terms: TermsData

@@ -176,7 +176,7 @@ def scores(study: Study) -> str:
 def summary(study: Study, status: str) -> Group:
     """Where a study stands, the errors of its agents, and its proposal's evidence or else what will weaken that."""
     state, proposal = study.state, study.proposal
-    count = f"{0 if state is None else state.used} of {study.terms.experiments} experiments"
+    count = study.terms.describe_use(0 if state is None else state.used)
     lines = [f"study {study.id}: {status}", f"{count}, {scores(study)}"]
     lines += [f"{agent} has failed: {wording.clean(why, LONGEST)}" for agent, why in study.errors.items()]
     if study.idle:

@@ -922,7 +922,7 @@ export interface StudyHead {
   baseline: number;
   best: string;
   simplest: string;
-  most_experiments: number;
+  most_experiments: number | null;
   most_seconds: number;
   may_change: string[];
   terms: TermsData;

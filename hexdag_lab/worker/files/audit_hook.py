@@ -197,9 +197,16 @@ def _wrap(cls: type, name: str, handler: Callable[..., None]) -> None:
 def _observe(handler: Callable[..., None], arguments: tuple[Any, ...]) -> None:
     with suppress(Exception):  # an error would fail the node's call; a descriptor in place of a path raises one
         caller = sys._getframe(2)
-        if package_of_frame(caller) not in _LOADERS:
+        if not _is_loader(caller):
             for accesses in _of_this_thread(caller):
                 handler(accesses, caller, *arguments)
+
+
+def _is_loader(caller: FrameType) -> bool:
+    """Whether a frame looks for code or packages. That tries each missing folder of `sys.path` as a ZIP file."""
+    while package_of_frame(caller) in ("zipfile", "zipp") and caller.f_back is not None:
+        caller = caller.f_back
+    return package_of_frame(caller) in _LOADERS
 
 
 def _of_this_thread(caller: FrameType) -> list[Accesses]:

@@ -46,6 +46,7 @@ from .exchange import Exchanged, LiveOutput, exchange
 from .job import SMALL, Job, SharedInput, sealed_input, shared
 from .libraries import well_known
 from .limits import default_memory
+from .outage import is_disk_full, is_outage, wait_out
 from .reply import ChildReply, failure_without_reply, reply_of, with_disk_hint
 from .servers import variables_for, warm_server
 
@@ -67,6 +68,7 @@ def execute_confined(
     """Run one attempt with `task.confined` in a process of its own. It never raises.
 
     It reports `Started`, and then `Succeeded`, `Failed` or `Skipped`. The result is stored, so none stays in the pool.
+    A failure that is not the code's, such as a full disk, is reported after a pause, and has a `retry_after`.
 
     Args:
         task: The attempt. All its inputs are stored.
@@ -77,11 +79,15 @@ def execute_confined(
         wanted: Asked often. Once it returns False, the attempt is killed and reported as `Lost`.
     """
     say(ms.Started(time.time(), task.node, task.fence, world.worker))
+    is_ours = False
     try:
         end = _ConfinedAttempt(task, say, world, surroundings).run(code, wanted)
     except Exception as error:  # this machine cannot confine, an input cannot be read, or the result cannot be stored
         failure = with_disk_hint(replace(failure_of(error), trace=""))
         end = ms.Failed(time.time(), task.node, task.fence, 0.0, failure, world.worker)
+        is_ours = is_outage(error)
+    if isinstance(end, ms.Failed) and (is_ours or is_disk_full()):
+        end = wait_out(end, wanted)
     say(end)
     return NOTHING
 

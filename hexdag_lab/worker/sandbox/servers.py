@@ -24,6 +24,7 @@ from .confine import command
 REQUEST = "dQ1024s"  #: the seconds (0: no limit) and the bytes of memory of an attempt, and modules to import first
 DESCRIPTORS = 4  #: of a request: to the server, to the child, and the child's stdout and stderr
 PREFIX = "hexdag-sandbox-"
+MAX_TMPDIR_BYTES = 35  #: a socket's path has at most 103, and an attempt's folders and `multiprocessing` add 68
 #: the variables that Python and numerical libraries read when they start
 _INHERITED = ("LANG", "LC_ALL", "LD_LIBRARY_PATH", "LOKY_MAX_CPU_COUNT", "PYTHONHASHSEED", "PYTHONHOME", "TZ")
 _THREAD_LIMITS = ("_NUM_THREADS", "_MAX_THREADS", "_MAXIMUM_THREADS", "_THREAD_LIMIT")
@@ -60,7 +61,7 @@ class WarmServer:
     """A running server. It ends by itself when this process does, or when it is idle."""
 
     def __init__(self, setup: ServerSetup) -> None:
-        self.folder = Path(tempfile.mkdtemp(prefix=PREFIX)).resolve()
+        self.folder = Path(tempfile.mkdtemp(prefix=PREFIX, dir=_short_temporary_folder())).resolve()
         self._requests, theirs = socket.socketpair()
         self.last_error = ""  #: the last line that it has printed, once it has ended
         try:
@@ -179,3 +180,10 @@ def remove_tree(folder: Path) -> None:
         for tool in (["chmod", "-R", "u+rwx"], ["rm", "-rf"]):
             with suppress(OSError):
                 subprocess.run([*tool, folder], stderr=subprocess.DEVNULL, check=False)
+
+
+def _short_temporary_folder() -> str:
+    """Return the temporary folder, or /tmp if that one's path leaves no room for sockets, as on macOS."""
+    folder = os.path.realpath(tempfile.gettempdir())
+    is_too_long = len(os.fsencode(folder)) > MAX_TMPDIR_BYTES
+    return "/tmp" if is_too_long and os.access("/tmp", os.W_OK) else folder

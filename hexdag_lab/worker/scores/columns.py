@@ -88,7 +88,7 @@ def _members(value: Any) -> Iterator[tuple[str, Any]]:
     elif _is_frame(value):  # of Arrow or Polars
         yield from ((f"[{name!r}]", value[name]) for name in getattr(value, "column_names", value.columns))
     else:
-        names = getattr(value, "__dict__", None) or getattr(value, "__slots__", ())
+        names = getattr(value, "__dict__", ()) or getattr(value, "__slots__", ())
         yield from ((f".{name}", getattr(value, name)) for name in names)
 
 

@@ -32,6 +32,14 @@ MOST_PARTS, FEWEST_PARTS = 200, 20
 FEWEST_OF_A_CLASS = 6  #: the jackknife cannot tell how much fewer rows of a rare class vary
 ROW_BUDGET = 4_000_000  #: the metric reads about this many rows for all parts together, unless they are the fewest
 _SUFFIXES: dict[str, Direction] = {"_score": "max", "_loss": "min", "_error": "min"}
+#: the metrics of scikit-learn whose names mislead, or end otherwise
+_DIRECTIONS: dict[str, Direction] = {
+    "davies_bouldin_score": "min",
+    "mean_gamma_deviance": "min",
+    "mean_poisson_deviance": "min",
+    "mean_tweedie_deviance": "min",
+    "matthews_corrcoef": "max",
+}
 # For these, the jackknife finds a gain in up to 9 % of comparisons without one: tests/benchmarks/scores.py.
 _ORDER_STATISTIC = re.compile(r"(^|_)(median|medae|mdape|percentile)(_|$)|(^|_)max_(\w+_)?error$", re.IGNORECASE)
 _DIGEST = re.compile(r"[0-9a-f]{64}")
@@ -183,6 +191,8 @@ def _name(metric: Metric) -> str:
 
 def _direction(name: str, best: Any) -> Direction:
     if best is None:
+        if name in _DIRECTIONS:
+            return _DIRECTIONS[name]
         for suffix, direction in _SUFFIXES.items():
             if name.endswith(suffix) and named_direction(name) in (None, direction):  # not rmse_score
                 return direction

@@ -11,8 +11,9 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.blobs import FileBlobs
+from hexdag_lab.worker.sandbox import outage
 from tests.cli.conftest import until
-from tests.lab.study.conftest import DAG, improved, slope
+from tests.lab.study.conftest import DAG, improved
 from tests.lab.study.test_recovery import GATED
 
 #: their results are large enough for blobs
@@ -105,16 +106,22 @@ def test_a_study_works_on_a_cluster_whose_workers_cannot_reach_the_blobs(dask):
 
 
 @pytest.mark.slow
-def test_a_full_disk_fails_one_experiment_and_the_study_goes_on(study, monkeypatch):
-    write = FileBlobs._write
+@pytest.mark.parametrize("code", [errno.ENOSPC, errno.EROFS])
+def test_an_experiment_whose_result_cannot_be_stored_waits_and_is_not_used_up(study, monkeypatch, caplog, code):
+    write, refused = FileBlobs._write, []
 
     def full(self, path, data):
         if len(data) > 50_000:
-            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+            refused.append(path)
+            raise OSError(code, os.strerror(code))
         write(self, path, data)
 
+    monkeypatch.setattr(outage, "PAUSE", 0.0)
+    monkeypatch.setattr(outage, "_last_failure", {})
     with monkeypatch.context() as patch:
         patch.setattr(FileBlobs, "_write", full)
-        assert "No space left" in study.submit(code=LARGE).wait(30).error
-        assert study.submit(**slope(2.0)).wait(30).state == "SUCCEEDED"
-    assert study.submit(code=LARGE).wait(30).score == 0, "the failure is not remembered as that of the code"
+        experiment = study.submit(code=LARGE)
+        until(lambda: len(refused) > 4 and os.strerror(code) in study.idle, 60)
+        assert experiment.state == "RUNNING"
+    assert (experiment.wait(30).score, study.experiments, study.idle) == (0, [experiment], "")
+    assert caplog.text.count("experiments are waiting") == 1

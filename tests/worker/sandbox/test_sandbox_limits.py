@@ -190,6 +190,7 @@ def test_a_server_that_dies_takes_its_attempts_along_and_is_replaced() -> None:
 def test_nothing_outlives_a_worker_that_is_killed(tmp_path: Path) -> None:
     program = (
         "import subprocess; from tests.worker.sandbox.confined import confined\n"
+        "from hexdag_lab.worker.sandbox import servers; servers.MAX_TMPDIR_BYTES = 1000\n"
         "confined(lambda: subprocess.call(['sleep', '60']))"
     )
     environment = {**os.environ, "TMPDIR": str(tmp_path)}
@@ -200,14 +201,30 @@ def test_nothing_outlives_a_worker_that_is_killed(tmp_path: Path) -> None:
     assert not list(tmp_path.glob("hexdag-*"))
 
 
-def test_a_full_disk_fails_the_attempt() -> None:
+@pytest.mark.slow
+def test_a_long_temporary_folder_leaves_room_for_sockets(tmp_path: Path) -> None:
+    (long := tmp_path / ("long" * 15)).mkdir()
+    program = (
+        "import multiprocessing; from tests.worker.sandbox.confined import confined\n"
+        "def shares():\n"
+        "    with multiprocessing.Manager() as manager: return list(manager.list([7]))\n"
+        "assert confined(shares).value == [7]"
+    )
+    environment = {**os.environ, "TMPDIR": str(long)}
+    subprocess.run([sys.executable, "-c", program], env=environment, cwd=Path(__file__).parents[3], check=True)
+
+
+def test_a_full_disk_fails_the_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("hexdag_lab.worker.sandbox.outage.PAUSE", 0.0)
+
     def writes() -> None:
         raise OSError(28, os.strerror(28))
 
     full = Blobs()
     full.full = True
-    assert "the disk is full" in confined(lambda: "x" * 5000, blobs=full).failure.message
-    assert "the disk is full; free some space" in confined(writes).failure.message
+    ours, theirs = confined(lambda: "x" * 5000, blobs=full).failure, confined(writes).failure
+    assert ("the disk is full" in ours.message, ours.retry_after) == (True, 0)
+    assert ("the disk is full; free some space" in theirs.message, theirs.retry_after) == (True, None)
 
 
 def test_an_experiment_gets_its_share_of_the_cores() -> None:

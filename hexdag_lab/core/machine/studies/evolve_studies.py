@@ -9,7 +9,7 @@ from typing import Any
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
 from ...dag.changeset import Changeset
-from ...runs.experiment import BASELINE, ExperimentRecord
+from ...runs.experiment import BASELINE, Evaluation, ExperimentRecord
 from ...runs.run import NodeState
 from .. import events as ev
 from ..state import RunState
@@ -72,7 +72,16 @@ def _evaluation_changed(study: StudyState, e: ev.EvaluationChanged) -> StudyStat
         evaluations=study.evaluations.set(new.key, new),
         running=FrozenDict(running),
         payers=FrozenDict(payers),
+        outages=_outages_after(study, new),
     )
+
+
+def _outages_after(study: StudyState, evaluation: Evaluation) -> FrozenDict[str]:
+    if evaluation.state is NodeState.RUNNING:
+        return study.outages
+    if evaluation.state is NodeState.READY and evaluation.failure is not None:
+        return FrozenDict({**study.outages, evaluation.key: str(evaluation.failure)})
+    return study.outages.without([evaluation.key])
 
 
 def _experiment_ended(study: StudyState, e: ev.ExperimentEnded) -> StudyState:

@@ -202,6 +202,8 @@ def report(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Lost | ms.U
             new = replace(new, preview=m.preview, output=m.output, files=m.files, denied=m.denied, wrote=m.wrote)
             new = replace(new, fingerprint=m.fingerprint)
             step.act(ef.Forget(((m.node, m.fence),)))
+        case ms.Failed() if m.failure.retry_after is not None:  # a fault of the machine; no code can send this
+            new = replace(old, state=NodeState.READY, failure=replace(m.failure, output=None))
         case ms.Failed():
             failure = replace(m.failure, output=None)
             new = replace(old, state=NodeState.FAILED, seconds=m.seconds, failure=failure, output=m.failure.output)

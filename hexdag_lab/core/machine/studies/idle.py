@@ -10,8 +10,11 @@ LONGEST = 300  #: characters of one agent's reason
 
 
 def why_idle(state: RunState) -> str:
-    """Return why none of an open study's agents can work; "" if one can, or an experiment runs."""
+    """Return why a study's experiments wait, or none of its agents can work; "" if one can, or an experiment runs."""
     study = study_of(state)
+    for key in study.running.values():
+        if key in study.outages:
+            return f"experiments wait until this is fixed: {study.outages[key][:LONGEST]}"
     if study.ended or study.queue:
         return ""
     reasons = {name: _why_not(state, name) for name in study.terms.agents}

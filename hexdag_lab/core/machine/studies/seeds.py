@@ -116,7 +116,7 @@ def _code_of(spec: NodeSpec) -> _Code:
     parts = {part.name: part.text for part in source.definitions if part.module == source.module} if source else {}
     entry = spec.code.name if source is None else source.call
     try:
-        tree = ast.parse(str(spec.params[SOURCE]) if is_text(spec) else parts.get(entry, ""))
+        tree = ast.parse(str(spec.params.get(SOURCE, "")) if is_text(spec) else parts.get(entry, ""))
         tree, seeds = _without_seeds(tree)
     except _UNREADABLE:
         return _Code("", {}, frozenset())

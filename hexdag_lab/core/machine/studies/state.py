@@ -34,6 +34,7 @@ class StudyState(NamedTuple):
     proposed_before  how many proposals it had made at its last extension;  tried_before  experiments when it reopened
     requests     the changes that people have asked for, oldest first; the proposal of each is also in `extensions`
     chooser      who has chosen the experiment in `proposing`; empty if a limit has
+    outages      key -> the fault of a machine or of the blob store for which that evaluation is repeated
     """
 
     terms: StudyTerms
@@ -69,6 +70,7 @@ class StudyState(NamedTuple):
     tried_before: int = 0
     requests: tuple[RevisionRequest, ...] = ()
     chooser: str = ""
+    outages: FrozenDict[str] = FrozenDict()
 
     @property
     def deadline(self) -> float:
