@@ -12,6 +12,8 @@ import sys
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.cli.commands.watch import _status
+from hexdag_lab.lab.run_index import RunRow
 from tests.cli.conftest import Shell, until
 
 PIPELINE = """
@@ -286,3 +288,8 @@ def test_the_dashboard_is_for_whoever_owns_the_runs(shell: Shell) -> None:
     assert addresses("--agent", "lea").keys() == {"lea"}
     run_for(ME)
     assert addresses().keys() == {ME}, "some are mine"
+
+
+@pytest.mark.parametrize(("done", "said"), [(3, "waits for a vote"), (2, "RUNNING (orphaned")])
+def test_a_run_without_a_leader_that_only_lacks_a_vote_is_not_called_orphaned(done: int, said: str) -> None:
+    assert _status(RunRow("r", "RUNNING", 1, done, 3, 1, "dana", 0.0, led=False)).startswith(said)
