@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -77,6 +77,16 @@ class Notebook:
     def menu(self, menu: str, item: str) -> None:
         self.page.get_by_role("menuitem", name=menu, exact=True).click()
         self.page.locator(".lm-Menu").get_by_text(item, exact=True).click()
+
+    def save_until(self, is_done: Callable[[], object]) -> None:
+        """JupyterLab ignores the keys while it still makes the checkpoint of the last save."""
+
+        def press() -> object:
+            self.page.keyboard.press("Control+s")
+            self.page.wait_for_timeout(500)
+            return is_done()
+
+        until(press, 60)
 
     def screenshot(self, name: str) -> None:
         """`HEXDAG_SCREENSHOTS=FOLDER` keeps a picture of each step."""
@@ -176,23 +186,21 @@ def test_a_pull_into_the_open_notebook_survives_her_next_save(opened: Any) -> No
 
     book.append(1, "  # mine")
     pull("LogisticRegression().fit", "LogisticRegression(C=3).fit")
-    book.page.keyboard.press("Control+s")
-    until(lambda: book.saved_text(1).endswith("# mine"), 60)
+    book.save_until(lambda: book.saved_text(1).endswith("# mine"))
     assert "C=3" in book.saved_text(3)
 
     book.append(3, "  # mine too")
     pull("C=3", "C=9")
     book.page.get_by_text("in a cell that you edited").wait_for()
-    book.page.keyboard.press("Control+s")
-    until(lambda: book.saved_text(3).endswith("C=3).fit(X_train, y_train)  # mine too"), 60)
+    book.save_until(lambda: book.saved_text(3).endswith("C=3).fit(X_train, y_train)  # mine too"))
     assert book.saved()[4]["cell_type"] == "raw"
     assert "C=9" in book.saved_text(4)
     assert book.page.locator(".jp-Dialog").count() == 0
 
+    expect(book.page.locator(".lm-TabBar-tab.jp-mod-dirty")).to_have_count(0)
     pull("A circle", "A ring")  # no pull changes prose, so JupyterLab asks as it always does
-    book.page.keyboard.press("Control+s")
-    book.page.locator(".jp-Dialog").get_by_role("button", name="Revert").click()
-    book.page.get_by_role("heading", name="A ring").wait_for()
+    book.save_until(book.page.locator(".jp-Dialog").count)
+    book.page.locator(".jp-Dialog").get_by_role("button", name=re.compile("Reload|Revert")).click()
+    book.page.locator(".jp-Cell", has_text="A ring").wait_for()
     book.append(1, " again")
-    book.page.keyboard.press("Control+s")
-    until(lambda: book.saved_text(1).endswith("# mine again"), 60)
+    book.save_until(lambda: book.saved_text(1).endswith("# mine again"))
