@@ -28,7 +28,7 @@ from ..plain_files.improve import file_request, open_file_study, planned, start_
 from ..runtime.stores import where
 from ..tuner.agent import Tuner
 from ..views.model.wording import clean
-from .dashboard_process import DashboardProcess
+from ..views.session.dashboard_process import DashboardProcess
 from .follow import FRAME, WORDS
 from .follow_study import follow_study
 from .improve_file import print_evidence, print_plan, say_nothing_is_proposed, say_what_is_new, typed_answer

@@ -120,12 +120,12 @@ def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], b
             return over
         if state.control is not None and not told_control:
             told_control = True
-            console.print(terminal_study.control(state), soft_wrap=True)
+            terminal.say(console, terminal_study.control(state))
         running.extend(f"e{number}" for number in range(known + 1, state.tried + 1))
         known = state.tried
         for id_ in [id_ for id_ in running if state.experiments[id_].state is not NodeState.RUNNING]:
             running.remove(id_)
-            console.print(terminal_study.line(study, study.experiment(id_)), soft_wrap=True)
+            terminal.say(console, terminal_study.line(study, study.experiment(id_)))
         if (idle := study.idle) and idle != told_idle:
             told_idle = idle
             console.print(Text(f"idle, because no agent can work: {idle}", "yellow"), soft_wrap=True)

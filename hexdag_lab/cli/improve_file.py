@@ -18,6 +18,7 @@ from ..command_agents.agent import CommandExperiments
 from ..core.base.errors import Refused
 from ..core.base.safe_text import safe, safe_line
 from ..core.base.wording import listed, span
+from ..core.machine.studies.requests import cannot_read
 from ..core.runs.sandbox import Sandbox
 from ..core.votes.ballot import Choice
 from ..core.votes.file_plan import FilePlan
@@ -36,14 +37,15 @@ from ..plain_files.improve import (
 )
 from ..plain_files.preparation import FileRequest, PreparedFile
 from ..tuner.agent import Tuning
-from ..views.model import card_model
 from ..views.render import terminal, terminal_study
+from ..views.render.terminal_verdict import print_verdict
 from .follow import WORDS
 from .follow_study import follow_study, say_detached
 from .parser import improving_lab, must_exist, screen
 from .study_limits import SHORT_SEARCH, is_short_search, limits_of, short_search_seconds
 
 Data = dict[str, Any]
+MORE_EXPERIMENTS = 20  #: that come with more time
 
 
 def improve_file(
@@ -184,13 +186,14 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
         if _is_unbeaten(study):
             console.print("No experiment beat your model. Search longer with --seconds, or add an agent with --with.")
         return 1 if study.state is None else 0
-    person, state = options.by or lab.owner.id, study.run.view.state
-    seen = print_evidence(study, proposal, console)
-    for note in card_model.review_so_far(state, state.proposals[proposal.id], person):
-        print(note)
-    choice, wish = _asked_about(proposal, Path(options.run).name)
+    person = options.by or lab.owner.id
+    seen = print_evidence(study, proposal, console, person)
+    choice, wish = _asked_about(proposal, Path(options.run).name, cannot_read(study.run.state, study.terms))
     if choice is Choice.REQUEST_CHANGES:
-        print(proposal.vote(person, choice, wish, via="terminal", seen=seen))
+        if wish:
+            terminal.say(console, str(proposal.vote(person, choice, wish, via="terminal", seen=seen)))
+        else:
+            study.extend(experiments=MORE_EXPERIMENTS, seconds=SHORT_SEARCH, by=person)
         return _follow(lab, study, request, options)
     return _finish(lab, study, proposal, seen, options, approves=choice is Choice.APPROVE)
 
@@ -208,17 +211,17 @@ def say_nothing_is_proposed(study: Study, file: str, console: Console) -> None:
     console.print(f"nothing is proposed, and {file} stays as it is")
 
 
-def print_evidence(study: Study, proposal: ProposalHandle, console: Console) -> str:
-    """Print a proposal's evidence and diff. Return what a ballot on it passes as `seen`."""
+def print_evidence(study: Study, proposal: ProposalHandle, console: Console, viewer: str = "") -> str:
+    """Print a proposal's diff, title and verdict. Return what a ballot on it passes as `seen`."""
     state = study.run.view.state
-    for line in terminal.study_lines(state, state.proposals[proposal.id]):
-        console.print(line, soft_wrap=True)
-    terminal.print_diff(console, state, state.proposals[proposal.id])
+    print_verdict(console, state, state.proposals[proposal.id], viewer)
     return str(state.proposals[proposal.id].seen)
 
 
-def _asked_about(proposal: ProposalHandle, file: str) -> tuple[Choice | None, str]:
-    """Ask a person at a terminal. Return her choice, and the changes that she asks for."""
+def _asked_about(proposal: ProposalHandle, file: str, cannot_read: str) -> tuple[Choice | None, str]:
+    """Ask a person at a terminal. Return her choice, and the changes that she asks for; none, if only for more time.
+
+    `cannot_read` names the study's agents if none of them would read her request."""
     if proposal.terminal:
         question = f"Write it into {file}? [y/N] "
     else:
@@ -226,6 +229,9 @@ def _asked_about(proposal: ProposalHandle, file: str) -> tuple[Choice | None, st
     word, _, wish = typed_answer(question).partition(" ")
     choice = WORDS.get(word.lower().rstrip(".,:;!"))
     if choice is Choice.REQUEST_CHANGES and not proposal.terminal:
+        if cannot_read and not wish.strip():
+            question = f"{cannot_read} cannot read. Press Enter to give it more time instead.\nWhat should change? "
+            return choice, typed_answer(question)
         wish = wish.strip() or typed_answer("What should change? ")
         return (choice if wish else None), wish
     return (Choice.APPROVE if word.lower() in ("y", "yes") and not wish else None), ""

@@ -15,6 +15,8 @@ from ..core.dag.changeset import Changeset
 from ..core.dag.node import NodeRef
 from ..core.dag.node import name_of as node_name
 from ..core.machine import messages as ms
+from ..core.machine.explain.markdown import pull_request
+from ..core.machine.explain.needed import needed_for
 from ..core.machine.proposals.other_results import set_in_name_of
 from ..core.machine.proposals.renewal import renewal_id
 from ..core.machine.state import RunState
@@ -148,6 +150,17 @@ class ProposalHandle(ProposalView):
         """The results of a trial of its nodes before the vote; None if there was no trial."""
         return TrialHandle(self._connection, self._run_id, self._id) if self._id in self._state.trials else None
 
+    def to_markdown(self) -> str:
+        """Return it as the text of a pull request: title, verdict, checks, diff, and the votes with their reasons.
+
+        HTML and Markdown in a reason, a name or the code are shown as text.
+        """
+        state = self.run_state
+        proposal = state.proposals[self._id]
+        diff = reviewed_diff(state, proposal, earlier=stored_functions(self._connection.shipping))
+        lines = diff.text.removesuffix("\n").split("\n") if diff.text else []
+        return pull_request(state, proposal, lines, diff.unseen, self._viewer).around(lines)
+
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
         return screens.bundle(self, repr(self))
 
@@ -219,7 +232,8 @@ class ProposalHandle(ProposalView):
 
         Returns:
             None, or a remark: that this ballot replaces an earlier one, that it is saved until the lab has a leader,
-            or what a study does about a request for changes.
+            what a study does about a request for changes, or whom the proposal waits for if a person's ballot
+            cannot decide it.
 
         Raises:
             NotAllowed: If `by` has no vote on this proposal.
@@ -232,6 +246,7 @@ class ProposalHandle(ProposalView):
             by, choice, reason, via, nodes=nodes, seen=seen, most_lost=most_lost, most_cost=most_cost
         )
         old = self._proposal.cast().get(message.by)
+        deciders = self._deciders_instead_of(message.by)
         answer = self._command(message)
         if isinstance(answer, Waits):
             return Voted(str(answer), waits=True)
@@ -239,7 +254,18 @@ class ProposalHandle(ProposalView):
         if evidence is not None and message.choice is Choice.REQUEST_CHANGES and self.answer:
             self._connection.read(evidence.study)  # a follower reads the two journals apart
             return Voted(safe_line(self.answer))
-        return None if old is None or not old.present else Voted(which_counts(message.by, message.choice, old))
+        remarks = [which_counts(message.by, message.choice, old)] if old is not None and old.present else []
+        if deciders and self.state is ProposalState.OPEN:
+            remarks.append(f"the vote is recorded, but does not decide: {self._id} waits for {deciders}")
+        return Voted("; ".join(remarks)) if remarks else None
+
+    def _deciders_instead_of(self, voter: str) -> str:
+        """Return whom the proposal waits for, if the voter is a person who is not among them."""
+        state = self._state
+        if voter not in state.seats or not state.seats[voter].human:
+            return ""
+        voters = needed_for(state, state.proposals[self._id], voter)
+        return "" if voter in voters.names else voters.words()
 
     def renew(
         self,

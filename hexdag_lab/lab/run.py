@@ -1092,6 +1092,8 @@ class Run:
     def report(self, path: str | PathLike[str]) -> Path:
         """Write the whole run into one HTML file, with a slider over time. The file needs no server.
 
+        The report of a notebook's or script's study has the verdict, the diff, the cells and the experiments instead.
+
         Args:
             path: The file to write.
 

@@ -11,7 +11,7 @@ from typing import Any
 
 from ..core.base.errors import HexdagError
 from ..core.base.screens import Screen
-from ..core.dag.cells import cells_in
+from ..core.dag.cells import CELLS, cells_in
 from ..lab import Lab, ProposalHandle, Run, SharedDraft, Study
 from ..lab.inbox import Inbox
 from ..lab.kernel import in_kernel
@@ -54,6 +54,10 @@ def render(value: object, screen: Screen) -> Any:
             from .session.user_session import Identity
 
             return WorkbenchWidget(lab, Identity(lab.owner.id, "notebook"))
+        case "report", Run() as run if cells_in(run.state.dag.nodes.get(CELLS)):
+            from .render.file_report import file_report
+
+            return file_report(run.state, [one.state for one in run.studies if one.state], lab_of(run).owner.id)
         case "report", Run() as run:
             from .render.report import report
 

@@ -18,7 +18,10 @@ from ..views.session.workbench import PageAddress, Scope, SendToPage, Workbench
 from ..views.web.sign_in import has_logins, logged_in
 from .base import RunComponent, check_type
 
-DECIDING = Scope(pages=("Decide", "Review"), actions=("vote", "vote_all", "try", "answer", "edit", "again"))
+DECIDING = Scope(
+    pages=("Decide", "Review"),
+    actions=("vote", "vote_all", "try", "answer", "edit", "again", "request_review", "extend_study"),
+)
 
 
 class WidgetVoter:

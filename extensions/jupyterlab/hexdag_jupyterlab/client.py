@@ -65,8 +65,9 @@ class Client:
     async def _open(self) -> None:
         command = [self.lab.python, "-m", "hexdag_lab", "serve", "--json", "--port", "0", "--agent", self.agent]
         pipe = asyncio.subprocess.PIPE
+        environment = {**self.lab.environment, "HEXDAG_SERVE_MEMBERS_ONLY": "1"}  # a look at the side bar adds nobody
         self._process = await asyncio.create_subprocess_exec(
-            *command, cwd=self.lab.directory, env=self.lab.environment, stdin=pipe, stdout=pipe, stderr=pipe
+            *command, cwd=self.lab.directory, env=environment, stdin=pipe, stdout=pipe, stderr=pipe
         )
         assert self._process.stdout is not None
         assert self._process.stderr is not None

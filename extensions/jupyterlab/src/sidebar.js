@@ -63,7 +63,7 @@ function cards(lab, acts, style) {
     if (message.act !== 'vote') return 'Open the dashboard for this.';
     try {
       const answer = await acts.vote(lab, card, message.choice, message.reason);
-      return answer.state === 'OPEN' ? answer.tally : answer.answer ?? '';
+      return answer.answer ? { remark: answer.answer } : '';
     } catch (error) {
       return error.message;
     }

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from ...core.base.errors import Refused
 from ...core.base.safe_text import visible
+from ...lab import Run
 from ...lab.lab import connection_of
 from ...lab.tools.saved_votes import pending_approvals
 from ..parser import Commands, watched
@@ -17,15 +18,23 @@ def add(commands: Commands) -> None:
     """Add it to the parser."""
     text = "write a run's approved changes into a file, and print the diff"
     pull = commands.add("pull", _pull, text, "run")
-    pull.add_argument("file", help="a Python file, a notebook, or the folder of a project")
+    pull.add_argument("file", nargs="?", help="a Python file, a notebook, or the folder of a project")
     pull.add_argument("--check", action="store_true", help="write nothing, and exit with 1 if the file is behind")
+    text = "print the text of a pull request in place of the diff; without a file, only print it"
+    pull.add_argument("--markdown", action="store_true", help=text)
 
 
 def _pull(options: argparse.Namespace) -> int:
     from ...lab.pull.pull import pull
 
+    if options.file is None and not options.markdown:
+        raise ValueError(f"name the file to write, as in: hexdag-lab pull {options.run} notebook.ipynb")
     with watched(options.store) as lab:
-        state = lab.open_run(options.run).state
+        run = lab.open_run(options.run)
+        state = run.state
+        if options.file is None:
+            print(_markdown(run, _latest_change(run)), end="")
+            return 0
         pending = pending_approvals(connection_of(lab), state)
         try:
             pulled = pull(connection_of(lab), state, Path(options.file), check=options.check)
@@ -34,10 +43,13 @@ def _pull(options: argparse.Namespace) -> int:
                 raise
             print(f"hexdag-lab: {refused}", file=sys.stderr)
             return 1
-    if pulled.diff:
-        print("\n".join(map(visible, f"{pulled.diff}\n{pulled.message}".rstrip("\n").split("\n"))))
-    elif not (pulled.left_out or pending):
-        print(f"{options.file} has all changes of run {options.run}")
+        if options.markdown:
+            applied = [version.proposal for version in state.versions if version.number in pulled.versions]
+            print(_markdown(run, [id_ for id_ in applied if id_] or _latest_change(run)), end="")
+        elif pulled.diff:
+            print("\n".join(map(visible, f"{pulled.diff}\n{pulled.message}".rstrip("\n").split("\n"))))
+        elif not (pulled.left_out or pending):
+            print(f"{options.file} has all changes of run {options.run}")
     remarks = [*pulled.left_out, *pulled.notes]
     remarks += [f"your edits were kept, and are not in the run: {', '.join(pulled.kept)}"] if pulled.kept else []
     remarks += map(visible, pending)
@@ -46,3 +58,15 @@ def _pull(options: argparse.Namespace) -> int:
     for remark in remarks:
         print(f"hexdag-lab: {remark}", file=sys.stderr)
     return 1 if pulled.left_out or pending or (options.check and pulled.diff) else 0
+
+
+def _latest_change(run: Run) -> list[str]:
+    """Return the id of the latest proposal that changes the run's code, and is applied or still open."""
+    changes = (p for p in run.state.proposals.values() if p.changes_graph and (p.version or not p.terminal))
+    if (latest := max(changes, key=lambda proposal: proposal.at, default=None)) is None:
+        raise Refused(f"run {run.id} has no open or approved change", rule="no-change", fix="propose one first")
+    return [latest.id]
+
+
+def _markdown(run: Run, proposals: list[str]) -> str:
+    return "\n".join(run.proposal(id_).to_markdown() for id_ in proposals)

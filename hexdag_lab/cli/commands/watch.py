@@ -10,15 +10,21 @@ import signal
 import sys
 import threading
 import time
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
+from ...core.base.safe_text import safe_line
+from ...core.base.wording import listed
 from ...core.votes.proposal import ProposalState, run_of
 from ...core.votes.study import parent_of
 from ...lab import Lab
+from ...lab.lab import connection_of
 from ...lab.run_index import GOING_ON, RunRow
 from ...runtime.stores import where
 from ..parser import Commands, screen, version, watched
+
+MEMBERS_ONLY = "HEXDAG_SERVE_MEMBERS_ONLY"  #: set by JupyterLab's side bar, whose users have not been invited
 
 
 def add(commands: Commands) -> None:
@@ -29,7 +35,7 @@ def add(commands: Commands) -> None:
     serve.add_argument(
         "--agent",
         action="append",
-        help="print an address for this agent; default: you, or the owner of the runs; repeatable",
+        help="print an address for this member, or for a new person; default: you, or the runs' owner; repeatable",
     )
     text = "for programs: print the addresses as JSON, agent -> address, and stop when standard input closes"
     serve.add_argument("--json", action="store_true", help=text)
@@ -98,10 +104,23 @@ def _serve(options: argparse.Namespace) -> None:
     )  # fmt: skip
     logins = access.logins_of(options.login)
     with watched(options.store) as lab:
+        if not os.environ.get(MEMBERS_ONLY):
+            _add_newcomers(lab, options.agent or ())
         tokens = dashboard.tokens_for(*(options.agent or access.owners(lab.owner.id, (r.by for r in lab.runs()))))
         server = dashboard.serve(lab, tokens, options.port, logins=logins, websocket_origin=_origins(options), **given)
         with contextlib.suppress(KeyboardInterrupt):
             dashboard.run(server, ready=lambda: _print_addresses(options, server.port, tokens))
+
+
+def _add_newcomers(lab: Lab, names: Iterable[str]) -> None:
+    """Without a seat, an address could not vote."""
+    from ...lab.agents.reviewers import add_to_open_runs
+
+    active = [row.id for row in lab.runs() if row.open or row.status in GOING_ON]
+    runs = list(dict.fromkeys([*active, *(parent_of(study.id) for study in lab.open_studies())]))
+    for name in names:
+        if added := add_to_open_runs(connection_of(lab), runs, name):
+            print(f"hexdag-lab: {safe_line(name)} is added to {listed(added)}, and can vote there", file=sys.stderr)
 
 
 def _print_addresses(options: argparse.Namespace, port: int, tokens: dict[str, str]) -> None:

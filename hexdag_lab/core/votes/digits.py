@@ -32,6 +32,13 @@ def rounded_score(score: float, margin: float | None) -> str:
     return rounded(score, min(margin, abs(score) / 10) if margin and score else margin)
 
 
+def rounded_as_printed(score: float) -> str:
+    """Return a file's test score with the digits that people print: "0.888", "14.260", "49,098"."""
+    if abs(score) >= 1000:
+        return f"{score:,.0f}"
+    return f"{score:.3f}" if abs(score) >= 0.1 else f"{score:.3g}"
+
+
 def rounded_gain(gain: float, noise: float | None, *, signed: bool = False) -> str:
     """Return a gain down to the first digit of its standard error, and with at least one digit of its own."""
     return rounded(gain, min(noise, abs(gain)) if noise else None, signed=signed)

@@ -12,17 +12,24 @@ from ..base.safe_text import safe_line
 from ..base.wording import span
 from ..runs.experiment import ControlOutcome
 from ..runs.metrics import Direction
-from .digits import margin_of, rounded_gain, rounded_interval, rounded_pair, rounded_score, rounded_share
-from .study import UNCONFINED, better
+from .digits import (
+    margin_of,
+    rounded_as_printed,
+    rounded_gain,
+    rounded_interval,
+    rounded_pair,
+    rounded_score,
+    rounded_share,
+)
+from .study import TEST_ROWS, UNCONFINED, better
 
 HoldoutVerdict = Literal["better", "worse", "unclear", "unchecked"]
 
 JITTER = 0.3  #: seconds by which two runs of the same code may differ
 _NO_METRICS: FrozenDict[tuple[float, float]] = FrozenDict()
 _CONTROL = {
-    "faithful": "Control: the unchanged code gave the run's results again in an experiment.",
-    "random": "Control: the unchanged code gave other results each time, so the search's best score is partly luck.",
-    "changed": "Control: the unchanged code did not give the run's results in an experiment, so approval adopts none.",
+    "random": "The unchanged code gave other results each time, so the validation score is partly luck.",
+    "changed": "The unchanged code did not give the run's results in an experiment, so an approval computes them anew.",
 }
 
 
@@ -168,6 +175,40 @@ class Evidence:
         before, after = self.seconds
         return after >= 3 * before and after >= before + JITTER
 
+    @property
+    def is_of_file(self) -> bool:
+        """Whether it is about an ordinary notebook or script.
+
+        :meta private:"""
+        return self.holdout == TEST_ROWS
+
+    @property
+    def has_fresh_holdout(self) -> bool:
+        """Whether the holdout has scored only the run, the baseline and this change.
+
+        :meta private:"""
+        return self.holdout_uses <= 3
+
+    def test_scores(self) -> tuple[str, str]:
+        """Return the holdout's scores as text. Those of a file have the digits of its plan, which has the first.
+
+        :meta private:"""
+        before, after = self.holdout_before, self.holdout_after
+        if before is None or after is None:
+            return "", ""
+        if self.is_of_file:
+            return rounded_as_printed(before), rounded_as_printed(after)
+        return rounded_pair(before, after, self.margin)
+
+    def interval_sentence(self) -> str:
+        """Return the interval in a sentence; "" if there is none.
+
+        :meta private:"""
+        if self.interval is None:
+            return ""
+        low, high = rounded_interval(*self.interval)
+        return f"The {100 * self.confidence:.10g} % interval of the test score's change is {low} to {high}."
+
     def lines(self, *, steps: bool = True) -> tuple[str, ...]:
         """Return the evidence as lines of text.
 
@@ -175,9 +216,10 @@ class Evidence:
             steps: Whether to include the steps, which contain text written by agents.
         """
         said = [f"Outdated: {self.outdated}."] if self.outdated else []
-        said += [*self._scores(), self._verdict(), *self.basis(), *self._side_effects(), *self.setbacks()]
-        if self.isolated:
-            said.append("Isolated: the objective got only plain data from changed code. Check the diff for leaks.")
+        said += [*self._scores(), self._verdict(), *self.basis()]
+        if self.interval is not None and self.control is not None and self.repeats == 1:
+            said.append("Measured with one seed, so the verdict is about this one fit.")
+        said += [*self.side_effects(), *self.setbacks()]
         said += [*self.cuts, *(() if self.confined else (UNCONFINED,))]
         said += [_step(step) for step in self.steps] if steps else []
         return tuple(map(safe_line, said))
@@ -187,11 +229,14 @@ class Evidence:
 
         :meta private:"""
         if self.interval is not None and self.control is not None:
-            yield f"{self._rows()} {self._fits()}"
+            yield self._rows()
+        if self.interval is not None and self.repeats > 1:
+            yield f"The code is random, so each side was fitted {self.repeats} times afresh."
         if self.holdout and self.looks > 1:
             stricter = "" if self.interval is None else " and the interval is stricter"
-            yield f"This is proposal {self.looks} of its study, so the holdout was seen{stricter}."
-        if self.control is not None:
+            seen = "the test rows were seen" if self.is_of_file else "the holdout was seen"
+            yield f"This is proposal {self.looks} of its study, so {seen}{stricter}."
+        if self.control in _CONTROL:
             yield _CONTROL[self.control]
         if (simpler := self.simpler) is not None:
             score, time = rounded_score(simpler.score, margin_of(self.noise)), span(simpler.seconds, digits=2)
@@ -215,9 +260,10 @@ class Evidence:
         """Say which scores are worse than those of an earlier proposal of the study; empty if none is.
 
         :meta private:"""
+        holdout = "the test score" if self.is_of_file else "the holdout"
         scores = (
             (self.objective, self.best, earlier.after, self.after),
-            ("the holdout", self.holdout_best or self.best, earlier.holdout_after, self.holdout_after),
+            (holdout, self.holdout_best or self.best, earlier.holdout_after, self.holdout_after),
         )
         losses = []
         for name, best, old, new in scores:
@@ -228,18 +274,16 @@ class Evidence:
     def _scores(self) -> Iterator[str]:
         change = _change(self.before, self.after, margin_of(self.noise))
         chosen = "best" if self.is_best else "one"
-        yield f"{self.objective}: {change}, {chosen} of {self.tried}; {better(self.best)} is better"
+        yield f"Validation {self.objective}: {change}, {chosen} of {self.tried}; {better(self.best)} is better"
         if self.holdout_before is not None and self.holdout_after is not None:
-            change = _change(self.holdout_before, self.holdout_after, self.margin)
-            label = "Holdout" if self.holdout == "holdout" else f"Holdout {self.holdout}"
-            yield f"{label}: {change}; {better(self.holdout_best or self.best)} is better; {uses_text(self)}"
+            share = rounded_share(self.holdout_before, self.holdout_after, self.margin)
+            change = " -> ".join(self.test_scores()) + (f" ({share})" if share else "")
+            label = {TEST_ROWS: "Test score", "holdout": "Holdout"}.get(self.holdout, f"Holdout {self.holdout}")
+            uses = "" if self.has_fresh_holdout else f"; {uses_text(self)}"
+            yield f"{label}: {change}; {better(self.holdout_best or self.best)} is better{uses}"
 
     def _verdict(self) -> str:
-        if self.interval is None:
-            return f"Verdict: {self.verdict}. {self.why}"
-        low, high = rounded_interval(*self.interval)
-        interval = f"The {100 * self.confidence:.10g} % interval of the holdout's change is {low} to {high}."
-        return f"Verdict: {self.verdict}. {interval} {self.why}".rstrip()
+        return " ".join(filter(None, (f"Verdict: {self.verdict}.", self.interval_sentence(), self.why)))
 
     def _rows(self) -> str:
         if self.is_sequence:
@@ -248,13 +292,10 @@ class Evidence:
             return f"The interval covers {self.rows:,} rows in {self.groups:,} groups."
         return f"The interval covers {self.rows:,} independent rows."
 
-    def _fits(self) -> str:
-        if self.repeats > 1:
-            return f"The code is random, so each side was fitted {self.repeats} times afresh, and it covers these fits."
-        return "The code gave the same again, so the verdict is about this one fit, not about other seeds."
+    def side_effects(self) -> Iterator[str]:
+        """Yield a line with the other numbers that are no setbacks.
 
-    def _side_effects(self) -> Iterator[str]:
-        """Yield a line with the other numbers that are no setbacks."""
+        :meta private:"""
         others = {name: values for name, values in self.metrics.items() if name not in self.much_worse}
         changes = [f"{name} {' -> '.join(rounded_pair(*values, None))}" for name, values in others.items()]
         if any(self.seconds) and not self.much_slower:
@@ -271,10 +312,8 @@ class Evidence:
 
 
 def uses_text(evidence: Evidence) -> str:
-    """Return how worn a holdout is. A first proposal already counts three uses: the run, the baseline and itself."""
-    if evidence.holdout_uses <= 3:
-        return "used only by the run and this study"
-    return f"used {evidence.holdout_uses} times so far, by the run and its studies"
+    """Return how worn a holdout is."""
+    return "not used before" if evidence.has_fresh_holdout else f"used {evidence.holdout_uses} times so far"
 
 
 def _change(before: float, after: float, margin: float | None) -> str:

@@ -22,6 +22,7 @@ PAUSES = (
 DEFAULT_EXPERIMENTS = 100
 UNLIMITED = 10**9 - 1  #: the `experiments` of a study that only its time limits
 THE_STUDY = "study"  #: a proposal's `by` if people wrote all its experiments; they may then vote on it
+TEST_ROWS = "on the test rows"  #: the name of the holdout in the evidence of a notebook or script
 MEAN_OF = "mean of "  #: begins the name of a score that is the mean of a sequence
 
 
@@ -141,7 +142,7 @@ class StudyTerms:
     @property
     def holdout_label(self) -> str:
         """The name of the holdout; "" if there is none."""
-        return self.holdout if self.plan is None else "on the test rows"
+        return self.holdout if self.plan is None else TEST_ROWS
 
     @property
     def holdout_node(self) -> str:

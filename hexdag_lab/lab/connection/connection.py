@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import threading
 from collections.abc import Callable, Container, Coroutine, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from itertools import count
 from typing import Any, NamedTuple, TypeVar
 
@@ -79,6 +79,7 @@ class Connection:
         given: By run, the graph that `lab.start` got, if its code had changed by then.
         idle_agents: By study and agent, how many experiments had ended when the agent last had no idea.
         hands_over: Whether `experiment` functions are left to the service, because this process is about to end.
+        closes: What ends with the lab, such as the dashboards of reviewers.
     """
 
     client: LabClient
@@ -106,6 +107,7 @@ class Connection:
         self.hands_over = False
         self.proposal_ids = ProposalIds()
         self.open = True
+        self.closes = ExitStack()
         self._functions: dict[str, Functions] = {}
         self._left: list[LabClient] = []
         self._changing = asyncio.Lock()  # held while the client is replaced or closed
@@ -364,6 +366,7 @@ class Connection:
     def close(self) -> None:
         """Close everything that was opened here, and let another process lead."""
         self._announced.taken_back()
+        self.closes.close()
         self.surroundings.close()
         try:
             self.run(self._shut(), 30)

@@ -43,6 +43,7 @@ class Pulled(NamedTuple):
         left_out: A sentence for each change of a node that cannot be written, and each decorator that was not approved.
         notes: Other reasons why the files may not give the run's results.
         kept: The definitions and settings in which the owner's edit differs from the run.
+        versions: The versions whose changes the diff of a graph's file has.
     """
 
     diff: str
@@ -50,6 +51,7 @@ class Pulled(NamedTuple):
     left_out: tuple[str, ...]
     notes: tuple[str, ...]
     kept: tuple[str, ...]
+    versions: tuple[int, ...] = ()
 
 
 class _Edit(NamedTuple):
@@ -95,6 +97,7 @@ def pull(connection: Connection, state: RunState, target: Path, *, check: bool) 
         left_out=tuple(dict.fromkeys(left_out)),
         notes=tuple(dict.fromkeys(notes)),
         kept=tuple(dict.fromkeys(name for merged in merges for name in merged.kept)),
+        versions=versions,
     )
 
 

@@ -562,7 +562,7 @@ class Study:
         if last is not None and stands and not study.ended and self.experiment(chosen) == study.proposed[-1][0]:
             self.stop(by)  # it has found nothing better since
             if study.was_asked and (by or self._by) == self._connection.owner.id:
-                print(safe_line(answer_of(study_of(self._started()))))
+                print(safe_line(answer_of(self._started())))
             return last
         if last is not None and stands and study.ended and not study.proposing:
             if experiment is None or chosen == study.proposed[-1][0]:

@@ -22,6 +22,9 @@ from ...core.machine import events as ev
 from ...core.machine import messages as ms
 from ...core.machine.budget.budget_requests import ASKER
 from ...core.machine.evolve import evolve
+from ...core.machine.explain.checklist import verdict_line
+from ...core.machine.explain.diffs import proposal_diff
+from ...core.machine.explain.title import title_of
 from ...core.machine.proposals.apply_proposal import deciders
 from ...core.machine.proposals.renewal import is_copy
 from ...core.machine.proposals.signatures import Signable, refused
@@ -88,10 +91,20 @@ class ProposalOutcome(NamedTuple):
     version: int | None
 
 
+class FileChange(NamedTuple):
+    """What a study has proposed for a notebook or script, as its journal has it."""
+
+    proposal: str
+    title: str
+    verdict: str
+    diff: str
+
+
 class Report(NamedTuple):
     """The result of an audit. `chained`: the first row that the hash chain covers, or 0; `head`: the signed head in the
     store; `outcomes`: by proposal; `missing`: those of the findings that are missing blobs, not changes;
-    `studies`: the reports of its studies, whose votes, findings and notes are also among its own."""
+    `studies`: the reports of its studies, whose votes, findings and notes are also among its own;
+    `file_changes`: the proposals for a notebook or script, if the run is of one."""
 
     run: str
     rows: int
@@ -104,6 +117,7 @@ class Report(NamedTuple):
     notes: tuple[str, ...]
     missing: tuple[Finding, ...] = ()
     studies: tuple[Report, ...] = ()
+    file_changes: tuple[FileChange, ...] = ()
 
 
 async def audited(
@@ -130,7 +144,20 @@ async def audited(
             report = report._replace(notes=(*report.notes, note))
         else:
             report = _with_study(report, part, tuple(audit.against(study)))
-    return report
+    return report._replace(file_changes=tuple(_file_changes(audit.state)))
+
+
+def _file_changes(state: RunState) -> Iterator[FileChange]:
+    for proposal in state.proposals.values():
+        if (evidence := proposal.evidence) is not None and evidence.is_of_file:
+            diff = proposal_diff(state, proposal).text
+            yield FileChange(proposal.id, title_of(state, proposal), verdict_line(evidence), diff)
+
+
+def _change_of(state: RunState, proposal: Proposal) -> str:
+    if proposal.evidence is not None and proposal.evidence.is_of_file:
+        return title_of(state, proposal)
+    return proposal.summary if proposal.kind == "study" else proposal.changeset.summary
 
 
 def _with_study(report: Report, study: Report, disagreements: tuple[Finding, ...]) -> Report:
@@ -169,9 +196,7 @@ async def _report(
     missing = tuple(Finding(blob.seq, f"{blob} is missing or damaged") for blob in lost)
     findings = tuple(sorted({*audit.findings, *missing}))
     outcomes = {
-        p.id: ProposalOutcome(
-            p.summary if p.kind == "study" else p.changeset.summary, p.state.value, deciders(p), p.version
-        )
+        p.id: ProposalOutcome(_change_of(audit.state, p), p.state.value, deciders(p), p.version)
         for p in audit.state.proposals.values()
     }
     outcomes |= {

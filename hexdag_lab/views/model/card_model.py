@@ -19,7 +19,7 @@ from ...core.machine.explain.title import change_in_words
 from ...core.machine.explain.work import records_in
 from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.state import RunState
-from ...core.machine.studies.opening import terms_of
+from ...core.machine.studies.opening import extensions_of, terms_of
 from ...core.machine.studies.requests import how_to_propose
 from ...core.runs.plan import plan
 from ...core.runs.run import is_set_by_hand
@@ -145,11 +145,25 @@ def revision_notes(state: RunState, proposal: Proposal, viewer: str = "") -> lis
     if earlier is not None and earlier.evidence is not None and (loss := evidence.loss_against(earlier.evidence)):
         way_back = how_to_propose(terms_of(state, evidence.study), earlier.evidence.experiment)
         notes.append(f"scores worse than {earlier.id}: {loss}; {way_back} proposes that one again")
+    notes += _more_time(state, proposal, evidence.study, viewer)
     if proposal.answer:
         notes.append(proposal.answer)
     elif requests_in(state, proposal, viewer):
         notes.append(f"study {evidence.study} reopens once a process leads the run: hexdag-lab attach {state.run}")
     return [wording.clean(note, 500) for note in notes]
+
+
+def _more_time(state: RunState, proposal: Proposal, study: str, viewer: str) -> list[str]:
+    """Say what has become of the last wish for more time since a study made its proposal."""
+    later = [extension for extension in extensions_of(state, study) if extension.at > proposal.at]
+    if not later:
+        return []
+    extension = later[-1]
+    if extension.state is ProposalState.APPLIED:
+        return [f"{extension.by} gave the search more time; if it finds something better, that replaces this proposal"]
+    if voters := needed_for(state, extension, viewer).words(viewer):
+        return [f"{extension.by} asks to give the search more time; that waits for {voters} as {extension.id}"]
+    return []
 
 
 def _rivals(state: RunState, proposal: Proposal) -> list[str]:

@@ -5,6 +5,7 @@ Times are in unix seconds, so that the card counts by itself. All texts are clea
 
 from __future__ import annotations
 
+import shlex
 from dataclasses import replace
 from fractions import Fraction
 from typing import Any
@@ -16,7 +17,8 @@ from ...core.machine.explain.title import title_of
 from ...core.machine.proposals.apply_proposal import deciders
 from ...core.machine.proposals.electorate import may_vote
 from ...core.machine.state import RunState
-from ...core.machine.studies.opening import evidence_now, handover, study_terms_in, taken_over
+from ...core.machine.studies.opening import evidence_now, handover, study_terms_in, taken_over, terms_of
+from ...core.machine.studies.requests import cannot_read
 from ...core.runs.run import NodeState
 from ...core.votes.proposal import Effect, Proposal, ProposalState
 from . import card_model, tally, wording
@@ -35,6 +37,7 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
     votes, needed = proposal.tally(state.policy, now, viewer), needed_for(state, proposal, viewer)
     evidence, open_ = evidence_now(state, proposal), not proposal.terminal
     terms = study_terms_in(state, proposal)
+    study = None if evidence is None else terms_of(state, evidence.study)
     is_narrow = all(len(line) <= LONGEST_ROUTINE for line in shown["source"] or ())
     data: CardData = {
         **shown,  # type: ignore[typeddict-item]  # mypy expects the optional keys here
@@ -47,6 +50,8 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
         "risk_why": risk.why,
         "evidence": None if evidence is None else evidence_data(evidence),
         "handover": handover(state, proposal),
+        "file": wording.clean(study.plan.file, 80) if study and study.plan else "",
+        "cannot_read": wording.clean(cannot_read(state, study), 80) if study else "",
         "terms": None if terms is None else terms_data(terms),
         "facts": facts(state, proposal) if open_ else [],
         "lost": lost(state, proposal) if open_ else None,
@@ -100,7 +105,7 @@ def barred(state: RunState, viewer: str) -> str:
     if not viewer:
         return wording.NOT_SIGNED_IN.format("vote")
     name = wording.clean(viewer, 40)
-    fix = f"Its owner can add you with lab.add_agent(hx.HumanAgent({name!r})), after lab.attach({state.run!r})."
+    fix = f"Its owner can add you with Request a review, or with `hexdag-lab serve --agent {shlex.quote(name)}`."
     return f"You cannot vote, because {name} is not a member of run {state.run}. {fix}"
 
 

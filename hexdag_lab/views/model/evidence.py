@@ -6,6 +6,7 @@ from typing import Literal
 
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import span
+from ...core.machine.explain.checklist import cautions_of, doubts_of, passed_by, score_line
 from ...core.votes.digits import margin_of, rounded, rounded_interval, rounded_pair, rounded_share
 from ...core.votes.evidence import Evidence, Gain, uses_text
 from ...core.votes.study import PAUSES, UNCONFINED, StudyTerms
@@ -16,8 +17,6 @@ from .review_data import EvidenceData, ScoreChange, SideEffect, StepData, TermsD
 
 def evidence_data(evidence: Evidence) -> EvidenceData:
     """Return the evidence without its steps."""
-    doubts = [f"Outdated: {evidence.outdated}."] if evidence.outdated else []
-    doubts += [] if evidence.confined else [UNCONFINED]
     return {
         "study": evidence.study,
         "experiment": evidence.experiment,
@@ -32,7 +31,10 @@ def evidence_data(evidence: Evidence) -> EvidenceData:
         "verdict": evidence.verdict,
         "why": safe_line(evidence.why),
         "isolated": evidence.isolated,
-        "doubts": [safe_line(text) for text in (*doubts, *evidence.cuts)],
+        "doubts": doubts_of(evidence),
+        "cautions": list(cautions_of(evidence)),
+        "passed": list(passed_by(evidence)),
+        "score": score_line(evidence),
         "confidence": f"{100 * evidence.confidence:.10g} %",
         "interval_text": None if evidence.interval is None else rounded_interval(*evidence.interval),
         "basis": list(evidence.basis()),
@@ -56,7 +58,9 @@ def _holdout(evidence: Evidence) -> ScoreChange | None:
         return None
     tones: dict[str, Literal["ok", "bad"]] = {"better": "ok", "worse": "bad"}
     best = evidence.holdout_best or evidence.best
-    return _score_change(evidence.holdout, before, after, evidence.margin, best, tones.get(evidence.verdict, "dim"))
+    change = _score_change(evidence.holdout, before, after, evidence.margin, best, tones.get(evidence.verdict, "dim"))
+    change["before_text"], change["after_text"] = evidence.test_scores()
+    return change
 
 
 def _score_change(

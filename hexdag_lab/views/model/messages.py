@@ -139,6 +139,14 @@ class DoAgain(_Do):
     proposal: str
 
 
+class DoRequestReview(_Do):
+    """Add a person to a proposal's run. The answer is the address at which that person can vote."""
+
+    act: Literal["request_review"]
+    proposal: str
+    name: str
+
+
 class DoSteer(_Do):
     """Pause, resume, cancel or finish the run."""
 
@@ -254,6 +262,7 @@ DoMessage = (
     | DoAnswer
     | DoEdit
     | DoAgain
+    | DoRequestReview
     | DoSteer
     | DoRetry
     | DoRerun
@@ -373,11 +382,12 @@ class BoardMessage(TypedDict):
 
 
 class DoneMessage(TypedDict):
-    """The outcome of action `n`: a text for the user, which may be empty."""
+    """The outcome of action `n`: a text for the user, which may be empty. It is an error, unless it is `ok`."""
 
     t: Literal["done"]
     n: int
     text: str
+    ok: NotRequired[bool]
 
 
 class ThereMessage(TypedDict):

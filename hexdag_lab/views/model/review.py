@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import cast
 
 from ...core.machine.explain.conversation import previous, thread
+from ...core.machine.explain.markdown import pull_request
 from ...core.machine.state import RunState
 from ...core.votes.proposal import Proposal
 from . import wording
@@ -21,6 +22,7 @@ def review_data(
     """Return the review of a proposal as `viewer` may see it. `renewal`: its copy, if it has expired and still fits."""
     card = decision(state, proposal, now, viewer) if renewal is None else expired(state, renewal, viewer)
     later = (other.id for other in state.proposals.values() if proposal.id in (other.in_reply_to, other.renews))
+    markdown = pull_request(state, proposal, card["source"], card["unseen"], viewer)
     return {
         "card": cast(CardData, card | {"live": True}),
         "error": "",
@@ -28,12 +30,23 @@ def review_data(
         "steps": [] if proposal.evidence is None else steps_data(proposal.evidence),
         "thread": _thread(state, proposal, viewer),
         "next": next(later, "") if proposal.terminal else "",
+        "markdown": (markdown.head, markdown.tail),
+        "may_request_review": viewer == state.owner and not proposal.terminal,
     }
 
 
 def no_review(why: str) -> ReviewData:
     """Return the page for a proposal that cannot be shown."""
-    return {"card": None, "error": why, "base": 0, "steps": [], "thread": [], "next": ""}
+    return {
+        "card": None,
+        "error": why,
+        "base": 0,
+        "steps": [],
+        "thread": [],
+        "next": "",
+        "markdown": ("", ""),
+        "may_request_review": False,
+    }
 
 
 def _thread(state: RunState, proposal: Proposal, viewer: str) -> list[RemarkData]:

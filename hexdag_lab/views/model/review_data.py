@@ -41,7 +41,8 @@ class SideEffect(TypedDict):
 class EvidenceData(TypedDict):
     """What a study has measured. `why` explains the verdict "unchecked" or "unclear"; `doubts` weaken all of it.
 
-    `basis` says what the verdict rests on. What got much worse is in `setbacks`, and not in `side_effects`."""
+    `basis` says what the verdict rests on. What got much worse is in `setbacks`, and not in `side_effects`.
+    `doubts`, `setbacks`, `cautions` and `passed` are the list of checks. `score` says what the test score is."""
 
     study: str
     experiment: str
@@ -57,6 +58,9 @@ class EvidenceData(TypedDict):
     why: str
     isolated: bool
     doubts: Sequence[str]
+    cautions: Sequence[str]
+    passed: Sequence[str]
+    score: str
     confidence: str
     interval_text: tuple[str, str] | None
     basis: Sequence[str]
@@ -173,7 +177,8 @@ class CardData(Card):
     """A proposal as one viewer may see it. Times are in unix seconds, and no text is markup.
 
     `waits` says who is needed ("Waits for you"), and `progress` is the rest of `tally`. `handover` says which of a
-    study's results an approval takes over. Only a `live` card has buttons."""
+    study's results an approval takes over. Only a `live` card has buttons. `file` is the notebook or script that it
+    changes, if its study is of one. `cannot_read` names that study's agents if none of them reads a request."""
 
     run: str
     heading: str
@@ -184,6 +189,8 @@ class CardData(Card):
     risk_why: str
     evidence: EvidenceData | None
     handover: str
+    file: str
+    cannot_read: str
     terms: TermsData | None
     facts: Sequence[FactData]
     lost: LostWork | None
@@ -236,7 +243,9 @@ class RemarkData(TypedDict):
 
 
 class ReviewData(TypedDict):
-    """The page *Review*. Without a card, `error` says why. `next` is a proposal that has taken its place."""
+    """The page *Review*. Without a card, `error` says why. `next` is a proposal that has taken its place.
+
+    `markdown` is the text of a pull request, before and after the lines of the diff."""
 
     card: CardData | None
     error: str
@@ -244,3 +253,5 @@ class ReviewData(TypedDict):
     steps: Sequence[StepData]
     thread: Sequence[RemarkData]
     next: str
+    markdown: tuple[str, str]
+    may_request_review: bool

@@ -12,13 +12,17 @@ from rich.console import Group
 from rich.text import Text
 
 from ..model.wording import clean
+from .terminal import diff
 
 WIDEST = 40  #: characters of names and other untrusted text in a column
 
 
 def as_text(report: Any) -> Group:
-    """The votes on each proposal with their proofs, the findings, and a summary."""
+    """The changes of a file with their verdicts, the votes with their proofs, the findings, and a summary."""
     lines: list[Any] = []
+    for change in report.file_changes:
+        lines += [Text(clean(change.title, 2 * WIDEST), "bold"), Text(change.verdict, "bold")]
+        lines += [diff(change.diff.removesuffix("\n").split("\n"), None), Text()]
     for id_ in dict.fromkeys(vote.proposal for vote in report.votes):
         lines += [Text(_outcome(report, id_), "bold"), _votes(vote for vote in report.votes if vote.proposal == id_)]
     lines += [Text(f"row {seq}: {clean(text, 500)}", "bold red") for seq, text in report.findings]
@@ -46,6 +50,8 @@ def as_json(report: Any) -> str:
         "outcomes": {id_: outcome._asdict() for id_, outcome in report.outcomes.items()},
         "findings": [finding._asdict() for finding in report.findings], "notes": list(report.notes),
     }  # fmt: skip
+    if report.file_changes:
+        data["file_changes"] = [change._asdict() for change in report.file_changes]
     if report.studies:
         data["studies"] = {study.run: {"rows": study.rows, "commits": study.links} for study in report.studies}
     return json.dumps(data, indent=1)
@@ -57,7 +63,7 @@ def _outcome(report: Any, proposal: str) -> str:
         return clean(proposal, WIDEST)
     became = f" as v{made.version}" if made.version else ""
     by = f" by {clean(made.by, 2 * WIDEST)}" if made.by else ""
-    return f"{clean(proposal, WIDEST)}, {clean(made.change, WIDEST)}: {made.state}{became}{by}"
+    return f"{clean(proposal, WIDEST)}, {clean(made.change, 2 * WIDEST)}: {made.state}{became}{by}"
 
 
 def _verdict(report: Any) -> str:

@@ -66,6 +66,25 @@ class SafeConsole(Console):
             yield segment if segment.control else Segment(UNSAFE.sub("", segment.text), segment.style)
 
 
+def say(console: Console, text: Text | str) -> None:
+    """Print a sentence. On a screen, its lines end between words; into a file or a pipe, it goes as one line."""
+    line = text if isinstance(text, Text) else Text(text)
+    if console.is_terminal:
+        line = Text("\n".join(rows_of(line.plain, console.width)), line.style)
+    console.print(line, soft_wrap=True)
+
+
+def rows_of(sentence: str, width: int) -> list[str]:
+    """Break a sentence between words, and never between a number and its unit. Further rows are indented."""
+    rows = [""]
+    for gap, word in re.findall(r"(\s*)(\S+(?: (?:%|s|min|h)(?!\w)\S*)?)", sentence):
+        if rows[-1] and cell_len(rows[-1] + gap + word) > width:
+            rows.append(f"  {word}")
+        else:
+            rows[-1] += gap + word
+    return rows
+
+
 def run(
     state: RunState,
     now: float | None = None,

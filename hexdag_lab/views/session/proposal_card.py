@@ -12,10 +12,10 @@ from .review_pages import ReviewPages
 from .run_parts import RunPart
 from .run_screen import RunScreen
 from .updates import Gone
-from .user_session import UserSession, outcome_of
+from .user_session import UserSession, done, outcome_of
 from .workbench import OUT_OF_SCOPE, SendToPage
 
-ACTIONS = ("vote", "try", "edit", "again")
+ACTIONS = ("vote", "try", "edit", "again", "request_review", "extend_study")
 
 
 class ProposalPart(RunPart):
@@ -45,4 +45,4 @@ class ProposalPart(RunPart):
     def _answer(self, message: DoMessage) -> None:
         text = outcome_of(self._user, self._reopen(), message) if message["act"] in ACTIONS else OUT_OF_SCOPE
         with suppress(Gone):
-            self._send({"t": "done", "n": message["n"], "text": text})
+            self._send(done(message["n"], text))

@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from ...core.base.encoding import composed
 from ...core.base.errors import DagError, HexdagError, Refused
 from ...core.base.frozen import FrozenDict
 from ...core.dag.changeset import Changeset
@@ -15,7 +16,7 @@ from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.dag import Dag
 from ...core.replica.conflicts import Resolution
 from ...core.votes.agent import Role
-from ...core.votes.ballot import Choice, choice_of
+from ...core.votes.ballot import choice_of
 from ...core.votes.proposal import run_of
 from ...core.votes.study import parent_of
 from ...lab import Lab, Run, SharedDraft, Study
@@ -24,6 +25,7 @@ from ...lab.run_index import GOING_ON
 from ..model import messages, tally
 from ..model.drafts import SETTLED, offered
 from ..model.wording import NOT_SIGNED_IN
+from .review_links import request_review
 
 _log = logging.getLogger(__name__)
 VERBS = ("pause", "resume", "cancel", "finish")
@@ -35,6 +37,20 @@ class Identity(NamedTuple):
 
     agent: str
     via: str
+
+
+class Success(str):
+    """The answer to an action that has worked, and yet has something to say."""
+
+    __slots__ = ()
+
+
+def done(number: int, text: str) -> messages.DoneMessage:
+    """Return the message that answers an action."""
+    message = messages.DoneMessage(t="done", n=number, text=str(text))
+    if isinstance(text, Success):
+        message["ok"] = True
+    return message
 
 
 class UserSession:
@@ -83,9 +99,7 @@ class UserSession:
         def cast(user: Identity) -> Voted | None:
             said = choice_of(choice)
             notice = self.lab.vote(proposal, user.agent, said, reason, user.via, seen=seen, most_lost=most_lost)
-            if said is Choice.REQUEST_CHANGES and notice and not notice.waits and self.lab.proposal(proposal).answer:
-                return None  # the card shows the study's answer, and keeps it up to date
-            return notice
+            return notice if notice and notice.waits else None  # the card shows all else, and keeps it up to date
 
         return self._as_user("vote", cast)
 
@@ -138,7 +152,7 @@ class UserSession:
             answer = do(self.identity)
         except HexdagError as error:
             return str(error)
-        return str(answer) if isinstance(answer, Voted) else ""
+        return Success(answer) if isinstance(answer, Voted) else ""
 
 
 # -- the actions of a page, by name
@@ -221,6 +235,13 @@ def _again(user: UserSession, m: messages.DoAgain) -> str:
     id_ = str(m["proposal"])
     proposal = user.lab.open_run(run_of(id_)).proposal(id_)
     return user.act("propose again", lambda by: proposal.propose_again(by))
+
+
+def _request_review(user: UserSession, m: messages.DoRequestReview) -> str:
+    if user.identity is None:
+        return NOT_SIGNED_IN.format("request a review")
+    name, in_notebook = composed(str(m["name"]).strip()), user.identity.via == "notebook"
+    return Success(request_review(user.lab, str(m["proposal"]), name, by=user.viewer, in_notebook=in_notebook))
 
 
 def _steer(user: UserSession, run: Run, m: messages.DoSteer) -> str:
@@ -312,6 +333,7 @@ _ON_LAB: Mapping[str, Callable[[UserSession, Any], str]] = {
     "vote": _vote, "vote_all": _vote_all, "try": _try, "answer": _answer, "edit": _edit, "again": _again,
     "drain": _drain, "choose": _choose, "stop_study": _stop_study, "propose_experiment": _propose_experiment,
     "extend_study": _extend_study, "stop_experiment": _stop_experiment, "discard_experiment": _discard_experiment,
+    "request_review": _request_review,
 }  # fmt: skip
 _ON_RUN: Mapping[str, Callable[[UserSession, Run, Any], str]] = {
     "steer": _steer, "retry": _retry, "rerun": _rerun, "stale": _stale, "revert": _revert, "set": _set_result,

@@ -25,7 +25,7 @@ from .lab_pages import LabPages
 from .review_pages import ReviewPages
 from .run_screen import PANES, RunScreen
 from .updates import Gone, Updates
-from .user_session import Identity, UserSession, outcome_of
+from .user_session import Identity, UserSession, done, outcome_of
 
 AGAIN = 0.5  #: seconds between two attempts to open the run of a cell
 FIRST_WITHIN = 1.2  #: seconds that a page waits for its first messages; then it is sent without them
@@ -250,7 +250,7 @@ class Workbench:
         allowed = self._scope is None or message.get("act") in self._scope.actions
         text = outcome_of(self.user, run, message) if allowed else OUT_OF_SCOPE
         with suppress(Gone):
-            self._send({"t": "done", "n": message.get("n", 0), "text": text})
+            self._send(done(message.get("n", 0), text))
             self.updates.do(self._refresh)
 
     # -- the content

@@ -15,6 +15,7 @@ export type ToServer =
   | DoAnswer
   | DoEdit
   | DoAgain
+  | DoRequestReview
   | DoSteer
   | DoRetry
   | DoRerun
@@ -169,6 +170,16 @@ export interface DoAgain {
   n: number;
   act: "again";
   proposal: string;
+}
+/**
+ * Add a person to a proposal's run. The answer is the address at which that person can vote.
+ */
+export interface DoRequestReview {
+  t: "do";
+  n: number;
+  act: "request_review";
+  proposal: string;
+  name: string;
 }
 /**
  * Pause, resume, cancel or finish the run.
@@ -571,6 +582,8 @@ export interface DraftFailure {
 }
 /**
  * The page *Review*. Without a card, `error` says why. `next` is a proposal that has taken its place.
+ *
+ * `markdown` is the text of a pull request, before and after the lines of the diff.
  */
 export interface ReviewData {
   card: CardData | null;
@@ -579,12 +592,19 @@ export interface ReviewData {
   steps: StepData[];
   thread: RemarkData[];
   next: string;
+  /**
+   * @minItems 2
+   * @maxItems 2
+   */
+  markdown: [string, string];
+  may_request_review: boolean;
 }
 /**
  * A proposal as one viewer may see it. Times are in unix seconds, and no text is markup.
  *
  * `waits` says who is needed ("Waits for you"), and `progress` is the rest of `tally`. `handover` says which of a
- * study's results an approval takes over. Only a `live` card has buttons.
+ * study's results an approval takes over. Only a `live` card has buttons. `file` is the notebook or script that it
+ * changes, if its study is of one. `cannot_read` names that study's agents if none of them reads a request.
  */
 export interface CardData {
   source: string[] | null;
@@ -617,6 +637,8 @@ export interface CardData {
   risk_why: string;
   evidence: EvidenceData | null;
   handover: string;
+  file: string;
+  cannot_read: string;
   terms: TermsData | null;
   facts: FactData[];
   lost: LostWork | null;
@@ -662,6 +684,7 @@ export interface CheckData {
  * What a study has measured. `why` explains the verdict "unchecked" or "unclear"; `doubts` weaken all of it.
  *
  * `basis` says what the verdict rests on. What got much worse is in `setbacks`, and not in `side_effects`.
+ * `doubts`, `setbacks`, `cautions` and `passed` are the list of checks. `score` says what the test score is.
  */
 export interface EvidenceData {
   study: string;
@@ -678,6 +701,9 @@ export interface EvidenceData {
   why: string;
   isolated: boolean;
   doubts: string[];
+  cautions: string[];
+  passed: string[];
+  score: string;
   confidence: string;
   interval_text: [string, string] | null;
   basis: string[];
@@ -980,12 +1006,13 @@ export interface OutputData {
   image: string;
 }
 /**
- * The outcome of action `n`: a text for the user, which may be empty.
+ * The outcome of action `n`: a text for the user, which may be empty. It is an error, unless it is `ok`.
  */
 export interface DoneMessage {
   t: "done";
   n: number;
   text: string;
+  ok?: boolean;
 }
 /**
  * A screen is gone. If the widget has another one, that one says hello.

@@ -6,7 +6,7 @@ import argparse
 import gc
 import json
 import signal
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, MutableMapping
 from contextvars import Context
 from functools import cache, partial
 from pathlib import Path
@@ -25,6 +25,7 @@ from ...lab.kernel import panel_serve_arguments
 from ..component import Component, on_loop, packed
 from ..model.messages import ToPage
 from ..render.module import bundle_text
+from ..session.review_links import served_with
 from ..session.updates import Bench
 from ..session.user_session import Identity
 from ..session.workbench import START, PageAddress, SendToPage, Workbench
@@ -77,6 +78,8 @@ def session(lab: Lab, tokens: Mapping[str, str], logins: Mapping[str, str] | Non
     if not has_token and (refusal := _refusal(document, user)):
         return RefusedPane(refusal)
     exchange_token(document, access, user)
+    if isinstance(tokens, MutableMapping):
+        served_with(lab, tokens)
     given = {key: values[0].decode("utf-8", "replace") for key, values in arguments.items() if values}
     place = PageAddress(**{key: given[key] for key in PageAddress._fields if key in given})
     return Dashboard(lab, identity, place)

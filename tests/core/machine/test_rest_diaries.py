@@ -299,7 +299,10 @@ def test_an_agent_alone_wakes_no_run_whatever_the_policy(cause):
     lab.propose("p1", lab.change().add_node(spec("more")), by="bob", cause=cause)
     lab.vote("p1", "cy")
     assert lab.state.proposals["p1"].state == "OPEN"
-    assert "an agent wants to wake this run" in lab.state.proposals["p1"].tally(lab.state.policy, 1.0).text
+    assert (
+        "this run has finished; the change would restart it"
+        in lab.state.proposals["p1"].tally(lab.state.policy, 1.0).text
+    )
     lab.vote("p1", "ada")
     assert lab.state.proposals["p1"].state == "APPLIED"
 

@@ -122,7 +122,7 @@ def _wake(step: Step) -> None:
 def _answer_requests(step: Step) -> None:
     study = study_of(step.state)
     if study.was_asked:
-        answer = ms.AnswerRequest(step.at, study.requests[-1].proposal, answer_of(study))
+        answer = ms.AnswerRequest(step.at, study.requests[-1].proposal, answer_of(step.state))
         step.act(ef.Send(parent_of(step.state.run), answer))
 
 

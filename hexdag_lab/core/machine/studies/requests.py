@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from math import ceil
 
+from ...base.wording import listed
 from ...votes.ballot import Choice
 from ...votes.digits import rounded_pair
 from ...votes.proposal import Proposal, ProposalState
@@ -16,6 +17,7 @@ from .. import events as ev
 from .. import messages as ms
 from ..state import RunState
 from ..step import Step
+from .evolve_studies import study_of
 from .opening import extend_study, extension_checks, extensions_of
 from .state import StudyState
 
@@ -102,12 +104,21 @@ def how_to_propose(terms: StudyTerms, experiment: str) -> str:
     return f"`hexdag-lab finish-study {parent_of(terms.id)} {experiment}`"
 
 
-def answer_of(study: StudyState) -> str:
+def cannot_read(state: RunState, terms: StudyTerms) -> str:
+    """Return a study's agents in words if none of them reads a request, as the tuner does not; else ""."""
+    seats = [state.seats[name] for name in terms.agents if name in state.seats]
+    return listed([seat.id for seat in seats]) if all(seat.no_foreign_code for seat in seats) else ""
+
+
+def answer_of(state: RunState) -> str:
     """Say what a study does about the requests for changes to its latest proposal, or what has come of them."""
+    study = study_of(state)
     name = study.terms.id
     if not study.ended or study.proposing:
         left = study.terms.experiments - study.used
-        return f"study {name} has reopened for up to {left:,} experiments, and its next proposal replaces this one"
+        reopened = f"study {name} has reopened for up to {left:,} experiments, and its next proposal replaces this one"
+        agents = cannot_read(state, study.terms)
+        return f"{agents} cannot read the request, and gets more time instead: {reopened}" if agents else reopened
     stands = f"study {name} has ended without a revision, so this proposal stands"
     new = study.in_order()[study.tried_before :]
     scores = {e.id: e.score for e in new if e.score is not None and not e.same_as and e.id not in study.excluded}

@@ -105,7 +105,9 @@ class PersonForRisk(WrappingPolicy):
         if electorate.owner in people and _needs_owner(self.policy):  # nobody else's yes would do, so no other no does
             people = (electorate.owner,)
         person = _one_of(ballots, people)
-        why = f"{', '.join(electorate.risky)}: high risk" if electorate.risky else "an agent wants to wake this run"
+        why = "this run has finished; the change would restart it"
+        if electorate.risky:
+            why = f"{', '.join(electorate.risky)}: high risk"
         risk = f"{'it comes from a study' if electorate.measured else why}, {person.text}"
         if person.verdict is Verdict.YES:
             return joined(opinion.verdict, [opinion, person])

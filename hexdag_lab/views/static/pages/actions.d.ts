@@ -7,3 +7,6 @@ export type Go = (change: Omit<GoMessage, "t">) => void;
 
 /** Sends an action. The answer is a text for the user, which is empty if there is nothing to say. */
 export type Acts = (action: Action) => Promise<string>;
+
+/** As `Acts`, for the actions of a card. One that has worked, and yet has something to say, answers with a remark. */
+export type CardActs = (action: Action) => Promise<string | { remark: string }>;

@@ -1,16 +1,17 @@
 // The card of a proposal: what would be done, why, what it costs and loses, and the buttons that decide.
 // The dashboard, widgets, cells and JupyterLab's side bar use the same one.
 
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import type { CardData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { ago, countdown } from "../workbench/format.js";
-import { Barred, Link, Said } from "./controls.tsx";
-import { Approve, Buttons, type Deciding, isDecided, Limit, mayAct, mayProposeAgain } from "./deciding.tsx";
+import { Barred, Link } from "./controls.tsx";
+import { Answer, Approve, Buttons, type Deciding, isDecided, Limit, mayAct, mayProposeAgain } from "./deciding.tsx";
 import { Parameters, ProposeAgain, Reject, useDeciding } from "./deciding.tsx";
 import { Diff } from "./diff.tsx";
 import { Terms } from "./evidence.tsx";
 import { Changes, Checks, Facts, Lost, Notes, Objective, outcomeOf, Scores, Since, Votes, Waits } from "./facts.tsx";
+import { useSeen } from "./hooks.ts";
 
 export type CardProps = {
   card: CardData;
@@ -46,8 +47,11 @@ const OfStudy = ({ card }: { card: CardData }) => (
   </>
 );
 
-/** The buttons stay in sight from the end of the diff on, or on a routine card from below the title. */
+/** The buttons stay in sight from below the title. Until the end of the diff has been, they say that there is more. */
 function Whole({ card, deciding, open }: FormProps) {
+  const end = useRef<HTMLDivElement>(null);
+  const hasSeenEnd = useSeen(end, card.routine || !card.source?.length);
+  const readOn = () => end.current?.scrollIntoView({ block: "center" });
   return (
     <article {...named(card)}>
       <h3>{card.heading}</h3>
@@ -71,16 +75,20 @@ function Whole({ card, deciding, open }: FormProps) {
           <Changes lines={card.changes} />
         )}
         <Diff of={card} />
-        <div class="after">
-          <Votes card={card} />
-          <Checks card={card} />
-          <Limit card={card} deciding={deciding} />
-          {card.live && (
-            <footer>
-              <Buttons card={card} deciding={deciding} />
-            </footer>
-          )}
-        </div>
+        <div ref={end} />
+        <Votes card={card} />
+        <Checks card={card} />
+        <Limit card={card} deciding={deciding} />
+        {card.live && (
+          <footer>
+            {!hasSeenEnd && (
+              <p class="read-on">
+                <Link act={readOn}>↓ Read the rest of the diff</Link>
+              </p>
+            )}
+            <Buttons card={card} deciding={deciding} />
+          </footer>
+        )}
       </div>
     </article>
   );
@@ -121,7 +129,7 @@ function Compact({ card, deciding, open }: FormProps) {
         </div>
       </div>
       {card.live && card.barred && <Barred why={card.barred} />}
-      <Said text={deciding.said} />
+      <Answer card={card} deciding={deciding} />
     </article>
   );
 }
@@ -146,7 +154,7 @@ function Decided({ card, deciding, open }: FormProps) {
         <b class={card.state === "APPLIED" ? "ok" : "dim"}>{outcomeOf(card)}</b> <span>{card.heading}</span>
         {card.receipt && <small class="dim"> {card.receipt}</small>}
         <Sides card={card} />
-        <Said text={deciding.said} />
+        <Answer card={card} deciding={deciding} />
       </summary>
       <p class="dim">
         {ago(card.at)}

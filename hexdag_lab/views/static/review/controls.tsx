@@ -34,10 +34,10 @@ export const Link = ({ act, children }: { act?: (() => void) | undefined; childr
     <span>{children}</span>
   );
 
-/** The answer to an action that did not work. */
-export const Said = ({ text }: { text: string }) =>
+/** The answer to an action. */
+export const Said = ({ text, failed = true }: { text: string; failed?: boolean }) =>
   text ? (
-    <p role="status" class="bad said">
+    <p role="status" class={failed ? "bad said" : "ok said"}>
       {text}
     </p>
   ) : null;

@@ -12,6 +12,15 @@ import { Host } from "./host.ts";
 export type Deciding = ReturnType<typeof useDeciding>;
 type Props = { card: CardData; deciding: Deciding };
 
+/** What the tuner gets in place of a request for changes. */
+const MORE_TIME = { experiments: 20, seconds: 180 };
+const RECORDED: Record<DoVote["choice"], string> = {
+  approve: "You have approved it.",
+  reject: "You have rejected it.",
+  request_changes: "You have asked for changes.",
+  abstain: "You have abstained.",
+};
+
 export const isDecided = (card: CardData) => !["DRAFT", "CHECKING", "OPEN", "APPROVED"].includes(card.state);
 /** Whether the viewer gets buttons. */
 export const mayAct = (card: CardData) => Boolean(card.live) && !card.barred;
@@ -26,15 +35,32 @@ export function useDeciding(card: CardData, acts: Acts) {
   const [limit, setLimit] = useState("");
   const [left, setLeft] = useState<string[]>([]);
   const [values, setValues] = useState<[node: string, key: string, text: string][]>([]);
-  const decide = (choice: DoVote["choice"]) => {
-    if (choice === "request_changes" && !reason.trim()) return action.say("Say in the text field what should change.");
+  const [unread, setUnread] = useState<string>(); // a request for changes that no agent would read
+  /** The text is in the field again if the action fails, and else signs no later vote. */
+  const sendWithReason = async (message: Parameters<Acts>[0], text: string, success: string) => {
+    setUnread(undefined);
+    setReason((await action.send(message, success)) ? text : "");
+  };
+  const vote = (choice: DoVote["choice"], text: string) => {
     const limits = choice === "approve" && limit !== "" ? { most_lost: limit } : {};
     const { id: proposal, seen, renewable: renew } = card;
-    return action.send({ act: "vote", proposal, choice, reason, seen, renew, ...limits });
+    const ballot = { act: "vote", proposal, choice, reason: text, seen, renew, ...limits } as const;
+    return sendWithReason(ballot, text, RECORDED[choice]);
   };
+  const decide = (choice: DoVote["choice"]) => {
+    if (choice !== "request_changes") return vote(choice, reason);
+    if (!card.cannot_read) {
+      return reason.trim() ? vote(choice, reason) : action.say("Say in the text field what should change.");
+    }
+    action.say("");
+    setUnread(reason.trim() || (unread ?? ""));
+    return setReason("");
+  };
+  const giveTime = (study: string) =>
+    sendWithReason({ act: "extend_study", study, ...MORE_TIME }, unread ?? "", "You have asked for more time.");
   const proposeEdit = () => {
     const kept = (card.added?.rows ?? []).map(({ node }) => node).filter((node) => !left.includes(node));
-    return action.send({ act: "edit", proposal: card.id, reason, kept, values });
+    return sendWithReason({ act: "edit", proposal: card.id, reason, kept, values }, reason, "Your edit is proposed.");
   };
   return {
     ...action,
@@ -46,7 +72,10 @@ export function useDeciding(card: CardData, acts: Acts) {
     setLeft,
     values,
     setValues,
+    unread,
+    vote,
     decide,
+    giveTime,
     proposeEdit,
   };
 }
@@ -78,7 +107,7 @@ export const ProposeAgain = ({ card, deciding }: Props) => (
   <button
     type="button"
     disabled={deciding.busy || !card.source}
-    onClick={() => deciding.send({ act: "again", proposal: card.id })}
+    onClick={() => deciding.send({ act: "again", proposal: card.id }, "It is proposed again.")}
   >
     Propose again
   </button>
@@ -92,7 +121,7 @@ export function Buttons({ card, deciding }: Props) {
     <>
       <input
         class="reason"
-        placeholder={`reason (goes to ${card.by})`}
+        placeholder={card.evidence ? "your reason, if you like" : `reason (goes to ${card.by})`}
         aria-label="Reason"
         value={deciding.reason}
         onInput={(event) => deciding.setReason(event.currentTarget.value)}
@@ -107,13 +136,42 @@ export function Buttons({ card, deciding }: Props) {
           type="button"
           disabled={busy || !card.source}
           title="Run the proposed nodes once before you decide; the results are used if it is approved"
-          onClick={() => send({ act: "try", proposal: card.id, seen: card.seen })}
+          onClick={() => send({ act: "try", proposal: card.id, seen: card.seen }, "The trial has started.")}
         >
           Try it
         </button>
       )}
-      <Said text={deciding.said} />
+      <Unread card={card} deciding={deciding} />
+      <Answer card={card} deciding={deciding} />
     </>
+  );
+}
+
+/** The answer to the last button. If the proposal still waits, it says for whom. */
+export function Answer({ card, deciding: { said, failed } }: Props) {
+  if (failed) return <Said text={said} />;
+  const waits = card.waits && !card.needs_you ? ` ${card.waits}.` : "";
+  return <Said text={said && said + waits} failed={false} />;
+}
+
+/** Offers more time in place of a request for changes that no agent of the study would read. */
+function Unread({ card, deciding: { unread, busy, vote, giveTime } }: Props) {
+  const study = card.evidence?.study;
+  if (unread === undefined || !study) return null;
+  return (
+    <div class="unread" role="status">
+      <p>
+        <b>{card.cannot_read}</b> cannot read {unread ? <q>{unread}</q> : "a request"}. It can only search longer.
+      </p>
+      <button type="button" class="leading" disabled={busy} onClick={() => void giveTime(study)}>
+        Give it more time
+      </button>
+      {unread && (
+        <button type="button" disabled={busy} onClick={() => void vote("request_changes", unread)}>
+          Send it anyway
+        </button>
+      )}
+    </div>
   );
 }
 

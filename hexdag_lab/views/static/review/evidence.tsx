@@ -3,7 +3,7 @@
 import { Check, CircleHelp, Equal, X } from "lucide-preact";
 import type { EvidenceData, ScoreChange, TermsData } from "../messages.d.ts";
 import { Badge, Doubts, Figure, Prose } from "./controls.tsx";
-import { whichIsBetter } from "./numbers.ts";
+import { counted, whichIsBetter } from "./numbers.ts";
 
 const VERDICTS = {
   better: { Icon: Check, word: "Better", tone: "ok" },
@@ -23,53 +23,64 @@ export function Verdict({ of, prefix = "" }: { of: EvidenceData["verdict"]; pref
   );
 }
 
+/** The test score is the headline. The search's own score takes its place only if there is none. */
 export function Evidence({ of }: { of: EvidenceData }) {
   const { holdout, objective } = of;
-  const chosen = `${of.is_best ? "Best" : "One"} of ${of.tried.toLocaleString("en")}`;
-  const why = of.why && `${of.verdict === "unclear" ? "Unclear" : "No verdict"}: ${of.why}`;
-  const isolated = "Isolated: the objective got only plain data from changed code. Check the diff for leaks.";
-  const basis = [...of.basis, of.isolated ? isolated : ""].join(" ").trim();
   return (
     <div class="evidence" role="group" aria-label="Evidence">
       <div class="measures">
         <div>
           <p>
-            <Verdict of={of.verdict} /> <b>Holdout</b>{" "}
-            {holdout && holdout.name !== "holdout" && <code>{holdout.name}</code>}
+            <Verdict of={of.verdict} /> <b>{holdout ? "Test score" : "Validation score"}</b>
           </p>
-          {holdout ? <Change of={holdout} /> : <p class="change dim">none</p>}
-          {holdout && <p class="dim">{of.uses_text}</p>}
+          <Change of={holdout ?? objective} />
+          <p class="dim">
+            <Prose text={holdout ? of.score : `${objective.name}; ${whichIsBetter(objective.best)}${chosen(of)}`} />
+          </p>
         </div>
         <Interval of={of} />
-        <div>
-          <p>
-            <b>Objective</b> {objective.name !== "objective" && <code>{objective.name}</code>}
-          </p>
-          <Change of={objective} />
-          <p class="dim">
-            {chosen}
-            {of.tried > 1 && ", so probably too optimistic"}
-          </p>
-        </div>
       </div>
-      <Doubts texts={[why, ...of.doubts, ...of.setbacks].filter(Boolean)} />
-      {of.side_effects.length > 0 && (
-        <p class="side-effects">
-          {of.side_effects.map(({ name, before, after }) => (
-            <span key={name}>
-              <span class="dim">{name}</span> <Figure text={before} /> → <Figure text={after} />
-            </span>
+      <Doubts texts={[...of.doubts, ...of.setbacks, ...of.cautions]} />
+      {of.passed.length > 0 && (
+        <ul class="passed" aria-label="Checks that passed">
+          {of.passed.map((text) => (
+            <li key={text}>
+              <Check size={15} class="ok" role="img" aria-label="passed" />
+              {text}
+            </li>
           ))}
-        </p>
+        </ul>
       )}
-      {basis && (
-        <p class="dim basis">
-          <Prose text={basis} />
-        </p>
-      )}
+      <Method of={of} />
     </div>
   );
 }
+
+const chosen = ({ tried, is_best: isBest }: EvidenceData) =>
+  tried > 1 ? `, ${isBest ? "the best" : "one"} of ${counted(tried, "experiment")}, so probably too optimistic` : "";
+
+const Method = ({ of }: { of: EvidenceData }) => (
+  <details class="method">
+    <summary class="dim">How it was measured</summary>
+    {of.holdout && (
+      <p>
+        Validation score ({of.objective.name}): <Figure text={of.objective.before_text} /> →{" "}
+        <Figure text={of.objective.after_text} />
+        {chosen(of)}.
+      </p>
+    )}
+    <p>
+      <Prose text={of.basis.join(" ")} /> No check sees labels that are pasted into the code, so read the diff.
+    </p>
+    <p class="side-effects">
+      {of.side_effects.map(({ name, before, after }) => (
+        <span key={name}>
+          <span class="dim">{name}</span> <Figure text={before} /> → <Figure text={after} />
+        </span>
+      ))}
+    </p>
+  </details>
+);
 
 const Change = ({ of }: { of: ScoreChange }) => (
   <p class="change">
@@ -79,7 +90,7 @@ const Change = ({ of }: { of: ScoreChange }) => (
     <strong>
       <Figure text={of.after_text} />
     </strong>{" "}
-    <Figure text={of.share} tone={`share ${of.tone}`} /> <small class="dim">{whichIsBetter(of.best)}</small>
+    <Figure text={of.share} tone={`share ${of.tone}`} />
   </p>
 );
 
@@ -94,7 +105,7 @@ function Interval({ of: { interval, interval_text: texts, holdout, confidence, v
   return (
     <div>
       <p>
-        <b>Change on the holdout</b>
+        <b>Change of the test score</b>
       </p>
       <svg class="interval" aria-hidden="true">
         <line class="axis" x1="0" x2="100%" y1="11" y2="11" />

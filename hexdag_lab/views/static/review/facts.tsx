@@ -53,9 +53,9 @@ export function Lost({ card: { lost, live } }: Props) {
   );
 }
 
-/** What an approval costs and loses. A study's opening changes nothing of the run. */
+/** What an approval costs and loses. A study's opening changes nothing of the run, and a file has no run of hers. */
 export const Facts = ({ card }: Props) =>
-  card.terms ? null : (
+  card.terms || card.file ? null : (
     <div class="effects">
       {card.handover && <p>{card.handover}</p>}
       <dl class="consequences">
@@ -116,10 +116,10 @@ export function Votes({ card }: Props) {
   return (
     <div class="votes">
       {card.ballots.map((ballot) => (
-        <Vote key={ballot.voter} of={ballot} />
+        <Vote key={ballot.voter} of={ballot} isWeighed={!card.file || Boolean(share) || !ballot.person} />
       ))}
       <p class="dim">
-        <Waits card={card} /> {card.progress}
+        <Waits card={card} /> {(!card.file || share) && card.progress}
       </p>
       {share && !card.decided_at && (
         <div
@@ -136,9 +136,11 @@ export function Votes({ card }: Props) {
   );
 }
 
-function Vote({ of: { voter, person, choice, trust, reason, limits } }: { of: BallotData }) {
+function Vote({ of, isWeighed }: { of: BallotData; isWeighed: boolean }) {
+  const { voter, person, choice, trust, reason, limits } = of;
   const [words, tone] = CHOICES[choice] ?? [choice, "dim"];
   const Icon = person ? User : Bot;
+  const weight = trust === null ? !person && "advice" : `trust ${trust.toFixed(2)}`;
   return (
     <div class="vote">
       <Icon size={16} role="img" aria-label={person ? "person" : "agent"} />
@@ -146,15 +148,15 @@ function Vote({ of: { voter, person, choice, trust, reason, limits } }: { of: Ba
         <b>{voter}</b> <span class={tone}>{words}</span>
         {limits && <span class="dim">, {limits}</span>}
       </span>
-      <span class="dim">{trust !== null ? `trust ${trust.toFixed(2)}` : person ? "" : "advice"}</span>
+      <span class="dim">{isWeighed && weight}</span>
       {reason && <p>{reason}</p>}
     </div>
   );
 }
 
-/** The checks, and the texts that had to be shortened. */
-export function Checks({ card: { checks, whole } }: Props) {
-  const passed = checks.filter(({ ok }) => ok).map(({ text }) => `✓ ${text}`);
+/** The checks of the graph, and the texts that had to be shortened. The graph of a file is not hers. */
+export function Checks({ card: { checks, whole, file } }: Props) {
+  const passed = checks.filter(({ ok }) => ok && !file).map(({ text }) => `✓ ${text}`);
   return (
     <>
       <Notes texts={checks.filter(({ ok }) => !ok).map(({ text }) => `✕ ${text}`)} tone="bad" />

@@ -2,23 +2,26 @@
 
 import type { RefObject } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
-import type { Acts } from "../pages/actions.d.ts";
+import type { CardActs } from "../pages/actions.d.ts";
 
-/** Returns a function that sends an action, whether one is on its way, and the answer to the last. */
-export function useAction(acts: Acts) {
-  const [said, say] = useState("");
+/** Returns a function that sends an action and gives its error, whether one is on its way, and the last answer. */
+export function useAction(acts: CardActs) {
+  const [{ said, failed }, setAnswer] = useState({ said: "", failed: false });
   const [busy, setBusy] = useState(false);
-  const send = async (action: Parameters<Acts>[0]) => {
+  const say = (error: string) => setAnswer({ said: error, failed: Boolean(error) });
+  /** `success` is said if the action works, and the server has nothing to add. */
+  const send = async (action: Parameters<CardActs>[0], success = "") => {
     setBusy(true);
     try {
       const answer = await acts(action);
-      say(answer);
-      return answer;
+      const [error, remark] = typeof answer === "string" ? [answer, success] : ["", answer.remark];
+      setAnswer({ said: error || remark, failed: Boolean(error) });
+      return error;
     } finally {
       setBusy(false);
     }
   };
-  return { said, say, busy, send };
+  return { said, failed, say, busy, send };
 }
 
 /** Returns the size of an element; undefined before it is first measured. */

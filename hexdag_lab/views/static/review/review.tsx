@@ -13,6 +13,7 @@ import { Changes, Checks, Facts, Objective, outcomeOf, Scores, Since, Votes, Wai
 import { useSeen } from "./hooks.ts";
 import { Host } from "./host.ts";
 import { counted } from "./numbers.ts";
+import { Sharing } from "./sharing.tsx";
 
 /** `pages`: the only pages that the host has, if it lacks some. `graph`: a picture of the changed nodes. */
 type Props = { data: ReviewData; acts: Acts; go: Go; pages?: string[] | null; graph?: ComponentChildren };
@@ -107,11 +108,7 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
         {isOpen ? (
           <>
             <p class="outlook dim">
-              {hasSeenEnd ? (
-                countdown(card) || "No deadline. Nothing changes until it is decided."
-              ) : (
-                <Link act={() => readOn(end.current)}>↓ Read the rest of the diff</Link>
-              )}
+              {hasSeenEnd ? outlookOf(card) : <Link act={() => readOn(end.current)}>↓ Read the rest of the diff</Link>}
             </p>
             <Buttons card={card} deciding={deciding} />
           </>
@@ -126,12 +123,18 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
                 Back to Decide
               </button>
             )}
-            <Said text={deciding.said} />
+            {deciding.failed && <Said text={deciding.said} />}
           </>
         )}
+        <Sharing card={card} data={data} acts={acts} />
       </footer>
     </main>
   );
+}
+
+function outlookOf(card: CardData): string {
+  if (card.may_vote && card.waits && !card.needs_you) return `${card.waits}. Your vote alone does not decide it.`;
+  return countdown(card) || "Nothing changes until it is decided.";
 }
 
 function readOn(end: Element | null) {
@@ -156,10 +159,12 @@ function Heading({ card, base, to }: { card: CardData; base: number; to: To }) {
       </div>
       <p class="dim">
         <b>{card.by}</b> proposed this {ago(card.at)} for{" "}
-        <Link act={to({ page: "Run", run: card.run })}>
-          {card.run} v{base}
-        </Link>
-        {study && [" · study ", <Link act={to({ page: "Studies", study })}>{study}</Link>]}
+        {card.file || (
+          <Link act={to({ page: "Run", run: card.run })}>
+            {card.run} v{base}
+          </Link>
+        )}
+        {study && !card.file && [" · study ", <Link act={to({ page: "Studies", study })}>{study}</Link>]}
         {countdown(card) && <b class="warn"> · {countdown(card)}</b>}
       </p>
       {card.evidence && card.reason && <p>{card.reason}</p>}
@@ -179,7 +184,10 @@ function Outcome({ card }: { card: CardData }) {
       <span class="dim">{card.receipt || card.why}</span>
       {card.version !== null && (
         <span class="pull">
-          To write it into your file: <code>hexdag-lab pull {card.run} FILE</code>
+          To write it into your file:{" "}
+          <code>
+            hexdag-lab pull {card.run} {card.file || "FILE"}
+          </code>
         </span>
       )}
     </>
@@ -198,7 +206,7 @@ function Steps({ steps, evidence, to }: { steps: StepData[]; evidence: EvidenceD
         <h3>How it got there</h3>
         {toStudy && <Link act={toStudy}>All experiments</Link>}
       </div>
-      <p class="dim">{counted(steps.length, "step")}, with the objective's change</p>
+      <p class="dim">{counted(steps.length, "step")}, with the change of the validation score</p>
       <ol class="steps">
         {steps.slice(0, all ? undefined : MOST_STEPS).map(({ experiment, by, reason, gain, change, noise }) => (
           <li key={experiment}>

@@ -1,4 +1,4 @@
-"""The demo's dashboard: `hexdag-lab serve` in another process."""
+"""A dashboard for one person: `hexdag-lab serve` in another process."""
 
 from __future__ import annotations
 
@@ -25,16 +25,21 @@ class DashboardProcess(ExitStack):
     def __enter__(self) -> Self:
         self._server = self.enter_context(
             subprocess.Popen(
-                [sys.executable, "-m", "hexdag_lab", "serve", "--json", "--port", "0", "--agent", self._person],
+                [sys.executable, "-m", "hexdag_lab", "serve", "--json", "--port", "0", f"--agent={self._person}"],
                 env={**os.environ, "HEXDAG_STORE": self._store},  # everybody can read the arguments of a process
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 text=True,
-                start_new_session=True,  # Ctrl-C is for the demo
+                start_new_session=True,  # Ctrl-C is for this process
             )
         )
         self.callback(self._server.kill)  # it holds nothing, and would report a gentler signal while it starts
         return self
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the server has not ended."""
+        return self._server.poll() is None
 
     def address(self) -> str:
         """Wait for the address, which has a token. Empty if it could not start, which it has said itself."""

@@ -1,0 +1,125 @@
+"""A study's evidence for the person who decides: the verdict, the test score, and a list of checks with a mark each.
+
+The card, the terminal, the Markdown and the report all take their words from here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from ...base.safe_text import safe_line
+from ...votes.digits import margin_of, rounded_pair, rounded_share
+from ...votes.evidence import Evidence
+from ...votes.proposal import Proposal
+from ...votes.study import UNCONFINED, better
+from ..state import RunState
+
+PASSED, WARNING, FAILED = "✓", "⚠", "✕"  #: the marks of checks
+_CHOICES = {
+    "approve": "approves",
+    "reject": "rejects",
+    "request_changes": "asks for changes",
+    "abstain": "abstains",
+    "absent": "did not answer",
+}
+
+
+class Checked(NamedTuple):
+    """A check with its mark."""
+
+    mark: str
+    text: str
+
+    def __str__(self) -> str:
+        return f"{self.mark} {self.text}"
+
+
+def verdict_line(evidence: Evidence) -> str:
+    """Return "Verdict: better. Test score 14.260 → 9.113 (-36 %)", or the verdict alone if there is no test score."""
+    verdict = f"Verdict: {evidence.verdict}."
+    if evidence.holdout_before is None or evidence.holdout_after is None:
+        return verdict
+    before, after = evidence.test_scores()
+    share = rounded_share(evidence.holdout_before, evidence.holdout_after, evidence.margin)
+    return f"{verdict} Test score {before} → {after}" + (f" ({share})" if share else "")
+
+
+def score_line(evidence: Evidence) -> str:
+    """Return what the test score is: "mean_absolute_error on 1,980 test rows; lower is better"."""
+    if evidence.holdout_before is None:
+        return ""
+    name = evidence.objective if evidence.is_of_file else evidence.holdout
+    rows = f" on {evidence.rows:,} test rows" if evidence.rows else ""
+    return safe_line(f"{name}{rows}; {better(evidence.holdout_best or evidence.best)} is better")
+
+
+def checks_of(evidence: Evidence) -> list[Checked]:
+    """Return all checks, the most alarming first."""
+    warnings = (*doubts_of(evidence), *evidence.setbacks(), *cautions_of(evidence))
+    checks = [Checked(FAILED, "The loss is too large to be chance.")] if evidence.verdict == "worse" else []
+    checks += [Checked(WARNING, safe_line(text)) for text in warnings]
+    return checks + [Checked(PASSED, text) for text in passed_by(evidence)]
+
+
+def doubts_of(evidence: Evidence) -> list[str]:
+    """Return what weakens all of the evidence."""
+    doubts = [f"Outdated: {evidence.outdated}."] if evidence.outdated else []
+    doubts += [] if evidence.confined else [UNCONFINED]
+    return [safe_line(text) for text in (*doubts, *evidence.cuts)]
+
+
+def cautions_of(evidence: Evidence) -> Iterator[str]:
+    """Yield why the verdict is not "better", and what else limits it."""
+    if evidence.why:
+        yield safe_line(evidence.why)
+    elif evidence.verdict == "unclear":
+        yield "The difference may be chance."
+    if evidence.control == "changed":
+        yield "Your unchanged code gave other results as an experiment than in your own run."
+    if evidence.holdout and not evidence.has_fresh_holdout:
+        yield f"The test rows have scored {evidence.holdout_uses} versions so far, so a gain may be partly luck."
+
+
+def passed_by(evidence: Evidence) -> Iterator[str]:
+    """Yield the checks that the change has passed."""
+    if evidence.verdict == "better":
+        yield "The gain is too large to be chance"
+    if evidence.isolated and not evidence.is_of_file:
+        yield "The new code had no hand in its own score"
+    elif evidence.isolated and evidence.confined and evidence.verdict != "unchecked":
+        yield "The new code never saw the test labels"
+    if evidence.holdout and evidence.has_fresh_holdout:
+        yield "The test rows played no part in the search"
+    if evidence.control == "faithful":
+        yield "Your unchanged code gives the same result again"
+    if evidence.interval is not None and evidence.control is not None:
+        yield "Measured with one seed" if evidence.repeats == 1 else f"Measured with {evidence.repeats} seeds"
+
+
+def method_of(evidence: Evidence) -> list[str]:
+    """Return how the evidence was measured, for a fold."""
+    sentences = (evidence.interval_sentence(), validation_line(evidence), *evidence.basis(), *evidence.side_effects())
+    return [safe_line(text) for text in sentences if text]
+
+
+def validation_line(evidence: Evidence) -> str:
+    """Return the score by which the search has chosen."""
+    before, after = rounded_pair(evidence.before, evidence.after, margin_of(evidence.noise))
+    line = f"Validation score ({evidence.objective}): {before} → {after}"
+    if evidence.tried == 1:
+        return f"{line}."
+    chosen = "the best" if evidence.is_best else "one"
+    return f"{line}, {chosen} of {evidence.tried:,} experiments, so probably too optimistic."
+
+
+def steps_of(evidence: Evidence) -> list[str]:
+    """Return the experiments that led to the change: who made each, and why."""
+    return [safe_line(f"{step.by}: {step.reason or 'no reason given'}") for step in evidence.steps]
+
+
+def votes_on(state: RunState, proposal: Proposal, viewer: str | None) -> Iterator[tuple[str, str]]:
+    """Yield each voter with her choice and reason, as far as `viewer` may know them."""
+    for ballot in proposal.seen_by(viewer, state.policy):
+        choice = _CHOICES.get(ballot.choice.value, "has voted")
+        yield ballot.voter, f"{choice}: {ballot.reason}" if ballot.reason else choice

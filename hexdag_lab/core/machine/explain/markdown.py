@@ -1,0 +1,96 @@
+"""A proposal as the text of a pull request. Whatever people and agents have written stays text."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from html import escape
+from typing import NamedTuple
+
+from ...base.safe_text import safe_line
+from ...votes.evidence import Evidence
+from ...votes.proposal import Proposal
+from ..state import RunState
+from ..studies.opening import evidence_now
+from . import checklist
+from .needed import needed_for
+from .review import objective_note
+from .title import title_of
+
+#: An underscore inside a word is no markup, so names stay readable.
+_MARKUP = re.compile(r"[\\`*\[\]|~#$]|(?<![^\W_])_|_(?![^\W_])|^[-+=]")
+
+
+class PullRequest(NamedTuple):
+    """The Markdown before and after the lines of the diff. A page has these lines already, and gets them only once."""
+
+    head: str
+    tail: str
+
+    def around(self, diff: Sequence[str]) -> str:
+        """Return the whole text."""
+        return self.head + "\n".join(diff) + self.tail
+
+
+def pull_request(
+    state: RunState, proposal: Proposal, diff: Sequence[str], unseen: Sequence[str], viewer: str | None
+) -> PullRequest:
+    """Return title, verdict, checks, diff and votes as `viewer` may see them. `unseen`: what the diff leaves out."""
+    evidence = evidence_now(state, proposal)
+    above = [f"## {as_text(title_of(state, proposal))}"]
+    if evidence is not None:
+        above.append(_verdict(evidence))
+    if proposal.reason:
+        above.append(f"> {as_text(proposal.reason)}")
+    above.append(_list(map(as_text, _checks(state, proposal, evidence, unseen))))
+    below = ["### Votes", _list(_votes(state, proposal, viewer))]
+    if evidence is not None:
+        below += ["### Experiments that led to it", _list(map(as_text, checklist.steps_of(evidence)))]
+        method = _list(map(as_text, checklist.method_of(evidence)))
+        below += ["<details><summary>How it was measured</summary>", method, "</details>"]
+    head, tail = ("\n\n".join(filter(None, parts)) for parts in (above, below))
+    if not diff:
+        return PullRequest(f"{head}\n\n", f"{tail}\n")
+    fence = _fence_for(diff)
+    return PullRequest(f"{head}\n\n{fence}diff\n", f"\n{fence}\n\n{tail}\n")
+
+
+def as_text(text: str) -> str:
+    """Return Markdown that shows a text as it is, in one line."""
+    line = _MARKUP.sub(r"\\\g<0>", " ".join(safe_line(text).split()))
+    return re.sub(r"^(\d+)([.)])(?= |$)", r"\1\\\2", escape(line, quote=False))  # it would start a list
+
+
+def _verdict(evidence: Evidence) -> str:
+    lines = [f"**{as_text(checklist.verdict_line(evidence))}**", as_text(checklist.score_line(evidence))]
+    return "\n\n".join(filter(None, lines))
+
+
+def _checks(state: RunState, proposal: Proposal, evidence: Evidence | None, unseen: Sequence[str]) -> Iterator[str]:
+    note = objective_note(state, proposal)
+    warnings = [note.text, *unseen] if note is not None and note.warns else unseen
+    yield from (f"{checklist.WARNING} {text}" for text in warnings)
+    yield from (f"{checklist.FAILED} {check.message}" for check in proposal.checks if not check.ok)
+    if evidence is not None:
+        yield from map(str, checklist.checks_of(evidence))
+    else:
+        yield from (f"{checklist.PASSED} {check.message or check.rule}" for check in proposal.checks if check.ok)
+
+
+def _votes(state: RunState, proposal: Proposal, viewer: str | None) -> Iterator[str]:
+    for voter, said in checklist.votes_on(state, proposal, viewer):
+        yield f"**{as_text(voter)}** {as_text(said)}"
+    if voters := needed_for(state, proposal, viewer or "").words():
+        yield f"Waits for {as_text(voters)}"
+    else:
+        yield proposal.state.value.capitalize()
+
+
+def _list(items: Iterable[str]) -> str:
+    return "\n".join(f"- {item}" for item in items)
+
+
+def _fence_for(lines: Sequence[str]) -> str:
+    """Return more backticks than the code has in a row, so that it cannot end its block."""
+    longest = max((len(run) for line in lines for run in re.findall("`+", line)), default=0)
+    return "`" * max(3, longest + 1)

@@ -1,0 +1,57 @@
+"""Adds a colleague to a run as a person who can vote, also from a process that does not lead the lab."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+
+from ...agents import HumanAgent
+from ...core.base.errors import NotAllowed, Refused
+from ...core.machine import messages as ms
+from ...core.votes.agent import Role, Seat
+from ...runtime.follower import sent
+from ..connection.connection import Connection
+from ..tools.saved_votes import count_saved_votes
+from .invitation import invited
+from .seats import seat_of
+
+MAX_NAME_LENGTH = 40
+
+
+def add_reviewer(connection: Connection, run_id: str, name: str) -> None:
+    """Give a person a seat in a run, unless she has one. Raises `Refused` for a name that cannot review."""
+    if not 0 < len(name) <= MAX_NAME_LENGTH or not name.isprintable():
+        text = f"a reviewer's name must have 1 to {MAX_NAME_LENGTH} printable characters"
+        raise Refused(text, rule="name", fix='type one such as "marie"')
+    state = connection.read(run_id)
+    seat = state.seats.get(name)
+    if name in invited(connection) or (seat is not None and not seat.human):
+        raise NotAllowed(f"{name} is an agent, not a person", rule="name-taken", fix="choose another name")
+    if seat is not None and seat.role is Role.OBSERVER:
+        fix = f"lab.add_agent(hx.HumanAgent({name!r})) gives that person a vote"
+        raise NotAllowed(f"{name} is an observer, who cannot vote", rule="role", fix=fix)
+    if seat is None:
+        _join(connection, run_id, seat_of(HumanAgent(name), connection.shipping, connection.keys))
+
+
+def add_to_open_runs(connection: Connection, runs: Sequence[str], name: str) -> list[str]:
+    """Give a person a seat in those of some runs where she has none, and return these.
+
+    An agent gets none, nor does somebody whose role was limited in one of the runs."""
+    seats = [seat for run_id in runs if (seat := connection.read(run_id).seats.get(name))]
+    if name in invited(connection) or any(not seat.human or seat.role is not Role.ORCHESTRATOR for seat in seats):
+        return []
+    new = [run_id for run_id in runs if name not in connection.read(run_id).seats]
+    for run_id in new:
+        add_reviewer(connection, run_id, name)
+    return new
+
+
+def _join(connection: Connection, run_id: str, seat: Seat) -> None:
+    message = ms.Join(time.time(), seat)
+    if connection.goes_on(run_id) or connection.leads:
+        connection.run(connection.client.adopt(run_id, connection.owner.id), 60)  # the leader may have let it go
+        connection.command(run_id, message)
+    else:  # like a vote, it waits in the store if the run needs a real leader
+        connection.run(sent(connection.store, run_id, message, connection.shipping.key))
+        count_saved_votes(connection, run_id, connection.owner.id)

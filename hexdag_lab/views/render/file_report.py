@@ -1,0 +1,98 @@
+"""The report of a notebook's or script's study: verdict, diff and her own code, as one page without scripts.
+
+The nodes of such a run are ours, and some have her test labels as their result, so it shows none.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from html import escape
+
+from ...core.base.safe_text import safe_line, visible
+from ...core.dag.cells import CELLS, cells_in, place
+from ...core.dag.code.secrets import masked_code
+from ...core.machine.explain import checklist
+from ...core.machine.explain.title import title_of
+from ...core.machine.state import RunState
+from ...core.machine.studies.opening import evidence_now
+from ...core.machine.studies.state import StudyState
+from ...core.votes.proposal import Proposal
+from ..model.figures import score_column
+from ..model.shown_diff import review
+from .pictures import listing
+
+_POLICY = "default-src 'none'; style-src 'unsafe-inline'"
+_STYLE = """
+:root { color-scheme: light dark; --line: #8885 }
+body { max-width: 900px; margin: auto; padding: 16px; font: 14px/1.5 system-ui, sans-serif; overflow-wrap: anywhere }
+h1 { margin: 0; font-size: 22px } h2 { margin: 28px 0 8px; font-size: 16px } h3 { margin: 12px 0 4px; font-size: 13px }
+article + article { margin-top: 28px; padding-top: 16px; border-top: 1px solid var(--line) }
+ul { padding: 0; list-style: none } summary { cursor: pointer }
+pre { margin: 4px 0; padding: 8px; border: 1px solid var(--line); border-radius: 8px; white-space: pre-wrap }
+table { width: 100%; border-collapse: collapse }
+th, td { padding: 3px 8px 3px 0; border-bottom: 1px solid var(--line); text-align: left; vertical-align: top }
+th, td:not(:last-child) { white-space: nowrap }
+.verdict { margin: 12px 0 0; font-size: 18px; font-weight: 600; color: light-dark(#7d4e00, #f0c36d) }
+.better { color: light-dark(#0f7045, #74d3a5) } .worse { color: light-dark(#b42318, #ffa094) }
+.dim { margin: 0; color: light-dark(#57606a, #b3bac2) }
+"""
+
+
+def file_report(state: RunState, studies: Sequence[StudyState], viewer: str) -> str:
+    """Render the proposals of a file's run, the latest first, and then its code and its experiments."""
+    file = state.dag.nodes[CELLS].params["file"]
+    proposals = sorted((p for p in state.proposals.values() if p.evidence), key=lambda proposal: -proposal.at)
+    parts = [_proposal(state, proposal, file, viewer) for proposal in proposals]
+    parts = parts or [_tag("h1", file), "<p>No change has been proposed.</p>"]
+    parts += [_cells(state, file), *map(_experiments, studies)]
+    title = f"{file}: {title_of(state, proposals[0])}" if proposals else file
+    return f"""<!doctype html>
+<html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
+<meta http-equiv="Content-Security-Policy" content="{_POLICY}">
+{_tag("title", title)}<style>{_STYLE}</style></head>
+<body><main>{"".join(parts)}</main></body></html>
+"""
+
+
+def _proposal(state: RunState, proposal: Proposal, file: str, viewer: str) -> str:
+    evidence = evidence_now(state, proposal)
+    assert evidence is not None
+    diff = review(state, proposal).diff
+    votes = [" ".join(vote) for vote in checklist.votes_on(state, proposal, viewer)]
+    parts = [
+        _tag("h1", title_of(state, proposal)),
+        _tag("p", f"{file} · proposed by {proposal.proposer} · {proposal.state.value.lower()}", "dim"),
+        _tag("p", checklist.verdict_line(evidence), f"verdict {evidence.verdict}"),
+        _tag("p", checklist.score_line(evidence), "dim"),
+        _list(map(str, checklist.checks_of(evidence))),
+        listing(diff.lines, diff.unseen),
+        f"<h2>Votes</h2>{_list(votes)}" if votes else "",
+        f"<details><summary>How it was measured</summary>{_list(checklist.method_of(evidence))}</details>",
+    ]
+    return f"<article>{''.join(parts)}</article>"
+
+
+def _cells(state: RunState, file: str) -> str:
+    parts = [_tag("h2", f"The code of {file}, {'as approved' if state.version > 1 else 'unchanged'}")]
+    for number, text in cells_in(state.dag.nodes[CELLS]).items():
+        code = "\n".join(map(visible, masked_code(text).rstrip().split("\n")))
+        parts += [_tag("h3", place(file, number)), f"<pre>{escape(code)}</pre>"]
+    return "".join(parts)
+
+
+def _experiments(study: StudyState) -> str:
+    scores = score_column(study)
+    rows = ["<tr><th>experiment</th><th>by</th><th>validation score</th><th>idea</th></tr>"]
+    for record in study.in_order():
+        cells = (record.id, record.by, scores.get(record.id) or "none", record.reason)
+        rows += [] if record.look else [f"<tr>{''.join(_tag('td', cell) for cell in cells)}</tr>"]
+    return f"<h2>Experiments</h2><table>{''.join(rows)}</table>"
+
+
+def _list(items: Iterable[str]) -> str:
+    return f"<ul>{''.join(_tag('li', item) for item in items)}</ul>"
+
+
+def _tag(name: str, text: str, css_class: str = "") -> str:
+    attribute = f' class="{css_class}"' if css_class else ""
+    return f"<{name}{attribute}>{escape(safe_line(text))}</{name}>"

@@ -1,0 +1,96 @@
+"""A colleague is asked for a review, and gives it on a phone or a laptop."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing
+from typing import Any
+
+import pytest
+from playwright.sync_api import expect
+
+import hexdag_lab as hx
+from tests.lab.study.conftest import DAG, improved, slope
+
+from .conftest import PHONE, Pages, Serving
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(180)]
+LAPTOP = {"viewport": {"width": 1280, "height": 800}}
+LONG = "def {}({}):\n" + "".join(f"    x{n} = {n}\n" for n in range(30)) + "    return {}\n"
+
+
+@pytest.fixture
+def served() -> Iterator[tuple[hx.Run, hx.Lab, str]]:
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab, closing(Serving(lab, {"t": "dana"})) as serving:
+        run = lab.start(DAG, run_id="fit")
+        run.wait(30)
+        yield run, lab, f"{serving.address}?token=t"
+
+
+def button(page: Any, name: str) -> Any:
+    return page.get_by_role("button", name=name, exact=True).first
+
+
+def test_a_colleague_gets_an_address_and_each_button_answers_on_his_first_screen(served: Any, pages: Pages) -> None:
+    run, _, address = served
+    study = improved(run, sandbox=False)
+    study.submit(**slope(3.0), code={"features": LONG.format("features", "rows", "rows")}, reason="steeper").wait(30)
+    proposal = study.propose()
+    hers = pages.open(
+        f"{address}&page=Review&proposal={proposal.id}", permissions=["clipboard-read", "clipboard-write"]
+    )
+    button(hers, "Request a review").click(timeout=60_000)
+    hers.keyboard.type("marie\n")
+
+    phone = pages.open(hers.locator(".address").inner_text(), **PHONE)
+    expect(phone.get_by_role("heading", name="Steeper")).to_be_in_viewport(ratio=1, timeout=60_000)
+    expect(phone.locator(".evidence .pill")).to_be_in_viewport(ratio=1)
+    for name, reason, answer in (
+        ("Ask for changes", "too slow", "You have asked for changes. Waits for dana."),
+        ("Reject", "still slow", "You have rejected it. Waits for dana."),
+        ("Approve", "", "You have approved it. Waits for dana."),
+    ):
+        expect(button(phone, name)).to_be_in_viewport(ratio=1)
+        phone.get_by_label("Reason").press_sequentially(reason)
+        button(phone, name).tap()
+        expect(phone.locator(".said.ok", has_text=answer)).to_be_in_viewport(ratio=1)
+        expect(phone.get_by_label("Reason")).to_have_value("")
+        assert [ballot.reason for ballot in proposal.tally.ballots] == [reason]
+
+    expect(hers.locator(".vote")).to_contain_text("approves")
+    button(hers, "Copy as Markdown").click()
+    hers.get_by_text("Copied.").wait_for()
+    assert (hers.evaluate("navigator.clipboard.readText()"), pages.errors) == (proposal.to_markdown(), [])
+
+
+def test_a_request_that_only_the_tuner_would_get_offers_more_time(served: Any, pages: Pages) -> None:
+    run, _, address = served
+    study = improved(run, sandbox=False, agents=[hx.Tuner()], experiments=4)
+    study.wait(60)
+    proposal = study.proposal or study.propose("e1")
+    phone = pages.open(f"{address}&page=Review&proposal={proposal.id}", **PHONE)
+    phone.get_by_label("Reason").fill("drop the scaler", timeout=60_000)
+    button(phone, "Ask for changes").tap()
+    expect(phone.get_by_text("tuner cannot read")).to_be_in_viewport(ratio=1)
+    expect(phone.get_by_label("Reason")).to_have_value("")
+    assert (proposal.requests, study.open) == ((), False)
+    button(phone, "Give it more time").tap()
+    study.feed.wait(lambda _: len(study.experiments) > 4, 60)
+    assert pages.errors == []
+
+
+@pytest.mark.parametrize("screen", [PHONE, LAPTOP], ids=["phone", "laptop"])
+def test_a_proposal_with_several_changes_has_title_and_buttons_on_the_first_screen(
+    served: Any, pages: Pages, screen: dict[str, Any]
+) -> None:
+    run, lab, address = served
+    lab.add_agent(hx.Agent("scout", role="executor"))
+    code = {name: LONG.format(name, "rows", "rows") for name in ("features", "clean", "scaled", "ranked")}
+    proposal = run.edit(code=code, **slope(2.0), by="scout", reason="The residuals grow with x. " * 8)
+    page = pages.open("about:blank", **screen)
+    for place in ("Decide", "Run&run=fit", f"Review&proposal={proposal.id}"):
+        page.goto(f"{address}&page={place}")
+        expect(page.get_by_role("heading", name=proposal.title)).to_be_in_viewport(ratio=1, timeout=60_000)
+        expect(page.locator(".diff-line").first).to_be_attached()
+        for name in ("Approve", "Reject"):
+            expect(button(page, name)).to_be_in_viewport(ratio=1)
