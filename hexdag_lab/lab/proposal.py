@@ -255,7 +255,7 @@ class ProposalHandle(ProposalView):
             self._connection.read(evidence.study)  # a follower reads the two journals apart
             return Voted(safe_line(self.answer))
         remarks = [which_counts(message.by, message.choice, old)] if old is not None and old.present else []
-        if deciders and self.state is ProposalState.OPEN:
+        if deciders and self.state is ProposalState.OPEN and (not remarks or evidence is not None):
             remarks.append(f"the vote is recorded, but does not decide: {self._id} waits for {deciders}")
         return Voted("; ".join(remarks)) if remarks else None
 

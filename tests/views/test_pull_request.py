@@ -19,6 +19,8 @@ from hexdag_lab.views.render.terminal_verdict import print_verdict
 from hexdag_lab.views.session.review_links import served_with
 from hexdag_lab.views.session.user_session import Identity, Success, UserSession, outcome_of
 from tests.lab.study.conftest import DAG, improved, slope
+from tests.runtime.kit import until
+from tests.views.screens import Screen
 
 OF_A_FILE = Evidence(
     "hotel~s1", "e2", "mean_absolute_error", "min", 15.1, 10.2, 7,
@@ -150,6 +152,9 @@ def test_a_requested_reviewer_gets_one_token_and_a_vote(lab):
     assert (type(address), address, name) == (Success, f"?token={token}&page=Review&proposal=fit%2Fs1", "marie")
     assert requested(lab, "marie") == address
     assert UserSession(lab, Identity("marie", "token")).vote(proposal.id, "approve", "", "") == ""
+    screen = Screen(lab, "marie")  # an address without a page
+    assert until(lambda: screen.parts.get("place"))["proposal"] == proposal.id
+    screen.bench.stop()
 
 
 @pytest.mark.parametrize(

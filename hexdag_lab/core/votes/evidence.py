@@ -301,7 +301,8 @@ class Evidence:
         if any(self.seconds) and not self.much_slower:
             changes.append(f"run time {' -> '.join(span(seconds, digits=2) for seconds in self.seconds)}")
         if changes:
-            yield f"Beside the score{', from one fit of each side' if self.random else ''}: {', '.join(changes)}"
+            source = ", from one fit of each side" if self.random else ""
+            yield f"Other validation figures{source}: {', '.join(changes)}"
 
     def to_dict(self) -> dict[str, Any]:
         """Return the evidence as plain data, for JSON."""

@@ -13,6 +13,7 @@ from ...core.dag.changeset import Changeset
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
+from ...core.machine.explain.checklist import reason_of
 from ...core.machine.explain.conversation import Remark, previous, requests_in, rivals, thread
 from ...core.machine.explain.needed import needed_for, progress
 from ...core.machine.explain.title import change_in_words
@@ -60,7 +61,7 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
         "title": title(state, proposal),
         "kind": proposal.kind,
         "state": proposal.state.value,
-        "reason": wording.clean(proposal.reason, LONGEST_REASON),
+        "reason": wording.clean(reason_of(state, proposal), LONGEST_REASON),
         "deadline": deadline,
         "settles": settles,
         "changes": changes(proposal.changeset, state.dag),

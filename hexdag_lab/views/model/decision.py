@@ -5,7 +5,6 @@ Times are in unix seconds, so that the card counts by itself. All texts are clea
 
 from __future__ import annotations
 
-import shlex
 from dataclasses import replace
 from fractions import Fraction
 from typing import Any
@@ -105,7 +104,7 @@ def barred(state: RunState, viewer: str) -> str:
     if not viewer:
         return wording.NOT_SIGNED_IN.format("vote")
     name = wording.clean(viewer, 40)
-    fix = f"Its owner can add you with Request a review, or with `hexdag-lab serve --agent {shlex.quote(name)}`."
+    fix = f"Its owner can add you with Request a review, or in a program with lab.add_agent(hx.HumanAgent({name!r}))."
     return f"You cannot vote, because {name} is not a member of run {state.run}. {fix}"
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import cast
 
 from ...core.base.errors import HexdagError, StoreUnavailable
@@ -12,6 +12,7 @@ from ...core.votes.proposal import run_of
 from ...core.votes.study import parent_of
 from ...lab import Run
 from ...lab.lab import study_ids
+from ...lab.run_index import RunRow
 from ..model.messages import BoardRequest, ExperimentRequest, ToPage
 from ..model.review import no_review, review_data
 from ..model.review_data import ReviewData
@@ -57,6 +58,15 @@ class ReviewPages:
         if (card := found["card"]) is not None and card["version"]:
             card["receipt"] = receipt_of(run, cast(dict[str, object], card))
         return found
+
+    def only_review(self, rows: Sequence[RunRow]) -> str:
+        """Return the proposal that a colleague has come for: that of a study, if nothing else is open; else ""."""
+        waiting = [row for row in rows if row.open]
+        if len(waiting) != 1 or waiting[0].open != 1:
+            return ""
+        state, viewer = self._user.lab.open_run(waiting[0].id).feed.state, self._user.viewer
+        of_studies = (proposal.id for proposal in state.open_proposals() if proposal.evidence is not None)
+        return next(of_studies, "") if viewer in state.seats and viewer != state.owner else ""
 
     def studies(self, id_: str, run_id: str) -> StudiesData:
         """Return the studies of the lab. Without `id_`, the latest one of the run is shown, or else the latest."""

@@ -319,7 +319,10 @@ class Workbench:
             self._open(self._place.run if self._place.run in known else self._rows[-1].id)
         if not self._place.page:
             waits = not named and any(row.open for row in self._rows if row.status in GOING_ON)
+            asked = self._reviews.only_review(self._rows) if waits else ""
             self._place = self._place._replace(page="Decide" if waits else "Run")
+            if asked:
+                self._place = self._place._replace(page=REVIEW, proposal=asked)
         self._show(place=self._place._asdict())
 
     def _show_page(self) -> None:

@@ -14,6 +14,7 @@ from ...votes.evidence import Evidence
 from ...votes.proposal import Proposal
 from ...votes.study import UNCONFINED, better
 from ..state import RunState
+from ..studies.opening import terms_of
 
 PASSED, WARNING, FAILED = "✓", "⚠", "✕"  #: the marks of checks
 _CHOICES = {
@@ -111,6 +112,14 @@ def validation_line(evidence: Evidence) -> str:
         return f"{line}."
     chosen = "the best" if evidence.is_best else "one"
     return f"{line}, {chosen} of {evidence.tried:,} experiments, so probably too optimistic."
+
+
+def reason_of(state: RunState, proposal: Proposal) -> str:
+    """Return a proposal's reason. A file's study without a goal has only a stock phrase, which says nothing new."""
+    evidence = proposal.evidence
+    if evidence is not None and evidence.is_of_file and not terms_of(state, evidence.study).goal:
+        return ""
+    return proposal.reason
 
 
 def steps_of(evidence: Evidence) -> list[str]:

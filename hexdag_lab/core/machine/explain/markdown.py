@@ -40,8 +40,8 @@ def pull_request(
     above = [f"## {as_text(title_of(state, proposal))}"]
     if evidence is not None:
         above.append(_verdict(evidence))
-    if proposal.reason:
-        above.append(f"> {as_text(proposal.reason)}")
+    if reason := checklist.reason_of(state, proposal):
+        above.append(f"> {as_text(reason)}")
     above.append(_list(map(as_text, _checks(state, proposal, evidence, unseen))))
     below = ["### Votes", _list(_votes(state, proposal, viewer))]
     if evidence is not None:

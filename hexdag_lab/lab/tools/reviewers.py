@@ -10,10 +10,10 @@ from ...core.base.errors import NotAllowed, Refused
 from ...core.machine import messages as ms
 from ...core.votes.agent import Role, Seat
 from ...runtime.follower import sent
+from ..agents.invitation import invited
+from ..agents.seats import seat_of
 from ..connection.connection import Connection
-from ..tools.saved_votes import count_saved_votes
-from .invitation import invited
-from .seats import seat_of
+from .saved_votes import count_saved_votes
 
 MAX_NAME_LENGTH = 40
 
