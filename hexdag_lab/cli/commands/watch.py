@@ -114,7 +114,7 @@ def _serve(options: argparse.Namespace) -> None:
 
 def _add_newcomers(lab: Lab, names: Iterable[str]) -> None:
     """Without a seat, an address could not vote."""
-    from ...lab.tools.reviewers import add_to_open_runs
+    from ...lab.reviewers import add_to_open_runs
 
     active = [row.id for row in lab.runs() if row.open or row.status in GOING_ON]
     runs = list(dict.fromkeys([*active, *(parent_of(study.id) for study in lab.open_studies())]))

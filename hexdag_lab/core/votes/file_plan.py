@@ -8,6 +8,7 @@ from typing import Any
 from ..base.codec import record
 from ..dag.cells import place
 from ..runs.metrics import Direction
+from .digits import rounded_as_printed
 
 MOST_OTHERS = 6  #: other scores that a plan lists
 _NOT_IN_JSON = ("above", "fixed", "packages", "prompts", "first_lines", "arguments", "code_digest", "is_short_search")
@@ -103,7 +104,7 @@ class FilePlan:
         """The score of the unchanged file, rounded.
 
         :meta private:"""
-        return _rounded(self.value)
+        return rounded_as_printed(self.value)
 
     def on_screen(self, first: int, last: int = 0) -> str:
         """Return cells as their owner sees them: "cell [5]" or "cells [4] to [8]"; by place if they were not run.
@@ -129,10 +130,10 @@ class FilePlan:
         :meta private:"""
         where = self.on_screen(self.line or self.cell)
         way = "lower" if self.best == "min" else "higher"
-        rows = [("Score", f"{where}   {self.call} = {_rounded(self.value)}, {way} is better")]
+        rows = [("Score", f"{where}   {self.call} = {rounded_as_printed(self.value)}, {way} is better")]
         shown = self.others if len(self.others) <= MOST_OTHERS + 1 else self.others[-MOST_OTHERS:]
         for other in shown:
-            text = f"{self.on_screen(other.cell)}   {other.call} = {_rounded(other.value)}"
+            text = f"{self.on_screen(other.cell)}   {other.call} = {rounded_as_printed(other.value)}"
             rows.append(("Also found", f"{text}   (--score {other.cell}:{other.metric})"))
         if hidden := self.others[: len(self.others) - len(shown)]:
             rows.append(("Also found", f"{len(hidden)} more, from {self.on_screen(hidden[0].cell)} on"))
@@ -151,9 +152,3 @@ class FilePlan:
     def __str__(self) -> str:
         rows = [*self.rows(), *(("Warning", doubt) for doubt in self.doubts)]
         return "\n".join(f"{heading:<12}{text}" for heading, text in rows)
-
-
-def _rounded(value: float) -> str:
-    if abs(value) >= 1000:
-        return f"{value:,.0f}"
-    return f"{value:.3f}" if abs(value) >= 0.1 else f"{value:.3g}"

@@ -22,6 +22,7 @@ from rich.text import Text
 
 from ...core.base.safe_text import UNSAFE, safe, safe_line
 from ...core.base.wording import dots_more, duration
+from ...core.machine.explain.checklist import lines_of
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now, handover, study_terms_in
 from ...core.runs.run import NodeState
@@ -264,7 +265,7 @@ def study_lines(state: RunState, proposal: Proposal) -> list[Text]:
     if (terms := study_terms_in(state, proposal)) is not None:
         lines = list(terms.lines())
     elif (evidence := evidence_now(state, proposal)) is not None:
-        lines = [*evidence.lines(), handover(state, proposal)]
+        lines = [*(lines_of(evidence) if evidence.is_of_file else evidence.lines()), handover(state, proposal)]
         verdict = next(line for line in lines if line.startswith(f"Verdict: {evidence.verdict}."))
         lines.sort(key=lambda line: line != verdict)
         styles[verdict] = {"better": "bold green", "worse": "bold red"}.get(evidence.verdict, "bold yellow")

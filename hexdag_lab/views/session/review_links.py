@@ -12,7 +12,7 @@ from ...core.base.errors import HexdagError, NotAllowed, Refused
 from ...core.votes.proposal import run_of
 from ...lab import Lab
 from ...lab.lab import connection_of
-from ...lab.tools.reviewers import add_reviewer
+from ...lab.reviewers import add_reviewer
 from .dashboard_process import DashboardProcess
 
 _tokens: weakref.WeakKeyDictionary[Lab, MutableMapping[str, str]] = weakref.WeakKeyDictionary()

@@ -36,6 +36,12 @@ class Checked(NamedTuple):
         return f"{self.mark} {self.text}"
 
 
+def lines_of(evidence: Evidence) -> list[str]:
+    """Return the verdict, the checks and the validation score, for a screen that has no fold."""
+    lines = (verdict_line(evidence), score_line(evidence), *map(str, checks_of(evidence)), validation_line(evidence))
+    return [line for line in lines if line]
+
+
 def verdict_line(evidence: Evidence) -> str:
     """Return "Verdict: better. Test score 14.260 → 9.113 (-36 %)", or the verdict alone if there is no test score."""
     verdict = f"Verdict: {evidence.verdict}."

@@ -5,15 +5,15 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 
-from ...agents import HumanAgent
-from ...core.base.errors import NotAllowed, Refused
-from ...core.machine import messages as ms
-from ...core.votes.agent import Role, Seat
-from ...runtime.follower import sent
-from ..agents.invitation import invited
-from ..agents.seats import seat_of
-from ..connection.connection import Connection
-from .saved_votes import count_saved_votes
+from ..agents import HumanAgent
+from ..core.base.errors import NotAllowed, Refused
+from ..core.machine import messages as ms
+from ..core.votes.agent import Role, Seat
+from ..runtime.follower import sent
+from .agents.invitation import invited
+from .agents.seats import seat_of
+from .connection.connection import Connection
+from .tools.saved_votes import count_saved_votes
 
 MAX_NAME_LENGTH = 40
 
