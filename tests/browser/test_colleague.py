@@ -11,6 +11,7 @@ from playwright.sync_api import expect
 
 import hexdag_lab as hx
 from tests.lab.study.conftest import DAG, improved, slope
+from tests.runtime.kit import until
 
 from .conftest import PHONE, Pages, Serving
 
@@ -75,7 +76,7 @@ def test_a_request_that_only_the_tuner_would_get_offers_more_time(served: Any, p
     expect(phone.get_by_label("Reason")).to_have_value("")
     assert (proposal.requests, study.open) == ((), False)
     button(phone, "Give it more time").tap()
-    study.feed.wait(lambda _: len(study.experiments) > 4, 60)
+    until(lambda: len(study.experiments) > 4, 60)
     assert pages.errors == []
 
 
