@@ -24,7 +24,8 @@ from ..demo.reviewers import POLICY, reviewers
 from ..lab import Lab, ProposalHandle, Run, Study
 from ..lab.lab import DEFAULT_STORE, connection_of
 from ..lab.pull.changed_cells import read_cells
-from ..plain_files.improve import file_request, open_file_study, planned, start_file_run, study_limits
+from ..plain_files.first_run import prepare_folds, run_file
+from ..plain_files.improve import file_request, open_file_study, start_file_run, study_limits
 from ..runtime.stores import where
 from ..tuner.agent import Tuner
 from ..views.model.wording import clean
@@ -102,22 +103,22 @@ def _opened(
     lab: Lab, agent: Agent, options: argparse.Namespace, console: Console, stack: ExitStack
 ) -> tuple[Study, Path]:
     """Open the study of a new copy of the notebook. If its run cannot start, no copy is left."""
+    limits = study_limits(GOAL, EXPERIMENTS, SECONDS, TIMEOUT, True, REPEATS)
     file = new_notebook(options.seed)
     try:
         console.print(f"{file} is an ordinary notebook.", soft_wrap=True)
         console.print("Its logistic regression tells odd handwritten digits from even ones.")
         _step(console, f"1. The plan, as from: hexdag-lab improve {file}")
         request = file_request(file, None, None)
-        with planned(request) as (plan, wait_for_rest):
-            warned = print_plan(plan, request, [agent])
-            prepared = wait_for_rest()
+        first = run_file(request, limits.sandbox)
+        warned = print_plan(first.plan, request, [agent])
+        prepared = prepare_folds(first)
         run = start_file_run(lab, prepared, options.run_id)
     except BaseException:
         shutil.rmtree(file.parent)
         raise
     options.started = run.id
     stack.callback(_stop_studies, run)
-    limits = study_limits(GOAL, EXPERIMENTS, SECONDS, TIMEOUT, True, REPEATS)
     with redirect_stdout(None):  # the remarks follow, without those of the plan
         study = open_file_study(lab, prepared, limits, [agent], None, run=run)
     study.opening.wait()

@@ -26,12 +26,12 @@ from ..core.votes.proposal import ProposalState
 from ..core.votes.study import PAUSES, UNLIMITED
 from ..lab import Lab, ProposalHandle, Study
 from ..lab.study.terms import StudyRequest
+from ..plain_files.first_run import prepare_folds, run_file
 from ..plain_files.improve import (
     continuing,
     default_agents,
     file_request,
     open_file_study,
-    planned,
     study_limits,
     unfinished_study,
 )
@@ -70,13 +70,13 @@ def improve_file(
         if lab is not None and study is not None:
             _say_it_continues(study, request, options)
         else:
-            with planned(request) as (plan, wait_for_rest):
-                warned = print_plan(plan, request, default_agents() if options.agents is None else options.agents)
-                print(f"{'Limits':<12}{_limits_in_words(options)}", flush=True)
-                if options.check or not (options.yes or _agrees_to_start()):
-                    return 0, {"plan": plan.to_dict()}
-                lab = lab or open_lab()
-                prepared = wait_for_rest()
+            first = run_file(request, limits.sandbox, in_place=options.in_place)
+            warned = print_plan(first.plan, request, default_agents() if options.agents is None else options.agents)
+            print(f"{'Limits':<12}{_limits_in_words(options)}", flush=True)
+            if options.check or not (options.yes or _agrees_to_start()):
+                return 0, {"plan": first.plan.to_dict()}
+            lab = lab or open_lab()
+            prepared = prepare_folds(first)
             if is_short_search(options):
                 limits = limits._replace(seconds=short_search_seconds(prepared.plan.seconds))
             study = _opened(lab, prepared, limits, options, go_unconfined)
@@ -148,7 +148,7 @@ def _opened(
 ) -> Study:
     try:
         # The remarks are printed afterwards, without those of the plan.
-        with Console(stderr=True).status("Starting the study"), redirect_stdout(None):
+        with screen(stderr=True).status("Starting the study"), redirect_stdout(None):
             return open_file_study(lab, prepared, limits, options.agents, options.by)
     except Refused as refused:
         if refused.rule != "sandbox":

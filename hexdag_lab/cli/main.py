@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from ..core.base.errors import HexdagError, Refused, RunFailed
 from ..core.base.safe_text import safe
 from ..runtime.process_ids import check_system
+from ..runtime.temporary_folders import remove_abandoned_cells
 from .commands import (
     audit,
     decisions,
@@ -70,6 +71,7 @@ def _execute(options: argparse.Namespace) -> int:
         signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         check_system()
+        remove_abandoned_cells()
         code: int = options.command(options) or 0
         if not sys.stdout.closed:  # release 1 of `mcp` closes it
             sys.stdout.flush()

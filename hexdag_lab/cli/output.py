@@ -45,8 +45,9 @@ def safe_output(arguments: Iterable[str]) -> Iterator[None]:
         yield
 
 
-def screen() -> Console:
+def screen(*, stderr: bool = False) -> Console:
     """Return a console for tables and colours. It filters text itself, and its own escape codes pass."""
     from ..views.render.terminal import SafeConsole  # many commands do not need rich
 
-    return SafeConsole(getattr(sys.stdout, "unfiltered", sys.stdout))
+    stream = sys.stderr if stderr else sys.stdout
+    return SafeConsole(getattr(stream, "unfiltered", stream))

@@ -1,6 +1,6 @@
-"""The process in which the owner's cells run outside a sandbox, and the way to it.
+"""A process in which the owner's unchanged cells run, and the way to it.
 
-It gets a function with its arguments, and answers with pickles: progress, results, or a refusal.
+It enters its surroundings, calls a function, and answers with pickles: progress, results, or a refusal.
 """
 
 from __future__ import annotations
@@ -14,16 +14,18 @@ import tempfile
 import threading
 import traceback
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import IO, Any, NamedTuple
 
 from ..core.base.errors import Refused
 from ..core.base.safe_text import safe
+from ..runtime.temporary_folders import CELLS_PREFIX, owned, remove_abandoned_cells, remove_folder
 from ..worker.sandbox.confine import command
 
 INSIDE = "HEXDAG_RUNS_CELLS"  #: the variable that tells `hx.improve` that its own file is being run
 LAST_LINES = 12  #: of the cells' output, which a refusal shows
+MAX_OUTPUT_BYTES = 2**20
 Sender = Callable[[object], None]
 
 
@@ -41,6 +43,12 @@ class CellProcess:
     def __init__(self, process: subprocess.Popen[bytes], output: Path) -> None:
         self._process, self._output, self._now = process, output, "its first cell"
 
+    def output(self) -> str:
+        """Return the end of what the cells and their programs have printed."""
+        with self._output.open("rb") as file:
+            file.seek(max(0, file.seek(0, os.SEEK_END) - MAX_OUTPUT_BYTES))
+            return file.read().decode(errors="replace")
+
     def receive(self, report: Callable[[CellProgress], None] = lambda progress: None) -> Any:
         """Return its next result. Raises `Refused` if it refuses, or dies."""
         assert self._process.stdout is not None
@@ -51,7 +59,7 @@ class CellProcess:
                 text = f"the process that runs the cells ended with code {self._process.wait()} in {self._now}"
                 message = Refused(text, rule="cell-fails", fix="check that the file runs, and that the memory suffices")
             if isinstance(message, Refused):
-                lines = self._output.read_bytes()[-4000:].decode(errors="replace").splitlines()[-LAST_LINES:]
+                lines = self.output()[-4000:].splitlines()[-LAST_LINES:]
                 if lines and message.rule == "cell-fails":
                     message.add_note(safe("\n".join(["The last lines of its output:", *lines])))
                 raise message
@@ -62,35 +70,44 @@ class CellProcess:
 
 
 @contextmanager
-def cell_process(directory: str, work: Callable[..., None], *arguments: Any) -> Iterator[CellProcess]:
-    """Call `work(send, *arguments)` in a new process. It ends with this block, with all processes that it started."""
-    with tempfile.TemporaryDirectory(prefix="hexdag-cells-", ignore_cleanup_errors=True) as folder:
-        output = Path(folder, "output")
-        variables = {INSIDE: "1", "TMPDIR": folder, "MPLBACKEND": "agg", "PLOTLY_RENDERER": "json"}
-        with output.open("wb") as log:
+def cell_process(enter: Callable[[Path], object], work: Callable[..., None], *arguments: Any) -> Iterator[CellProcess]:
+    """Call `work(send, enter(scratch), *arguments)` in a new process. It ends with this block, with all its children.
+
+    `enter` runs while the process has one thread, and gets a folder that is removed afterwards."""
+    remove_abandoned_cells()
+    with ExitStack() as stack:
+        folder = owned(tempfile.mkdtemp(prefix=CELLS_PREFIX)).resolve()
+        stack.callback(remove_folder, folder)
+        temporary = folder / "scratch" / "tmp"
+        temporary.mkdir(parents=True)
+        variables = {INSIDE: "1", "TMPDIR": str(temporary), "MPLBACKEND": "agg", "PLOTLY_RENDERER": "json"}
+        with (folder / "output").open("wb") as log:
             process = subprocess.Popen(
                 command(__name__, "main"),
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=log,
-                cwd=directory,
                 env={**os.environ, **variables, "PYTHONDONTWRITEBYTECODE": "1"},
                 start_new_session=True,
             )
+        stack.callback(_end, process)
         assert process.stdin is not None
-        assert process.stdout is not None
-        try:
-            with suppress(BrokenPipeError):  # `receive` says so
-                pickle.dump((work, arguments), process.stdin, protocol=5)
-                process.stdin.flush()
-            yield CellProcess(process, output)
-        finally:
-            with suppress(ProcessLookupError, PermissionError):
-                os.killpg(process.pid, signal.SIGKILL)
-            process.wait()
-            process.stdout.close()
-            with suppress(BrokenPipeError):
-                process.stdin.close()
+        with suppress(BrokenPipeError):  # `receive` says so
+            pickle.dump((enter, temporary.parent), process.stdin, protocol=5)
+            pickle.dump((work, arguments), process.stdin, protocol=5)
+            process.stdin.flush()
+        yield CellProcess(process, folder / "output")
+
+
+def _end(process: subprocess.Popen[bytes]) -> None:
+    assert process.stdin is not None
+    assert process.stdout is not None
+    with suppress(ProcessLookupError, PermissionError):
+        os.killpg(process.pid, signal.SIGKILL)
+    process.wait()
+    process.stdout.close()
+    with suppress(BrokenPipeError):
+        process.stdin.close()
 
 
 def main() -> None:
@@ -99,16 +116,17 @@ def main() -> None:
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.dup2(2, 1)
     sys.stdout = os.fdopen(1, "w", 1, "utf-8", "replace", closefd=False)
-    work, arguments = pickle.load(requests)
-    watch = threading.Thread(target=_end_with_parent, args=(requests,), daemon=True)
-    watch.start()
 
     def send(message: object) -> None:
         pickle.dump(message, answers, protocol=5)
         answers.flush()
 
     try:
-        work(send, *arguments)
+        enter, scratch = pickle.load(requests)
+        surroundings = enter(scratch)
+        work, arguments = pickle.load(requests)  # only now, because NumPy starts threads at its import
+        threading.Thread(target=_end_with_parent, args=(requests,), daemon=True).start()
+        work(send, surroundings, *arguments)
     except Refused as refused:
         send(refused)
     except BaseException:

@@ -15,6 +15,7 @@ from ..core.dag.cells import is_notebook, place
 from ..core.dag.code.syntax import ImportStatement, lines_of
 from ..core.votes.file_plan import FoundScore
 from .labels import Array, LabelPlace, are_equal, codes_of, column_of, places_of
+from .other_splits import AS_NODES, by_time, unsupported_split
 from .plain_run import PlainRun, SeenScore
 from .source import bound_by
 from .units import names_metric
@@ -22,7 +23,6 @@ from .watching import TEST, TRAIN, SplitCall
 
 _SPLIT = "X_train, X_test, y_train, y_test = train_test_split(X, y, random_state=0)"
 _METRIC = "accuracy_score(y_test, model.predict(X_test))"
-_NODES = 'write the steps as @hx.node functions, and call run.improve (see "Studies" in the manual)'
 
 
 class LabelSource(NamedTuple):
@@ -168,7 +168,7 @@ def _no_score(run: PlainRun, candidates: list[ScoreCandidate], cell: int | None,
         return Refused(
             f"{name} has no {asked} that gets test labels", rule="no-score", fix=f"choose from {', '.join(choices)}"
         )
-    return _only_one_label(run) or _no_metric(run)
+    return _only_one_label(run) or unsupported_split(run) or _no_metric(run)
 
 
 def _only_one_label(run: PlainRun) -> Refused | None:
@@ -191,12 +191,12 @@ def _no_metric(run: PlainRun) -> Refused:
     seen += [f"it uses {listed(others)}"] if others else []
     if not run.splits:
         text = f"{name} never calls train_test_split, so it has no test rows that a study can hold out"
-        fix = f"add `{_SPLIT}`, fit on the training rows, and score with `{_METRIC}`. "
-        fix += f"For cross-validation alone, a split in files or a forecast, {_NODES}"
+        fix = f"{AS_NODES}. Or, only if no two rows share a customer, a patient or the like and time plays no part, "
+        fix += f"add `{_SPLIT}`, fit on the training rows, and score with `{_METRIC}`"
     else:
         where = run.file.place(run.statements[run.splits[-1].statement])
         text = f"{name} splits its rows in {where}, but calls no metric of scikit-learn on the test labels"
-        fix = f"add a line such as `{_METRIC}` or `model.score(X_test, y_test)`. For a metric of your own, {_NODES}"
+        fix = f"add a line such as `{_METRIC}` or `model.score(X_test, y_test)`. For a metric of your own, {AS_NODES}"
     return Refused(text + (f" (only this: {'; '.join(seen)})" if seen else ""), rule="no-score", fix=fix)
 
 
@@ -205,16 +205,14 @@ def _check_fits(run: PlainRun, chosen: ScoreCandidate) -> None:
     for source in chosen.lineage:
         split = run.splits[source.split]
         if not split.call.options.get("shuffle", True):
-            text = f"{run.file.place(run.statements[split.statement])} splits with shuffle=False, as for a forecast, "
-            text += "and a study's folds would train on the future"
-            raise Refused(text, rule="forecast", fix=f"if the rows have no order, remove shuffle=False. Else {_NODES}")
+            raise by_time(f"{run.file.place(run.statements[split.statement])} of {run.file.name}", "shuffle=False")
     if run.splits[chosen.lineage[0].split].statement == chosen.seen.statement:
         text = f"one statement in {where} makes both the split and the score, so no model stands between them"
         raise Refused(text, rule="no-cut", fix="move the split out of that function or loop, and pass its results in")
     for name, value in chosen.seen.call.keywords.items():
         if name == "sample_weight" or not _is_plain(plain_keyword(value)):
             text = f"the score in {where} has {name}=, which a study cannot carry over to folds"
-            raise Refused(text, rule="no-score", fix=f"choose a score without it, or {_NODES}")
+            raise Refused(text, rule="no-score", fix=f"choose a score without it, or {AS_NODES}")
 
 
 def plain_keyword(value: Any) -> Any:

@@ -6,7 +6,7 @@ import ast
 import io
 import sys
 import tempfile
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext, redirect_stderr, redirect_stdout, suppress
 from importlib import import_module
 from pathlib import Path
@@ -16,6 +16,8 @@ import numpy as np
 
 from ..core.base.errors import SchemaError
 from ..core.dag.cells import after_fixed, is_notebook, place, statements_of
+from ..core.dag.code.own_code import is_library_file
+from ..core.runs.sandbox import Sandbox
 from .generators import seed_unseeded, watch_seeding
 from .labels import Array, are_equal
 from .namespace import FrozenNames
@@ -36,6 +38,8 @@ class CellProgram(NamedTuple):
         position: Which argument of the metric has the labels.
         packages: The installed modules that the cells need.
         modules: The text of the owner's modules, by relative path.
+        sandbox: What the owner has allowed the cells; None for everything, and in a study of 0.3.
+        folders: The folders that the code above makes, by relative path.
     """
 
     file: PlainFile
@@ -47,6 +51,8 @@ class CellProgram(NamedTuple):
     position: int
     packages: tuple[str, ...]
     modules: dict[str, str]
+    sandbox: Sandbox | None = None
+    folders: tuple[str, ...] = ()
 
     def statements(self, texts: Mapping[int, str]) -> list[CellStatement]:
         """Return what runs in an experiment with these cells."""
@@ -82,11 +88,17 @@ def keywords_text(call: MetricCall) -> str:
     return ", ".join(f"{name}={value!r}" for name, value in sorted(call.keywords.items()))
 
 
+def installed_modules(names: Iterable[str]) -> tuple[str, ...]:
+    """Return those of some names that are imported modules of installed packages."""
+    files = {name: getattr(sys.modules.get(name), "__file__", None) for name in names}
+    return tuple(sorted(name for name, file in files.items() if file and is_library_file(file)))
+
+
 def prepare_process(program: CellProgram) -> None:
     """Make this process ready for the cells."""
     watcher()
     watch_seeding()
-    private_files()
+    private_files().make_folders(program.folders)
     folder = Path(tempfile.mkdtemp())
     for name, text in program.modules.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)

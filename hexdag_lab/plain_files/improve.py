@@ -5,18 +5,15 @@ from __future__ import annotations
 import itertools
 import os
 import re
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Iterable
 from dataclasses import replace
 from os import PathLike
 from pathlib import Path
-from typing import Any
 
 from ..agents import Agent, name_of
 from ..core.base.errors import Refused, RunFailed
 from ..core.dag.cells import CELLS, is_notebook
 from ..core.runs.sandbox import Sandbox
-from ..core.votes.file_plan import FilePlan
 from ..core.votes.proposal import ProposalState
 from ..core.votes.study import experiment_limit
 from ..lab import Lab, Run, Study
@@ -28,9 +25,11 @@ from ..lab.study.short_search import short_search_seconds
 from ..lab.study.terms import StudyRequest, check_limits
 from ..tuner.agent import Tuner
 from .cell_names import prompts_of
-from .child import INSIDE, CellProcess, CellProgress, cell_process
+from .child import INSIDE
+from .first_run import prepare_folds, run_file
+from .isolation import seen_from
 from .nodes import graph
-from .preparation import FileRequest, PreparedFile, prepare
+from .preparation import FileRequest, PreparedFile
 from .run_all import code_digest, digest_of, is_edited_since, is_repeat
 from .running import NestedImprove
 from .running_cell import RunningCell, cells_above, running_notebook, wait_until_saved
@@ -62,12 +61,13 @@ def improve(
     repeats: int = 5,
     folds: int | None = None,
     by: Agent | str | None = None,
+    in_place: bool = False,
 ) -> Study:
     """Open a study on an ordinary notebook or script, or continue the one that it has.
 
-    It runs the file once in a new process, and shows the plan. Experiments change the model's cells, and are scored on
-    folds of the training rows. The test rows give the verdict. The file changes only by your button in the cell, or by
-    `study.run.pull(file)`.
+    It runs the file once in a private copy of its project, and shows the plan. Experiments change the model's cells,
+    and are scored on folds of the training rows. The test rows give the verdict. The file changes only by your button
+    in the cell, or by `study.run.pull(file)`.
 
     In a notebook, the cell shows the experiments and then the review. Without a `file`, a call that only repeats the
     last one shows its result; `wait`, `submit`, `propose`, `cells` and `inspect` then open the next study.
@@ -89,6 +89,7 @@ def improve(
         repeats: How often each side is fitted afresh for the verdict, if the code is random.
         folds: The number of folds on which an experiment is scored. Defaults to 4, and to 1 for a slow model.
         by: The person who proposes it. Defaults to the lab's owner.
+        in_place: Whether the first run happens in the project itself, with all that it writes and deletes.
 
     Returns:
         The study, with its `plan` and its `cells`.
@@ -118,9 +119,10 @@ def improve(
 
     def open_next(search: Search) -> Study:
         latest = file_request(file and request.path, score, cells, folds, running)
-        with planned(latest, search.report if search.is_shown else None) as (plan, wait_for_rest):
-            search.show_plan(plan)
-            prepared = wait_for_rest()
+        report = search.report if search.is_shown else None
+        first = run_file(latest, terms.sandbox, in_place=in_place, report=report)
+        search.show_plan(first.plan)
+        prepared = prepare_folds(first, report=report)
         search.report("Starting the search")
         code = code_digest(latest.file.texts.values())
         plan = replace(prepared.plan, arguments=arguments, code_digest=code, is_short_search=is_short)
@@ -197,37 +199,6 @@ def _directory(path: Path, source: PlainFile) -> Path:
     return path.parent
 
 
-@contextmanager
-def planned(
-    request: FileRequest, report: Callable[[str], None] | None = None
-) -> Iterator[tuple[FilePlan, Callable[[], PreparedFile]]]:
-    """Run a file, and give its plan and a function that waits for the rest. That is prepared meanwhile.
-
-    `report` gets the progress, in place of a bar."""
-    with cell_process(request.directory, prepare, request) as process:
-        plan = _received(process, f"Running {request.file.name}", report)
-        yield plan, lambda: _received(process, "Preparing the folds", report)
-
-
-def _received(process: CellProcess, title: str, report: Callable[[str], None] | None) -> Any:
-    if report is not None:
-        report(title)
-        return process.receive(lambda progress: report(f"{title}: {progress.now}"))
-    from rich.console import Console
-    from rich.progress import BarColumn, Progress, TextColumn, TimeElapsedColumn
-
-    console = Console(stderr=True)
-    columns = TextColumn("{task.description}", markup=False), BarColumn(), TimeElapsedColumn()
-    is_seen = console.is_terminal or console.is_jupyter
-    with Progress(*columns, console=console, transient=True, disable=not is_seen) as bar:
-        task = bar.add_task(title, total=None)
-
-        def show(progress: CellProgress) -> None:
-            bar.update(task, completed=progress.done, total=progress.total, description=f"{title}: {progress.now}")
-
-        return process.receive(show)
-
-
 def start_file_run(lab: Lab, prepared: PreparedFile, run_id: str | None) -> Run:
     """Start the run of a prepared file, and wait for its baseline."""
     run = lab.start(graph(prepared.plan.file, prepared.texts), prepared.inputs, run_id)
@@ -260,12 +231,10 @@ def open_file_study(
     earlier = sum(study.proposal is not None for study in _studies_of(lab, plan.path))
     if run is None:
         run = start_file_run(lab, prepared, _free_run_id(lab, plan.file))
-    if terms.sandbox is not None and plan.directory != str(Path.cwd()):
-        paths = tuple(os.path.abspath(os.path.expanduser(path)) for path in terms.sandbox.read)  # noqa: PTH100, PTH111
-        terms = terms._replace(sandbox=replace(terms.sandbox, read=paths))
     terms = terms._replace(
         objective=f"score.{plan.metric}",
         holdout="test_score",
+        sandbox=seen_from(plan.directory, terms.sandbox),
         agents=agents_for(connection, run.id, default_agents() if agents is None else agents),
         plan=replace(plan, earlier_studies=earlier),
     )

@@ -9,9 +9,12 @@ cells ─┬─ predictions ────── score         on the folds
 
 from __future__ import annotations
 
+import tempfile
 import zlib
 from collections.abc import Mapping
 from contextlib import suppress
+from functools import partial
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -20,12 +23,14 @@ from ..core.dag.cells import CELLS, numbered
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
 from ..core.machine.studies.control import SECOND_RUN
+from ..core.runs.sandbox import Confined
 from ..worker import context
+from ..worker.sandbox.confine import obstacle
 from ..worker.scores.score import score as score_with_interval
 from .child import Sender, cell_process
-from .fitting import fit, inspected
+from .fitting import CellProgram, fit, inspected
+from .isolation import Isolation, isolate, use_stand_in
 from .labels import THREADS, are_equal
-from .private_files import forbid_writing
 from .units import Units
 from .watching import direction_of_metric
 
@@ -93,8 +98,10 @@ def checks(
 
 def look(cells: Result, folds: Result) -> Any:
     """The value of a cell that looks at the first fold."""
-    if not cells["look"] or context().task.confined is None:
+    confined = context().task.confined
+    if not cells["look"] or confined is None:
         return None
+    _enter_attempt(folds["program"], confined, cells["look"])
     return inspected(folds["program"], folds["inputs"][0], cells["look"])
 
 
@@ -117,18 +124,27 @@ def leak_in(texts: Mapping[str, str], fits: list[Result], leaks: Result) -> str:
 
 def _fitted(cells: Result, rows: Result) -> Result:
     texts, confined = numbered(cells["texts"]), context().task.confined
+    code = "".join(texts.values())
     if confined is not None:
+        _enter_attempt(rows["program"], confined, code)
         return fit(rows["program"], texts, rows["inputs"], _seed(confined.fit))
     if texts == rows["texts"]:  # the preparation has run them
         return {"predictions": rows["predictions"], "loaded": [], "broken": []}
-    with cell_process(rows["directory"], _fit_apart, rows["program"], texts, rows["inputs"]) as process:
+    # A worker's own process is shared, and has the owner's files.
+    enter = partial(isolate, rows["program"].sandbox, rows["directory"], code, not obstacle())
+    with cell_process(enter, _fit_apart, rows["program"], texts, rows["inputs"]) as process:
         result: Result = process.receive()
     return result
 
 
-def _fit_apart(send: Sender, program: Any, texts: dict[int, str], inputs: list[Any]) -> None:
-    """A worker's own process is shared, and could write the owner's files."""
-    forbid_writing()
+def _enter_attempt(program: CellProgram, confined: Confined, code: str) -> None:
+    if confined.sandbox is not None:
+        use_stand_in(str(Path.cwd()).removesuffix(confined.directory), confined.sandbox, confined.directory)
+    elif program.sandbox is not None:  # she has asked for a sandbox, and this machine has none
+        isolate(program.sandbox, confined.directory, code, False, Path(tempfile.mkdtemp()).resolve())
+
+
+def _fit_apart(send: Sender, _: Isolation, program: CellProgram, texts: dict[int, str], inputs: list[Any]) -> None:
     send(fit(program, texts, inputs, None))
 
 

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import ast
+import re
+import sys
 import time
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -13,12 +16,15 @@ from typing import Any, NamedTuple
 from ..core.base.errors import Refused
 from ..core.dag.code.own_code import is_library_file
 from ..core.dag.code.syntax import ImportStatement, name_nodes
+from ..pickling.module_files import NEVER_OWN
 from ..worker.failures import message_of
+from .copied_files import IN_PLACE
+from .file_accesses import FileAccesses, FileRecorder
 from .generators import PINNED, generator_states, seed_unseeded, watch_seeding
 from .labels import length
 from .namespace import FrozenNames, frozen, is_import, reached
-from .private_files import private_files
-from .running import Leniency, Names, attempt, enter
+from .private_copy import PrivateCopy
+from .running import Leniency, Names, attempt, draws, enter
 from .source import CellStatement, PlainFile, bound_by, read_by
 from .watching import TRAIN, MetricCall, SplitCall, watcher
 
@@ -54,23 +60,25 @@ class StatementFacts:
         variables: Those of them that are no imports.
         models: The variables that it binds to a model.
         trains: Whether it reads a value with the length of a split's training rows.
-        files: The files that it has read.
-        written: Those that it has written.
+        files: What it has read and written.
+        splitters: The names of the splitters by groups or by time that it has used.
         error: What it has raised.
         lacks: The variable that it has missed, if a failed statement above should have made it.
         is_excused: Whether the cells below can do without it.
+        is_stopped: Whether it has failed at a write outside the private copy, which the cells below may read.
     """
 
     reads: set[str] = field(default_factory=set)
     variables: set[str] = field(default_factory=set)
     models: set[str] = field(default_factory=set)
     trains: bool = False
-    files: list[str] = field(default_factory=list)
-    written: list[str] = field(default_factory=list)
+    files: FileAccesses = field(default_factory=FileAccesses)
+    splitters: set[str] = field(default_factory=set)
     seconds: float = 0.0
     error: BaseException | None = None
     lacks: set[str] = field(default_factory=set)
     is_excused: bool = False
+    is_stopped: bool = False
 
 
 class PlainRun:
@@ -81,8 +89,9 @@ class PlainRun:
         used: The names of the reports, cross-validations and packaged data sets that it has used.
     """
 
-    def __init__(self, file: PlainFile, names: Names) -> None:
-        self.file, self._names = file, names
+    def __init__(self, file: PlainFile, names: Names, copy: PrivateCopy) -> None:
+        self.file, self._names, self.copy = file, names, copy
+        self._recorder = FileRecorder(copy)
         self.statements = file.statements()
         self.facts = [StatementFacts() for _ in self.statements]
         self.splits: list[SeenSplit] = []
@@ -99,10 +108,9 @@ class PlainRun:
         """Run the statements. Before any score, a failure that surely matters ends the run; later, only its cell."""
         calls, leniency, broken = watcher(), Leniency(), None
         calls.on_split, calls.on_metric = self._split, self._score
-        private_files().may_create = True
         watch_seeding()
         seed_unseeded(PINNED)
-        enter(self._names, runs_commands=True)
+        enter(self._names, check_output=self._check_output)
         for index, statement in enumerate(self.statements):
             self._index = index
             if statement.cell == broken:
@@ -113,9 +121,7 @@ class PlainRun:
                 facts.error = None
                 del self.statements[self._index :]
             elif facts.error is not None:
-                facts.is_excused = leniency.excuses(statement, facts.error, self._names) or self._is_unused_import(
-                    statement
-                )
+                facts.is_excused = self._is_excused(statement, facts, leniency)
                 if facts.is_excused or _may_be_aside(facts):
                     continue
                 if not self._scores:
@@ -125,22 +131,41 @@ class PlainRun:
         self._names.clear()
 
     def _run_one(self, statement: CellStatement) -> StatementFacts:
-        names, facts, files = self._names, self.facts[self._index], private_files()
+        names, facts = self._names, self.facts[self._index]
         facts.reads = reached(read_by([statement.node]), names)
         facts.variables = {name for name in facts.reads if not is_import(names[name])}
         training = {len(split.call.rows[TRAIN]) for split in self.splits}
         facts.trains = any(length(names[name]) in training for name in facts.reads)
         self._generators = generator_states()
-        files.read, files.written = facts.files, facts.written
-        began = time.perf_counter()
-        facts.error = attempt(statement, names)
-        facts.seconds = time.perf_counter() - began
-        files.read, files.written = [], []
+        watcher().splitters = facts.splitters
+        with self._recorder.recording(statement, names, facts.files, keeps_contents=bool(self.splits)):
+            began = time.perf_counter()
+            facts.error = attempt(statement, names)
+            facts.seconds = time.perf_counter() - began
+        if facts.error is not None and not draws(statement.node, facts.error, names):
+            facts.is_stopped = self.copy.has_stopped(message_of(facts.error))
         facts.models = {name for name in bound_by(statement.node) if _is_model(names.get(name))}
         if isinstance(facts.error, NameError):
             unmade = (name for index in self.failures(self._index) for name in bound_by(self.statements[index].node))
             facts.lacks = {name for name in unmade if name == facts.error.name}
         return facts
+
+    def _check_output(self, output: str) -> None:
+        """Jupyter goes on after a failed shell line. If we have stopped its write, the cells would read an old file."""
+        if self.copy.has_stopped(output):
+            raise PermissionError(output.strip().rpartition("\n")[2])
+
+    def _is_excused(self, statement: CellStatement, facts: StatementFacts, leniency: Leniency) -> bool:
+        assert facts.error is not None
+        if facts.is_stopped:
+            return False
+        return leniency.excuses(statement, facts.error, self._names) or self._is_unused_import(statement)
+
+    def module_trees(self) -> Iterator[ast.Module]:
+        """Yield the syntax trees of the owner's modules that the file has imported."""
+        for _, file in own_modules():
+            with suppress(SyntaxError, ValueError):  # it was changed since its import
+                yield ast.parse(Path(file).read_bytes())
 
     def _is_unused_import(self, statement: CellStatement) -> bool:
         """Whether a statement imports only names that the file never uses."""
@@ -158,7 +183,7 @@ class PlainRun:
         train, test = ([_own(part) for part in side] for side in call.sides)
         is_seeded = call.options.get("random_state") is not None or "numpy" in generator_states().seeded
         kept = call._replace(sides=(train, test))
-        self.splits.append(SeenSplit(kept, self._index, before, str(Path.cwd()), is_seeded))
+        self.splits.append(SeenSplit(kept, self._index, before, self.copy.original(str(Path.cwd())), is_seeded))
         return call
 
     def _score(self, call: MetricCall) -> None:
@@ -190,6 +215,14 @@ class PlainRun:
         assert error is not None
         if isinstance(error, EOFError) or type(error).__name__ == "StdinNotImplementedError":
             return Refused(f"{where} asks for input", rule="cell-fails", fix="write the answer into the code")
+        if self.facts[index].is_stopped:
+            text = (
+                f"{where} fails in the private copy of the project, outside which it cannot write: {error_text(error)}"
+            )
+            return Refused(text, rule="private-copy", fix=IN_PLACE)
+        if self.copy.kind != "none" and re.search(r"\bgit\b|GitRepository", error_text(error)):
+            text = f"{where} fails in the private copy of the project, which has no .git: {error_text(error)}"
+            return Refused(text, rule="private-copy", fix=IN_PLACE)
         fix = "fix it, so that the file runs from top to bottom"
         if isinstance(error, ModuleNotFoundError) and error.name and "." not in error.name:
             fix = f"install {error.name} in this environment, or remove the import"
@@ -200,7 +233,7 @@ class PlainRun:
 
 def _may_be_aside(facts: StatementFacts) -> bool:
     """Whether a statement has failed at some variables, which the score may do without."""
-    is_fatal = isinstance(facts.error, NameError | OSError | ImportError | EOFError | SystemExit)
+    is_fatal = facts.is_stopped or isinstance(facts.error, NameError | OSError | ImportError | EOFError | SystemExit)
     return bool(facts.lacks) or (bool(facts.variables) and not is_fatal)
 
 
@@ -218,6 +251,29 @@ def error_text(error: BaseException) -> str:
     own = [frame for frame in traceback.extract_tb(error.__traceback__) if not is_library_file(frame.filename)]
     lines = [frame.line for frame in own if frame.line and not frame.filename.endswith((".pyx", ".pxi"))]
     return f"{type(error).__name__}: {message}" + (f" (at `{lines[-1][:100]}`)" if lines else "")
+
+
+def own_modules() -> list[tuple[str, str]]:
+    """Return the owner's imported modules: the relative path under which each is imported, and its file."""
+    modules, installed = [], _installed_elsewhere()
+    for name, module in list(sys.modules.items()):
+        file = getattr(module, "__dict__", {}).get("__file__") or ""
+        is_own = not is_library_file(file) and name.partition(".")[0] not in NEVER_OWN
+        if file.endswith(".py") and is_own and Path(file) not in installed and Path(file).is_file():
+            ending = "/__init__.py" if file.endswith("__init__.py") else ".py"
+            modules.append((name.replace(".", "/") + ending, file))
+    return modules
+
+
+def _installed_elsewhere() -> set[Path]:
+    """The files of packages outside site-packages, as by `pip install --target`. Their text alone would not run."""
+    folders = (Path(entry).absolute() for entry in sys.path if not is_library_file(f"{entry}/"))
+    records = (record for folder in folders for record in folder.glob("*.dist-info/RECORD"))
+    return {
+        record.parents[1] / line.rsplit(",", 2)[0]
+        for record in records
+        for line in record.read_text("utf-8", "replace").splitlines()
+    }
 
 
 def _own(part: Any) -> Any:

@@ -1,4 +1,4 @@
-"""Makes the plan of a study from a plain run, and freezes what the changeable cells get.
+"""Freezes what the changeable cells get, in a process that has neither the owner's files nor the network.
 
 The statements from the split down to those cells run again: on each fold, and on the test rows with shuffled labels.
 """
@@ -6,12 +6,12 @@ The statements from the split down to those cells run again: on each fold, and o
 from __future__ import annotations
 
 import ast
+import itertools
 import os
-import sys
+import re
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Mapping
 from dataclasses import replace
-from functools import cached_property
 from pathlib import Path
 from types import ModuleType
 from typing import Any, NamedTuple
@@ -20,40 +20,25 @@ import numpy as np
 
 from ..core.base.errors import Refused
 from ..core.base.wording import listed
-from ..core.dag.cells import is_notebook
-from ..core.dag.code.own_code import is_library_file
-from ..core.dag.code.secrets import masked_code
-from ..core.dag.code.syntax import ImportStatement
+from ..core.runs.sandbox import Denial, explain_denials
 from ..core.votes.file_plan import FilePlan
-from ..pickling.module_files import NEVER_OWN
-from .cell_names import first_lines
+from ..worker.failures import message_of
+from ..worker.files.watch import FileRead
 from .child import CellProgress, Sender
-from .choosing import candidates_in, chosen_cells, chosen_score, found_score, plain_keyword
-from .fitting import CellInput, CellProgram, keywords_text, run_cells
+from .choosing import CellRange, LabelSource
+from .fitting import CellInput, CellProgram, installed_modules, prepare_process, run_cells
 from .generators import generator_states
-from .labels import (
-    THREADS,
-    Array,
-    RowNumbers,
-    TrueLabels,
-    are_equal,
-    codes_of,
-    determines,
-    repeated_rows,
-    shuffled,
-    take,
-)
+from .isolation import Isolation
+from .labels import THREADS, Array, RowNumbers, TrueLabels, are_equal, determines, shuffled, take
 from .namespace import FrozenNames, described, frozen, is_helper, reached, without_data
-from .plain_run import PlainRun, error_text
-from .private_files import forbid_writing, private_files
-from .running import Leniency, Names, NestedImprove, attempt
-from .source import CellStatement, PlainFile, bound_by, read_by
-from .watching import TEST, TRAIN, SplitCall, direction_of_metric, is_data_set, watcher
+from .plain_run import error_text
+from .private_copy import PrivateCopy
+from .private_files import private_files
+from .running import Leniency, Names, attempt
+from .source import CellStatement, PlainFile, read_by
+from .watching import TRAIN, MetricCall, SplitCall, watcher
 
-FOLDS = 4
-SLOW = 15.0  #: seconds of the changeable cells from which an experiment uses one fold
-FEWEST_ROWS = 100  #: training rows of which one fold says something
-MOST_FILES = 100 * 2**20  #: bytes of the files that later cells read, which go into the sandbox with them
+_ABOUT_FILES = re.compile(r"permission denied|no such (file|table)|database", re.IGNORECASE)
 
 
 class FileRequest(NamedTuple):
@@ -69,6 +54,67 @@ class FileRequest(NamedTuple):
     prompts: tuple[tuple[int, int], ...] = ()
 
 
+class ScoredSplit(NamedTuple):
+    """The statement from which the later runs start.
+
+    Attributes:
+        statement: Its index.
+        first_call: The number of the file's splits before it.
+        before: The namespace before it.
+        folded: The split whose training rows are dealt to the folds.
+        scored: Where the scored labels are.
+        folds: The training rows that each fold is scored on.
+        results: The variables that the split of the scored labels binds.
+        read_above: The variables that the statements down to the split read.
+    """
+
+    statement: int
+    first_call: int
+    before: FrozenNames
+    folded: LabelSource
+    scored: LabelSource
+    folds: list[RowNumbers]
+    results: frozenset[str]
+    read_above: frozenset[str]
+
+
+class LaterCells(NamedTuple):
+    """The statements below the score that work, and the content of the files that they read."""
+
+    statements: tuple[CellStatement, ...]
+    files: dict[str, bytes]
+
+
+class FirstRun(NamedTuple):
+    """What remains of a file's first run. Her own objects are only in the pickle of `split.before`.
+
+    Attributes:
+        call: The call of the study's metric.
+        metrics: That metric, and the others of the same predictions.
+        sources: The data sets and the names of the files that can have the test labels.
+        reads: The data files and modules that have led to the score.
+        writing: The indexes of the statements that have written or removed a file.
+        made_above: By statement, a file that it reads and that the code above the changeable cells has written.
+        replayed_files: The content of the files that the statements from the split to the changeable cells read.
+    """
+
+    plan: FilePlan
+    copy: PrivateCopy
+    statements: list[CellStatement]
+    cells: CellRange
+    program: CellProgram
+    split: ScoredSplit
+    call: MetricCall
+    true_labels: TrueLabels
+    metrics: list[dict[str, Any]]
+    sources: list[str]
+    reads: list[FileRead]
+    writing: frozenset[int]
+    made_above: dict[int, str]
+    replayed_files: dict[str, bytes]
+    later: LaterCells
+
+
 class PreparedFile(NamedTuple):
     """A plan, the text of the changeable cells, and the inputs of the run that `nodes` makes."""
 
@@ -77,13 +123,21 @@ class PreparedFile(NamedTuple):
     inputs: dict[str, Any]
 
 
+class _Failure(NamedTuple):
+    """A statement that has failed in a later run, and what the sandbox had denied it."""
+
+    statement: CellStatement
+    error: BaseException
+    denials: tuple[Denial, ...]
+
+
 class _Replay(NamedTuple):
     """The namespace above the changeable cells, and the scored labels as the split gave them."""
 
     names: Names
     order: RowNumbers
     labels: Array
-    errors: list[tuple[CellStatement, BaseException]]
+    failures: list[_Failure]
 
 
 class _Fitted(NamedTuple):
@@ -95,130 +149,52 @@ class _Fitted(NamedTuple):
     seconds: float
 
 
-def prepare(send: Sender, request: FileRequest) -> None:
-    """In a process of its own: run a file, send its `FilePlan`, and then the `PreparedFile`."""
-
-    def report(done: int, total: int, now: str) -> None:
-        send(CellProgress(done, total, now))
-
-    names: Names = {} if is_notebook(request.path) else {"__file__": request.path}
-    sys.argv[:] = [request.path]
-    sys.path.insert(0, str(Path(request.path).parent))
-    run = PlainRun(request.file, names)
-    run.run(report)
-    preparation = Preparation(request, run)
-    send(preparation.plan)
-    send(preparation.prepared(report))
+def prepare(send: Sender, isolation: Isolation, first: FirstRun) -> None:
+    """In a process of its own: send the `PreparedFile`."""
+    prepare_process(first.program)
+    send(Preparation(first, isolation).prepare(lambda done, total, now: send(CellProgress(done, total, now))))
 
 
 class Preparation:
-    """Prepares the study of a file that has just run. Raises `Refused` if the file does not fit."""
+    """Prepares the inputs of a study. Raises `Refused` if the file does not fit."""
 
-    def __init__(self, request: FileRequest, run: PlainRun) -> None:
-        self._request, self._run, self._file = request, run, run.file
-        self._candidates = candidates_in(run)
-        self._score = chosen_score(run, self._candidates, request.cell, request.metric)
-        self._range = chosen_cells(run, self._score, request.cells)
-        self._folded, self._scored = self._score.folded, self._score.lineage[0]
-        self._split = run.splits[self._folded.split]
-        self._read = read_by(statement.node for statement in run.statements[self._range.start : self._range.end])
-        self._excused = {ast.dump(run.statements[index].node) for index in run.failures(excused=True)}
+    def __init__(self, first: FirstRun, isolation: Isolation) -> None:
+        self._first = first
+        self._isolation = isolation
+        self._plan = first.plan
+        self._split = first.split
+        self._range = first.cells
+        self._file = first.program.file
+        self._directory = Path.cwd()
+        self._read = read_by(statement.node for statement in first.statements[first.cells.start : first.cells.end])
+        self._excused = set(first.program.excused)
+        self._writing = {ast.dump(first.statements[index].node) for index in first.writing}
         self._entropy = np.random.Generator(np.random.PCG64())  # a known shuffle could be undone
 
-    # -- the plan
-
-    @cached_property
-    def plan(self) -> FilePlan:
-        """The plan, as far as the plain run tells it."""
-        run, cells, call = self._run, self._range, self._score.seen.call
-        first, last = min(cells.texts), max(cells.texts)
-        scoring, train_rows = run.statements[self._score.seen.statement], len(self._split.call.rows[TRAIN])
-        score_cell, line = scoring.cell, 0
-        if not is_notebook(self._file.name):
-            line = scoring.first
-            last = run.statements[cells.changeable_end - 1].last
-            score_cell = first if self._score.seen.statement < cells.changeable_end else score_cell
-        return FilePlan(
-            file=self._file.name,
-            path=self._request.path,
-            directory=self._split.directory,
-            metric=call.label,
-            value=call.score,
-            cell=score_cell,
-            call=masked_code(call.text),
-            best=direction_of_metric(call.metric),
-            may_change=(first, last),
-            train_rows=train_rows,
-            test_rows=len(call.arguments[0]),
-            folds=self._request.folds or (1 if self._seconds() > SLOW and train_rows >= FEWEST_ROWS else FOLDS),
-            others=tuple(found_score(run, other) for other in self._candidates if other is not self._score),
-            notes=tuple(self._notes()),
-            doubts=tuple(self._duplicates()),
-            above=self._above.text(),
-            fixed=cells.fixed,
-            line=line,
-            prompts=self._request.prompts,
-            first_lines=first_lines(self._file),
-        )
-
-    def _seconds(self) -> float:
-        """How long the changeable cells have run, without their imports."""
-        run, indexes = self._run, range(self._range.start, self._range.end)
-        return sum(run.facts[i].seconds for i in indexes if not isinstance(run.statements[i].node, ImportStatement))
-
-    @cached_property
-    def _above(self) -> PlainFile:
-        return self._file.above(min(self._range.texts))
-
-    def _notes(self) -> Iterator[str]:
-        run = self._run
-        if not all(run.splits[source.split].is_seeded for source in self._score.lineage):
-            yield "the split has no random_state, so your own runs will have other test rows and other scores"
-        call = self._score.seen.call
-        if call.metric in ("recall_score", "precision_score") and "average" not in call.keywords:
-            yield f"{call.metric} can rise just by predicting a class more or less often; f1_score weighs both errors"
-        excused = run.failures(self._range.end, excused=True)
-        if excused := [index for index in excused if not isinstance(run.facts[index].error, NestedImprove)]:
-            places = dict.fromkeys(self._file.place(run.statements[index]) for index in excused)
-            yield f"code that the score does not need, such as a plot, fails in {listed(list(places))}"
-        for index in run.failures()[:1]:
-            yield f"{run.refusal(index).message}; that is below the score"
-        if data_sets := sorted(filter(is_data_set, run.used)):
-            yield f"the data comes from {listed(data_sets)}; changed code that calls it too is unchecked"
-
-    def _duplicates(self) -> Iterator[str]:
-        call = self._split.call
-        if count := repeated_rows(*call.sides):
-            yield (
-                f"The training rows have duplicates of {count:,} of the {len(call.rows[TEST]):,} test rows, so a model "
-                "that memorises rows looks better than it is. If they are copies, drop them before the split."
-            )
-
-    # -- the inputs
-
-    def prepared(self, report: Callable[[int, int, str], None]) -> PreparedFile:
-        """Return all that the study needs. From here on, this process cannot change the owner's files."""
-        forbid_writing()
-        plan, steps = self.plan, self.plan.folds + 2
+    def prepare(self, report: Callable[[int, int, str], None]) -> PreparedFile:
+        """Return all that the study needs."""
+        first, plan = self._first, self._plan
+        steps = plan.folds + 2
         report(0, steps, "the test rows")
         test = self._fitted(self._replay(), "the test labels shuffled")
         self._check_faithful(test)
         names = test.given.names.thawed()
         exposure = self._exposure(names)
-        packages = self._packages(names)
+        of_values = installed_modules(type(value).__module__ for value in names.values())
+        packages = (*sorted({*first.program.packages, *of_values}), f"{__package__}.nodes")
         report(1, steps, "the test rows")
         reshuffled = self._replay()
         reshuffled_input = CellInput(self._given(reshuffled.names), test.truth[reshuffled.order])
         whole = self._with_later_cells(self._replay(shuffle=False).names, test.truth)
         folds = []
-        for number, rows in enumerate(self._folds()[: plan.folds], 1):
+        for number, rows in enumerate(self._split.folds, 1):
             report(number + 1, steps, f"fold {number}")
             folds.append(self._fitted(self._replay(rows), "a fold of the training rows"))
 
         names = folds[0].given.names.thawed()
         data = sorted(reached(self._read, names) | names.keys() - without_data(names) - {"__builtins__"})
         gets = tuple((name, described(names[name])) for name in data if not _is_code(names[name]))
-        program = self._program._replace(excused=frozenset(self._excused), packages=packages, modules=_own_modules())
+        program = first.program._replace(excused=frozenset(self._excused), packages=packages)
 
         def bundle(inputs: list[CellInput], known: list[_Fitted]) -> dict[str, Any]:
             predictions = [fitted.predictions for fitted in known]
@@ -233,130 +209,154 @@ class Preparation:
             "true_rows": bundle([whole], [test]),
             "fold_labels": np.concatenate([fold.truth for fold in folds]),
             "true_labels": test.truth,
-            "metrics": self._metrics(),
-            "leaks": {"exposure": exposure, "sources": self._sources(), "unchanged": unchanged},
+            "metrics": first.metrics,
+            "leaks": {"exposure": exposure, "sources": first.sources, "unchanged": unchanged},
         }
         doubts = (*plan.doubts, *filter(None, [exposure]))
         plan = replace(plan, gets=gets, packages=packages, doubts=doubts, seconds=sum(fold.seconds for fold in folds))
         return PreparedFile(plan, self._range.texts, inputs)
 
-    @cached_property
-    def _program(self) -> CellProgram:
-        call, cells = self._score.seen.call, self._range
-        tail = self._run.statements[cells.changeable_end : cells.end]
-        metric = call.metric, keywords_text(call), self._score.position
-        return CellProgram(self._above, cells.fixed, tail, frozenset(), *metric, (), {})
+    def _attempt(self, statement: CellStatement, names: Names) -> _Failure | None:
+        self._isolation.forget_requests()
+        error = attempt(statement, names)
+        if error is None:
+            return None
+        return _Failure(statement, error, self._isolation.denials(message_of(error)))
 
-    def _metrics(self) -> list[dict[str, Any]]:
-        """The study's metric, and then the others that the file computes of the same predictions."""
-        chosen, metrics = self._score, dict[str, dict[str, Any]]()
-        for candidate in (chosen, *self._candidates):
-            call = candidate.seen.call
-            if are_equal(candidate.predictions, chosen.predictions) and "sample_weight" not in call.keywords:
-                keywords = {name: plain_keyword(value) for name, value in call.keywords.items()}
-                metric = {"name": call.metric, "keywords": keywords, "at": candidate.position}
-                metrics.setdefault(call.label, metric | call.units._asdict())
-        return list(metrics.values())
-
-    def _sources(self) -> list[str]:
-        """The packaged data sets, and the names of the files, that can have the test labels."""
-        above = self._run.facts[: self._range.start]
-        paths = {Path(path) for facts in above for path in (*facts.files, *facts.written)}
-        large = (path for path in paths if path.is_file() and path.stat().st_size >= 2 * self.plan.test_rows)
-        names = {path.name for path in large if path.suffix != ".py"}
-        return [*sorted(filter(is_data_set, self._run.used)), *sorted(names)]
-
-    def _folds(self) -> list[RowNumbers]:
-        """Deal the training rows to the folds in the order of their labels, so that each has all classes."""
-        order = codes_of(self._folded.labels(self._split.call, TRAIN)).argsort(kind="stable")
-        count = max(FOLDS, self.plan.folds)
-        return [np.sort(order[number::count]) for number in range(count)]
+    def _by_relative_path(self, files: Mapping[str, bytes]) -> dict[str, bytes]:
+        return {os.path.relpath(path, self._plan.directory): data for path, data in files.items()}
 
     def _replay(self, fold: RowNumbers | None = None, *, shuffle: bool = True) -> _Replay:
         """Run from the split down to the changeable cells. With a `fold`, these training rows are the test rows."""
-        first = next(index for index, split in enumerate(self._run.splits) if split.statement == self._split.statement)
-        numbers, given = iter(range(first, sys.maxsize)), list[tuple[RowNumbers, Array]]()
+        scored = self._split.scored
+        numbers = itertools.count(self._split.first_call)
+        given: list[tuple[RowNumbers, Array]] = []
 
         def on_split(call: SplitCall) -> SplitCall:
             number = next(numbers)
-            if number == self._folded.split and fold is not None:
+            if number == self._split.folded.split and fold is not None:
                 call = _folded(call, fold)
-            if number == self._scored.split:
-                count, parts = len(call.rows[self._scored.side]), call.sides[self._scored.side]
+            if number == scored.split:
+                count, parts = len(call.rows[scored.side]), call.sides[scored.side]
                 order = self._entropy.permutation(count) if shuffle else np.arange(count)
-                for array, column in self._scored.places:
+                for array, column in scored.places:
                     parts[array] = shuffled(parts[array], column, order)
-                given.append((order, self._scored.labels(call)))
+                given.append((order, scored.labels(call)))
             return call
 
         watcher().on_split, watcher().on_metric = on_split, lambda call: None
-        private_files().reset({})
-        os.chdir(self._split.directory)
-        names, errors, leniency = self._split.before.thawed(), [], Leniency()
-        for statement in self._run.statements[self._split.statement : self._range.start]:
-            if (error := attempt(statement, names)) and not leniency.excuses(statement, error, names):
-                errors.append((statement, error))
+        os.chdir(self._directory)
+        files = self._first.replayed_files
+        private_files().reset(files | self._by_relative_path(files))
+        names = self._thaw_split()
+        failures, leniency = [], Leniency()
+        for statement in self._first.statements[self._split.statement : self._range.start]:
+            failure = self._attempt(statement, names)
+            if failure and not leniency.excuses(statement, failure.error, names) and not self._only_writes(failure):
+                failures.append(failure)
         watcher().on_split = lambda call: call
         if not given:
-            raise self._failure(errors, self._split.before, "a second run of the split")
-        return _Replay(names, *given[0], errors)
+            raise self._refusal(failures, self._split.before, "a second run of the split")
+        return _Replay(names, *given[0], failures)
+
+    def _thaw_split(self) -> Names:
+        self._isolation.forget_requests()
+        try:
+            names = self._split.before.thawed()
+        except Exception as error:  # the owner's objects, and the modules that they need
+            failure = _Failure(self._first.statements[self._split.statement], error, ())
+            failure = failure._replace(denials=self._isolation.denials(message_of(error)))
+            raise self._refusal([failure], self._split.before, "its variables in a new process") from None
+        names.update({name: self._first.copy.with_original_paths(value) for name, value in names.items()})
+        return names
+
+    def _only_writes(self, failure: _Failure) -> bool:
+        """Whether a statement that saves or removes files has failed for lack of them. The predictions are checked."""
+        if ast.dump(failure.statement.node) not in self._writing or _needs_network(failure):
+            return False
+        is_about_files = isinstance(failure.error, OSError) or _ABOUT_FILES.search(message_of(failure.error))
+        return bool(is_about_files or failure.denials) and not isinstance(failure.statement.node, ast.Assign)
 
     def _given(self, names: Names) -> FrozenNames:
         """Freeze what the cells read, and the other results of the split, unless these lead to its labels."""
-        of_split = bound_by(self._run.statements[self._run.splits[self._scored.split].statement].node)
-        extra = {name for name in (of_split | without_data(names)) & names.keys() if name not in self._read}
-        before_split = set[str]().union(*(facts.reads for facts in self._run.facts[: self._split.statement + 1]))
+        results = self._split.results
+        extra = {name for name in (results | without_data(names)) & names.keys() if name not in self._read}
         for name in extra - reached(self._read, names):
-            makes_data = name in before_split and is_helper(names[name], names)
-            if makes_data or self._true_labels.are_in(names[name]):
+            makes_data = name in self._split.read_above and is_helper(names[name], names)
+            if makes_data or self._first.true_labels.are_in(names[name]):
                 del names[name]
-        return frozen(names, self._read | of_split, generator_states())
+        return frozen(names, self._read | results, generator_states())
 
     def _fitted(self, replay: _Replay, how: str) -> _Fitted:
         """Run the unchanged cells as an experiment will."""
-        given, errors, leniency = self._given(replay.names), list(replay.errors), Leniency()
+        given, failures, leniency = self._given(replay.names), list(replay.failures), Leniency()
         missing = given._replace(left_out={**self._split.before.left_out, **given.left_out})
 
         def run(statement: CellStatement, names: Names) -> None:
-            if (error := attempt(statement, names)) is None:
+            failure = self._attempt(statement, names)
+            if failure is None:
                 return
-            if ast.dump(statement.node) not in self._excused and not leniency.excuses(statement, error, names):
-                raise self._failure([*errors, (statement, error)], missing, how)
-            errors.append((statement, error))
+            is_excused = ast.dump(statement.node) in self._excused or self._only_writes(failure)
+            if not is_excused and not leniency.excuses(statement, failure.error, names):
+                is_own_cause = failure.denials or self._reads_made_file(statement)
+                raise self._refusal([failure] if is_own_cause else [*failures, failure], missing, how)
             self._excused.add(ast.dump(statement.node))
+            failures.append(failure)
 
         private_files().reset({})
-        position, names, began = self._score.position, given.thawed(), time.perf_counter()
-        calls = run_cells(self._program, self._range.texts, names, run)
+        position, names, began = self._first.program.position, given.thawed(), time.perf_counter()
+        calls = run_cells(self._first.program, self._range.texts, names, run)
         seconds = time.perf_counter() - began
         for call in reversed(calls):
             if determines(replay.labels, labels := call.arguments[position]):
                 truth = labels[replay.order.argsort()]
                 return _Fitted(CellInput(given, labels), truth, call.arguments[1 - position], seconds)
-        raise self._failure(errors, missing, how)
+        raise self._refusal(failures, missing, how)
 
-    def _failure(self, errors: list[tuple[CellStatement, BaseException]], names: FrozenNames, how: str) -> Refused:
-        for statement, error in errors:
+    def _reads_made_file(self, statement: CellStatement) -> str:
+        """The name of a file that a changeable statement reads, and that the code above it writes."""
+        made = {ast.dump(self._first.statements[index].node): name for index, name in self._first.made_above.items()}
+        return made.get(ast.dump(statement.node), "")
+
+    def _refusal(self, failures: list[_Failure], names: FrozenNames, how: str) -> Refused:
+        for statement, error, _ in failures:
             if isinstance(error, NameError) and error.name in names.left_out:
                 text = f"{self._file.place(statement)} uses {error.name}, which cannot be pickled"
                 fix = f"make {error.name} in that cell, or take from it what the model needs before the split"
                 return Refused(f"{text} ({names.left_out[error.name]})", rule="unpicklable", fix=fix)
-        if errors:
-            statement, error = errors[0]
-            text = f"{self._file.place(statement)} fails with {how}: {error_text(error)}"
-            return Refused(text, rule="baseline", fix="let the code below the split work with any rows that it gives")
-        text = f"with {how}, {self.plan.call} does not get the labels that the split gives"
+        if failures:
+            return self._refusal_of(failures[0], how)
+        text = f"with {how}, {self._plan.call} does not get the labels that the split gives"
         fix = "pass them on in variables and not through files, and drop or reorder rows only before the split"
         return Refused(text, rule="baseline", fix=fix)
 
+    def _refusal_of(self, failure: _Failure, how: str) -> Refused:
+        where = f"{self._file.place(failure.statement)} of {self._file.name}"
+        if made := self._reads_made_file(failure.statement):
+            text = f"{where} reads {made}, which the code above it writes, and experiments get no files from there"
+            return Refused(text, rule="baseline", fix="pass its content on in a variable")
+        if _needs_network(failure):
+            text = (
+                f"{where} needs the network, and would run for each fold of each experiment, with scores of no meaning"
+            )
+            fix = "if it only reports, move it below the cell with the score. Else allow it with --network, or "
+            return Refused(text, rule="network", fix=f"{fix}sandbox=hx.Sandbox(network=True)")
+        if failure.denials:
+            denied, _, fix = explain_denials(failure.denials, self._first.program.sandbox).partition("; ")
+            text = f"{where} runs again for each fold, without your files, and {denied}"
+            return Refused(text, rule="baseline", fix=fix.replace("the owner can allow", "allow"))
+        text = f"{self._file.place(failure.statement)} fails with {how}: {error_text(failure.error)}"
+        return Refused(text, rule="baseline", fix="let the code below the split work with any rows that it gives")
+
     def _check_faithful(self, test: _Fitted) -> None:
-        labels = self._score.seen.call.arguments[self._score.position]
+        position = self._first.program.position
+        labels, predictions = self._first.call.arguments[position], self._first.call.arguments[1 - position]
         if not are_equal(test.truth, labels):
             text = "the split gives other test rows when it runs again, or its labels are changed as a whole"
             raise Refused(text, rule="baseline", fix="give train_test_split a random_state, and call it in a cell")
-        if not are_equal(test.predictions, self._score.predictions, THREADS):
+        if not are_equal(test.predictions, predictions, THREADS):
             text = (
-                f"{self.plan.changeable} of {self._file.name} predicts otherwise when the test labels are "
+                f"{self._plan.changeable} of {self._file.name} predicts otherwise when the test labels are "
                 "shuffled, so its score is not that of unseen rows, or it is random in a way that no seed fixes"
             )
             fix = (
@@ -365,53 +365,26 @@ class Preparation:
             )
             raise Refused(text, rule="baseline", fix=fix)
 
-    @cached_property
-    def _true_labels(self) -> TrueLabels:
-        vectors = [self._scored.labels(self._run.splits[self._scored.split].call)]
-        vectors += [source.all_labels(self._run.splits[source.split].call) for source in self._score.lineage]
-        array, column = self._scored.places[0]
-        part = self._run.splits[self._scored.split].call.sides[TEST][array]
-        return TrueLabels(
-            vectors, part.columns[column or 0] if hasattr(part, "columns") else getattr(part, "name", None)
-        )
-
     def _exposure(self, names: Names) -> str:
-        exposed = [name for name in sorted(names) if name[:2] != "__" and self._true_labels.are_in(names[name])]
+        labels = self._first.true_labels
+        exposed = [name for name in sorted(names) if name[:2] != "__" and labels.are_in(names[name])]
         if not exposed:
             return ""
         return (
             f"Changed code can read the true test labels in {listed(exposed)}, so the verdict is unchecked. "
-            f"Let {self.plan.changeable} use only the results of the split, and take the rest from it in a cell above."
+            f"Let {self._plan.changeable} use only the results of the split, and take the rest from it in a cell above."
         )
 
     def _with_later_cells(self, names: Names, labels: Array) -> CellInput:
-        run, end = self._run, self._range.end
-        hard = {run.statements[index].cell for index in run.failures()}
-        later = [(one, facts) for one, facts in zip(run.statements[end:], run.facts[end:], strict=False)]
-        later = [(one, facts) for one, facts in later if facts.error is None and one.cell not in hard]
-        files, room = {}, MOST_FILES
-        for path in dict.fromkeys(Path(path) for _, facts in later for path in facts.files):
-            if path.is_relative_to(self._request.directory) and path.is_file() and path.stat().st_size <= room:
-                room -= path.stat().st_size
-                files[os.path.relpath(path, self._split.directory)] = path.read_bytes()
-        wanted = read_by(statement.node for statement in run.statements[self._range.start :])
-        of_split = bound_by(run.statements[run.splits[self._scored.split].statement].node)
-        given = frozen(names, wanted | of_split, generator_states())
+        later = self._first.later
+        wanted = read_by(statement.node for statement in self._first.statements[self._range.start :])
+        given = frozen(names, wanted | self._split.results, generator_states())
         given = given._replace(left_out={**self._split.before.left_out, **given.left_out})
-        return CellInput(given, labels, tuple(statement for statement, _ in later), files)
+        return CellInput(given, labels, later.statements, self._by_relative_path(later.files))
 
-    def _packages(self, names: Names) -> tuple[str, ...]:
-        """The installed modules that the file imports down to the score, and those of the values that it passes on."""
-        modules = {"sklearn.metrics", "sklearn.model_selection"}
-        for node in (part for one in self._run.statements[: self._range.end] for part in ast.walk(one.node)):
-            if isinstance(node, ast.Import):
-                modules.update(alias.name for alias in node.names)
-            elif isinstance(node, ast.ImportFrom) and node.module:
-                modules.update([node.module, *(f"{node.module}.{alias.name}" for alias in node.names)])
-        modules.update(type(value).__module__ for value in names.values())
-        files = {name: getattr(sys.modules.get(name), "__file__", None) for name in modules}
-        installed = sorted(name for name, file in files.items() if file and is_library_file(file))
-        return (*installed, f"{__package__}.nodes")
+
+def _needs_network(failure: _Failure) -> bool:
+    return any(denial.kind == "network" for denial in failure.denials)
 
 
 def _folded(call: SplitCall, fold: RowNumbers) -> SplitCall:
@@ -422,26 +395,3 @@ def _folded(call: SplitCall, fold: RowNumbers) -> SplitCall:
 
 def _is_code(value: Any) -> bool:
     return isinstance(value, ModuleType | type) or type(value).__name__.endswith(("function", "function_or_method"))
-
-
-def _installed_elsewhere() -> set[Path]:
-    """The files of packages outside site-packages, as by `pip install --target`. Their text alone would not run."""
-    folders = (Path(entry).absolute() for entry in sys.path if not is_library_file(f"{entry}/"))
-    records = (record for folder in folders for record in folder.glob("*.dist-info/RECORD"))
-    return {
-        record.parents[1] / line.rsplit(",", 2)[0]
-        for record in records
-        for line in record.read_text("utf-8", "replace").splitlines()
-    }
-
-
-def _own_modules() -> dict[str, str]:
-    """The text of the owner's modules that the file has imported, without her secrets."""
-    texts, installed = {}, _installed_elsewhere()
-    for name, module in list(sys.modules.items()):
-        file = getattr(module, "__dict__", {}).get("__file__") or ""
-        is_own = not is_library_file(file) and name.partition(".")[0] not in NEVER_OWN
-        if file.endswith(".py") and is_own and Path(file) not in installed:
-            path = name.replace(".", "/") + ("/__init__.py" if file.endswith("__init__.py") else ".py")
-            texts[path] = masked_code(Path(file).read_text("utf-8", "replace"))
-    return texts

@@ -14,7 +14,8 @@ import runpy
 import subprocess
 import sys
 import traceback
-from types import ModuleType
+from collections.abc import Callable
+from types import CodeType, ModuleType
 from typing import Any
 
 from ..core.dag.code.syntax import ImportStatement, attribute_chain, name_nodes, run_at_once
@@ -32,17 +33,21 @@ class PlainShell:
 
     Args:
         names: The cells' namespace.
-        runs_commands: Whether shell lines run. They could write the owner's files.
+        check_output: Gets the output of a shell line that fails. Without it, shell lines do not run.
     """
 
-    def __init__(self, names: Names, *, runs_commands: bool) -> None:
-        self._names, self._runs_commands = names, runs_commands
+    def __init__(self, names: Names, check_output: Callable[[str], None] | None) -> None:
+        self._names = names
+        self._check_output = check_output
 
     def getoutput(self, command: str) -> list[str]:
         """Run a shell line, and return the lines that it prints."""
-        if not self._runs_commands or _INSTALLS.search(command):
+        if self._check_output is None or _INSTALLS.search(command):
             return []
-        return subprocess.getoutput(self._expanded(command)).splitlines()
+        code, output = subprocess.getstatusoutput(self._expanded(command))
+        if code:
+            self._check_output(output)
+        return output.splitlines()
 
     system = getoutput
 
@@ -61,7 +66,7 @@ class PlainShell:
         return re.sub(r"\{(\w+)\}|\$(\w+)", lambda word: str(self._names.get(word[1] or word[2], word[0])), line)
 
 
-def enter(names: Names, *, runs_commands: bool = False) -> None:
+def enter(names: Names, *, check_output: Callable[[str], None] | None = None) -> None:
     """Make a namespace that of the main module, where `pickle` looks for the cells' classes."""
 
     def attribute(name: str) -> Any:
@@ -72,14 +77,20 @@ def enter(names: Names, *, runs_commands: bool = False) -> None:
     names["__name__"] = "__main__"
     main = sys.modules["__main__"] = ModuleType("__main__")
     vars(main)["__getattr__"] = attribute
-    shell = PlainShell(names, runs_commands=runs_commands)
+    shell = PlainShell(names, check_output)
     vars(builtins)["get_ipython"] = lambda: shell
     vars(builtins).setdefault("display", lambda *values, **_: print(*values))
 
 
+def compiled(statement: CellStatement, names: Names) -> CodeType:
+    """Return the code of a statement."""
+    code: CodeType = compile(ast.Module([statement.node], []), statement.filename, "exec", _flags(names), True)
+    return code
+
+
 def execute(statement: CellStatement, names: Names) -> None:
     """Run a statement."""
-    exec(compile(ast.Module([statement.node], []), statement.filename, "exec", _flags(names), True), names)
+    exec(compiled(statement, names), names)
 
 
 def evaluate(statement: CellStatement, names: Names) -> Any:
@@ -125,7 +136,7 @@ class Leniency:
         if isinstance(node, ImportStatement) or isinstance(error, EOFError | SystemExit):
             return False
         used = {name.id for name in name_nodes(node)}
-        is_excused = _draws(node, error, names) or _displays(statement, error) or bool(used & self._lacking - {*names})
+        is_excused = draws(node, error, names) or _displays(statement, error) or bool(used & self._lacking - {*names})
         if is_excused or isinstance(error, NestedImprove):
             self._lacking |= bound_by(node)
             return True
@@ -136,7 +147,8 @@ class NestedImprove(Exception):
     """The file that is being run calls `hx.improve` or `hx.Lab` itself. That statement is left out."""
 
 
-def _draws(node: ast.stmt, error: BaseException, names: Names) -> bool:
+def draws(node: ast.stmt, error: BaseException, names: Names) -> bool:
+    """Return whether a failed statement only draws or prints."""
     modules = (frame.f_globals.get("__name__", "") for frame, _ in traceback.walk_tb(error.__traceback__))
     if any(module.partition(".")[0] in PLOTTING for module in modules):
         return True

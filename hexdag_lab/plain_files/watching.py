@@ -29,6 +29,8 @@ _DIRECTIONS: dict[str, Direction] = {
 }
 _REPORTS = ("classification_report", "confusion_matrix", "precision_recall_fscore_support", "roc_curve")
 _CROSS_VALIDATION = ("cross_val_score", "cross_validate", "cross_val_predict")
+GROUP_SPLITTERS = ("GroupKFold", "GroupShuffleSplit", "LeaveOneGroupOut", "LeavePGroupsOut", "StratifiedGroupKFold")
+TIME_SPLITTERS = ("TimeSeriesSplit",)
 LONGEST_CALL = 90  #: characters
 
 
@@ -68,12 +70,14 @@ class CallWatcher:
         on_split: Gets each split that the cells make, and returns the one that they get.
         on_metric: Gets each call of a metric.
         seen: The names of the reports, cross-validations and packaged data sets that were used.
+        splitters: Gets the names of the splitters by groups or by time that are used.
     """
 
     def __init__(self) -> None:
         self.on_split: Callable[[SplitCall], SplitCall] = lambda split: split
         self.on_metric: Callable[[MetricCall], None] = lambda call: None
         self.seen: set[str] = set()
+        self.splitters: set[str] = set()
 
     def splitting(self, function: Callable[..., Any]) -> Callable[..., Any]:
         """Wrap `train_test_split`."""
@@ -99,7 +103,9 @@ class CallWatcher:
                 given = {name: item for name, item in rest if repr(item) != repr(signature.parameters[name].default)}
                 arguments = as_array(first), as_array(second)
                 name, units = function.__name__, _call_units(caller, function.__name__)
-                self.on_metric(MetricCall(name, arguments, given, float(value), units.wrap(_call_text(caller)), units))
+                sign = "-" if _is_negated(sys._getframe(1)) else ""
+                text = units.wrap(sign + _call_text(caller))
+                self.on_metric(MetricCall(name, arguments, given, float(value), text, units))
             return value
 
         return metric
@@ -114,6 +120,17 @@ class CallWatcher:
 
         return noted
 
+    def note_splitter(self, splitter: Any) -> None:
+        """Wrap the `split` of a splitter's class."""
+        split = splitter.split
+
+        @wraps(split)
+        def noted(*args: Any, **keywords: Any) -> Any:
+            self.splitters.add(splitter.__name__)
+            return split(*args, **keywords)
+
+        splitter.split = noted
+
 
 @cache
 def watcher() -> CallWatcher:
@@ -126,6 +143,11 @@ def watcher() -> CallWatcher:
     _wrap(sklearn.model_selection, list(_CROSS_VALIDATION), calls.noting)
     _wrap(sklearn.metrics, [name for name in sklearn.metrics.__all__ if _is_metric(name)], calls.scoring)
     _wrap(sklearn.metrics, list(_REPORTS), calls.noting)
+    for name in (*GROUP_SPLITTERS, *TIME_SPLITTERS):
+        calls.note_splitter(getattr(sklearn.model_selection, name))
+    # A search scores with these, which have taken their metrics before we wrapped them.
+    for scorer in sklearn.metrics._scorer._SCORERS.values():
+        scorer._score_func = getattr(sklearn.metrics, scorer._score_func.__name__, scorer._score_func)
     on_import("sklearn.datasets", lambda module: _wrap(module, list(filter(is_data_set, dir(module))), calls.noting))
     return calls
 
@@ -157,10 +179,19 @@ def _wrap(module: ModuleType, names: list[str], wrapper: Callable[[Any], Callabl
 def _caller(frame: FrameType | None) -> FrameType | None:
     """Return the frame of the cells that made a call, by themselves or through a model's `score`; else None."""
     while frame is not None and is_library_file(frame.f_code.co_filename):
-        if frame.f_code.co_name != "score":
+        if frame.f_code.co_name != "score" and not _is_scorer(frame):
             return None
         frame = frame.f_back
     return frame
+
+
+def _is_scorer(frame: FrameType) -> bool:
+    return frame.f_globals.get("__name__") == "sklearn.metrics._scorer"
+
+
+def _is_negated(frame: FrameType) -> bool:
+    """Whether a metric was called by a scorer such as "neg_log_loss", so that the file sees its negative."""
+    return _is_scorer(frame) and getattr(frame.f_locals.get("self"), "_sign", 1) < 0
 
 
 def _call_units(frame: FrameType, metric: str) -> Units:

@@ -15,6 +15,7 @@ from pathlib import Path
 from .process_ids import owner_id, process_gone
 
 PREFIX = "hexdag-"
+CELLS_PREFIX = f"{PREFIX}cells-"  #: of the folder in which a file of the owner runs
 OWNER = "owner"  #: the file with the id of the process that made the folder
 GONE = "-gone"  #: suffix of a folder that is being removed
 
@@ -40,6 +41,10 @@ def remove_folder(folder: Path) -> None:
         folder.rename(gone)
     shutil.rmtree(gone, ignore_errors=True)
     shutil.rmtree(folder, ignore_errors=True)
+    if gone.exists():  # an overlay leaves a folder without permissions
+        from ..worker.sandbox.servers import remove_tree
+
+        remove_tree(gone)
 
 
 def remove_abandoned() -> None:
@@ -47,9 +52,14 @@ def remove_abandoned() -> None:
     threading.Thread(target=_remove_abandoned, name="hexdag-folders", daemon=True).start()
 
 
-def _remove_abandoned() -> None:
+def remove_abandoned_cells() -> None:
+    """Remove what a killed `improve` has left, before this returns: it may have copies of the owner's data."""
+    _remove_abandoned(CELLS_PREFIX)
+
+
+def _remove_abandoned(prefix: str = PREFIX) -> None:
     with suppress(OSError):
-        for folder in Path(tempfile.gettempdir()).glob(f"{PREFIX}*"):
+        for folder in Path(tempfile.gettempdir()).glob(f"{prefix}*"):
             if _abandoned(folder):
                 remove_folder(folder)
 

@@ -15,7 +15,8 @@ from contextlib import chdir, redirect_stdout
 from pathlib import Path
 
 import hexdag_lab as hx
-from hexdag_lab.plain_files.improve import file_request, open_file_study, planned, study_limits
+from hexdag_lab.plain_files.first_run import prepare_folds, run_file
+from hexdag_lab.plain_files.improve import file_request, open_file_study, study_limits
 from tests.benchmarks.page import command
 from tests.plain_files.samples import CELLS, notebook_text, write_rows
 
@@ -46,8 +47,7 @@ def without_effect(lab: hx.Lab, studies: int) -> str:
         write_rows(Path(), 200, seed=first)
         path = Path(f"rows_{first}.ipynb")
         path.write_text(notebook_text([*CELLS[:4], baseline]).replace('df.plot(kind=\\"no such kind\\")', "pass"))
-        with planned(file_request(path, None, None, folds=1)) as (_, rest):
-            prepared = rest()
+        prepared = prepare_folds(run_file(file_request(path, None, None, folds=1), limits.sandbox))
         for number in range(first, min(first + STUDIES_EACH, studies)):
             study = open_file_study(lab, prepared, limits, [], None)
             for n in range(3 * number + 1, 3 * number + 4):

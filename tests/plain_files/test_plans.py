@@ -3,7 +3,9 @@
 import pytest
 
 from hexdag_lab.core.base.errors import Refused
-from hexdag_lab.plain_files.improve import file_request, planned
+from hexdag_lab.core.runs.sandbox import Sandbox
+from hexdag_lab.plain_files.first_run import prepare_folds, run_file
+from hexdag_lab.plain_files.improve import file_request
 from tests.plain_files.samples import CELLS, LOAD, MODEL, SPLIT, script_text, write_notebook, write_rows
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
@@ -14,8 +16,7 @@ XY = 'X, y = df[["a", "b"]], df["label"]'
 
 def prepared(path, score=None, cells=None):
     """The preparation also checks that the unchanged cells give the plain run's predictions."""
-    with planned(file_request(path, score, cells)) as (_, rest):
-        return rest()
+    return prepare_folds(run_file(file_request(path, score, cells), Sandbox()))
 
 
 def test_labels_may_be_a_column_that_is_encoded_after_the_split_and_scored_in_her_module(tmp_path):
@@ -56,8 +57,7 @@ def test_test_rows_that_are_split_again_stay_out_of_the_folds_and_her_files_stay
     assert "does not need, such as a plot, fails in cell 1" in str(plan)
     assert len(inputs["fold_labels"]) == 120
     assert (tmp_path / "old.csv").read_text() == "hers"
-    written = [int(line[-1]) for line in (tmp_path / "new.csv").read_text().splitlines()[1:]]
-    assert written == inputs["true_labels"].tolist()
+    assert not (tmp_path / "new.csv").exists()
 
 
 def test_one_cell_may_have_it_all_and_a_name_with_the_true_labels_and_duplicates_are_named(tmp_path):

@@ -83,6 +83,8 @@ def _add_file_options(improve: argparse.ArgumentParser) -> None:
     of_file.add_argument("--folds", type=int, metavar="N", help="for an experiment; default: 4, or 1 for a slow model")
     of_file.add_argument("--yes", action="store_true", help="start without asking; this never approves a change")
     of_file.add_argument("--check", action="store_true", help="only print the plan")
+    text = "run the file in its project, with all that it writes and deletes; default: in a private copy"
+    of_file.add_argument("--in-place", action="store_true", help=text)
 
 
 def _add_terms(improve: argparse.ArgumentParser) -> None:
@@ -137,8 +139,8 @@ def _improve(options: argparse.Namespace) -> int:
         return _improve_file(options, sandbox)
     if options.objective is None or not options.may_change:
         options.usage_error("the study of a run needs an objective and --may-change")
-    if flags := [name for name in ("score", "cells", "folds", "yes", "check") if getattr(options, name)]:
-        options.usage_error(f"--{flags[0]} is for a notebook or a script, and not for a run")
+    if flags := [name for name in ("score", "cells", "folds", "yes", "check", "in_place") if getattr(options, name)]:
+        options.usage_error(f"--{flags[0].replace('_', '-')} is for a notebook or a script, and not for a run")
     must_exist(options.store)
     options.started = options.run
     with improving_lab(options) as lab:

@@ -3,15 +3,30 @@
 from __future__ import annotations
 
 from dataclasses import asdict
-from typing import Any
+from typing import Any, Literal
 
 from ..base.codec import record
 from ..dag.cells import place
+from ..runs.files import Files
 from ..runs.metrics import Direction
 from .digits import rounded_as_printed
 
+CopyKind = Literal["overlay", "files", "none"]
+"""How the private copy of a file's first run was made; "none" if it ran in place."""
+
 MOST_OTHERS = 6  #: other scores that a plan lists
-_NOT_IN_JSON = ("above", "fixed", "packages", "prompts", "first_lines", "arguments", "code_digest", "is_short_search")
+_NOT_IN_JSON = (
+    "above",
+    "below",
+    "fixed",
+    "packages",
+    "sources",
+    "prompts",
+    "first_lines",
+    "arguments",
+    "code_digest",
+    "is_short_search",
+)
 
 
 @record
@@ -59,6 +74,10 @@ class FilePlan:
         earlier_studies: The number of the file's earlier studies that have used its test rows.
         line: In a script, the line that computes the score.
         seconds: How long the unchanged cells take on all folds.
+        below: The code that leads to the score and stands below the changeable cells, without secrets.
+        sources: The hashes of the data files and modules that have led to the score; None in a study of 0.3.
+        copy: How the private copy of the first run was made: "overlay", "files", or "none" if it ran in place.
+        is_guarded: Whether compiled code and other programs could not write outside that copy either.
         prompts: By cell, the number that Jupyter showed beside it when the study began, as in `[5]`.
         first_lines: By cell, the start of its text.
         arguments: A digest of the arguments of `hx.improve`.
@@ -88,6 +107,10 @@ class FilePlan:
     earlier_studies: int = 0
     line: int = 0
     seconds: float = 0.0
+    below: str = ""
+    sources: Files | None = None
+    copy: CopyKind | None = None
+    is_guarded: bool = False
     prompts: tuple[tuple[int, int], ...] = ()
     first_lines: tuple[tuple[int, str], ...] = ()
     arguments: str = ""
@@ -143,7 +166,19 @@ class FilePlan:
         rows.append(("May change", changeable))
         search = f"experiments use the {self.train_rows:,} training rows{', in one fold' * (self.folds == 1)}"
         rows.append(("Evidence", f"{search}; the {self.test_rows:,} test rows decide, once"))
+        if self.copy is not None:
+            rows.append(("Your files", self._first_run()))
         return [*rows, *(("Note", note) for note in self.notes)]
+
+    def _first_run(self) -> str:
+        if self.copy == "none":
+            return f"{self.file} ran in place, with the network, and may have changed them"
+        text = "unchanged: it ran once in a private copy, with the network"
+        if not self.is_guarded:
+            text = f"{text}. This system cannot stop a compiled library or a shell line from writing outside that copy"
+        if self.copy == "files":
+            text = f"{text}. An absolute path into the project reads your file, not the copy"
+        return text
 
     def to_dict(self) -> dict[str, Any]:
         """Return the plan as plain data, for JSON, without the file's code."""

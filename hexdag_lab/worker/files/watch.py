@@ -9,13 +9,13 @@ import re
 import socket
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import islice
 from stat import S_ISDIR, S_ISREG
 from typing import Any
 
 from ...core.runs.attempt import Task
-from ...core.runs.files import NO_FILES, PATTERNS, Files, Site, Stamp, StampKind
+from ...core.runs.files import NO_FILES, PATTERNS, Files, Stamp, StampKind
 from ...core.runs.surroundings import RunNotice
 from .audit_hook import Accesses
 from .mentions import Mentions, mentions_of
@@ -42,57 +42,35 @@ FileRead = tuple[str, StampKind]
 """An absolute path or pattern, and what of it counts."""
 
 
-class Watch(Accesses):
-    """Enter it around the call of a node, tell it the function with `expect`, and ask for `files` afterwards."""
+class CallWatch(Accesses):
+    """Enter it around a call, tell it the function with `expect`, and ask for `reads` afterwards.
 
-    def __init__(self, task: Task, warn: Callable[[RunNotice], None], *, own_process: bool) -> None:
+    Args:
+        declared: The paths and patterns that the call is said to read.
+    """
+
+    def __init__(self, declared: Sequence[str] = (), *, own_process: bool) -> None:
         super().__init__(own_process=own_process)
-        self._warn = warn
-        self._task, self._folder, self._began = task, working_directory(), time.time_ns()
+        self._declared_files, self._folder, self._began = declared, working_directory(), time.time_ns()
         self._mentions = _NO_MENTIONS
         self._named: dict[str, os.stat_result | None] = {}  # paths that may be read unobserved, before the call
-        self._failed = False
 
     def expect(self, fn: Any, arguments: Mapping[str, Any]) -> None:
-        """Note the files that a call mentions, before it is made."""
+        """Note the files that a call mentions, before it is made. The user's values may raise anything."""
         self._began = time.time_ns()  # the attempt may have paused since it has loaded its code
-        try:
-            self._mentions = found = mentions_of(fn, arguments)
-            if found.texts or found.paths or self._task.files:
-                self._look_up([*found.texts, *found.paths, *self._task.files])
-                self._look_up(islice(self._joined(), MOST_JOINED))
-        except Exception:  # the user's values may raise anything
-            self._fail()
+        self._mentions = found = mentions_of(fn, arguments)
+        if found.texts or found.paths or self._declared_files:
+            self._look_up([*found.texts, *found.paths, *self._declared_files])
+            self._look_up(islice(self._joined(), MOST_JOINED))
 
-    def files(self) -> Files | None:
-        """The files that the attempt has read; None if they cannot be watched."""
-        site = self._task.site
-        if site is None or self._failed:
-            return None
-        if not (self.read or self._named or self.handed or self.uses_processes):
-            return NO_FILES
-        if socket.gethostname() != site.host:
-            return None
-        try:
-            stamps = self._stamps(site)
-        except Exception:  # a result is worth more than the list of its files
-            self._fail()
-            return None
-        if len(stamps) > 2 * MOST_STAMPS:  # thousands of patterns or databases, which are not grouped
-            return None
-        if not stamps and self._reads_in_processes and not self._task.files:
-            text = f"the files that {self._task.node} reads in other processes are not watched; if it reads any, "
-            self._warn(RunNotice(f"files {self._task.label}", text + 'name them: @hx.node(files=["data/*.csv"])'))
-            return None
-        return Files(stamps, self._folder, site.host, site.home) if stamps else NO_FILES
+    def changed(self) -> set[str]:
+        """The files that the call names or opens, and that were written, created or deleted during it."""
+        named = {path for path in self._named if self._has_changed(path) and not os.path.isdir(path)}
+        return named | {path for (path, kind), before in self.read.items() if _was_rewritten(path, kind, before)}
 
     @property
     def _reads_in_processes(self) -> bool:
         return self.uses_processes and self._mentions.opens
-
-    def _fail(self) -> None:
-        self._failed = True
-        _log.warning("the files of %s are not watched", self._task.node, exc_info=True)
 
     # -- before the call
 
@@ -118,8 +96,8 @@ class Watch(Accesses):
 
     # -- after the call
 
-    def _stamps(self, site: Site) -> tuple[Stamp, ...]:
-        disk = Disk(site)
+    def reads(self, disk: Disk) -> dict[FileRead, bool]:
+        """What the call has read and not written, each with whether it has changed meanwhile."""
         observed = {read: before for read, before in self.read.copy().items() if self._counts(read, disk)}
         reads = self._observed(observed, disk)
         elsewhere = [read for read in self._read_elsewhere(list(reads), disk) if self._counts(read, disk)]
@@ -132,11 +110,7 @@ class Watch(Accesses):
             by_a_process = self.uses_processes and (path, kind) not in declared
             if not changed or not (by_a_process or self._may_have_written()):
                 reads[path, kind] = changed
-        unsteady = sorted(read for read, changed in reads.items() if changed)[:10]
-        stamps = [Stamp(self._name(path, kind), UNSTEADY) for path, kind in unsteady]
-        steady = _grouped([read for read in reads if read not in unsteady], self._folder)
-        stamps += [disk.stamp(path, kind, name=self._name(path, kind)) for path, kind in steady]
-        return tuple(sorted(stamps, key=lambda stamp: (stamp.path, stamp.kind)))
+        return reads
 
     def _counts(self, read: FileRead, disk: Disk) -> bool:
         path = fixed_part(read[0]) if read[1] in PATTERNS else read[0]
@@ -209,7 +183,7 @@ class Watch(Accesses):
         return reads
 
     def _declared(self, disk: Disk) -> Iterable[FileRead]:
-        for text in self._task.files:
+        for text in self._declared_files:
             path = self._absolute_path(text)
             if self._is_pattern(text):
                 yield from self._expanded(self._pattern(text), "trees", disk)
@@ -250,11 +224,67 @@ class Watch(Accesses):
 
     def _may_have_written(self) -> bool:
         """Whether a file that changed during the call is taken as its output, and not as an input that was replaced."""
-        return self._mentions.writes or not (self._mentions.native or self._task.files)
+        return self._mentions.writes or not (self._mentions.native or self._declared_files)
 
-    def _name(self, path: str, kind: StampKind) -> str:
-        folder = glob.escape(self._folder) if kind in PATTERNS else self._folder
-        return (path[len(folder) :].lstrip(os.sep) or os.curdir) if is_below(path, folder) else path
+
+class Watch(CallWatch):
+    """The watch of a node's attempt. Ask it for `files` afterwards."""
+
+    def __init__(self, task: Task, warn: Callable[[RunNotice], None], *, own_process: bool) -> None:
+        super().__init__(task.files, own_process=own_process)
+        self._task, self._warn, self._failed = task, warn, False
+
+    def expect(self, fn: Any, arguments: Mapping[str, Any]) -> None:
+        """Note the files that a call mentions, before it is made."""
+        try:
+            super().expect(fn, arguments)
+        except Exception:  # the user's values may raise anything
+            self._fail()
+
+    def files(self) -> Files | None:
+        """The files that the attempt has read; None if they cannot be watched."""
+        site = self._task.site
+        if site is None or self._failed:
+            return None
+        if not (self.read or self._named or self.handed or self.uses_processes):
+            return NO_FILES
+        if socket.gethostname() != site.host:
+            return None
+        try:
+            disk = Disk(site)
+            stamps = stamps_of(self.reads(disk), self._folder, disk)
+        except Exception:  # a result is worth more than the list of its files
+            self._fail()
+            return None
+        if len(stamps) > 2 * MOST_STAMPS:  # thousands of patterns or databases, which are not grouped
+            return None
+        if not stamps and self._reads_in_processes and not self._task.files:
+            text = f"the files that {self._task.node} reads in other processes are not watched; if it reads any, "
+            self._warn(RunNotice(f"files {self._task.label}", text + 'name them: @hx.node(files=["data/*.csv"])'))
+            return None
+        return Files(stamps, self._folder, site.host, site.home) if stamps else NO_FILES
+
+    def _fail(self) -> None:
+        self._failed = True
+        _log.warning("the files of %s are not watched", self._task.node, exc_info=True)
+
+
+def stamps_of(reads: Mapping[FileRead, bool], folder: str, disk: Disk) -> tuple[Stamp, ...]:
+    """Return the stamps of what was read in a working directory. `reads` says which changed while they were read."""
+    unsteady = sorted(read for read, changed in reads.items() if changed)[:10]
+    stamps = [Stamp(_name(path, kind, folder), UNSTEADY) for path, kind in unsteady]
+    steady = _grouped([read for read in reads if read not in unsteady], folder)
+    stamps += [disk.stamp(path, kind, name=_name(path, kind, folder)) for path, kind in steady]
+    return tuple(sorted(stamps, key=lambda stamp: (stamp.path, stamp.kind)))
+
+
+def _name(path: str, kind: StampKind, folder: str) -> str:
+    folder = glob.escape(folder) if kind in PATTERNS else folder
+    return (path[len(folder) :].lstrip(os.sep) or os.curdir) if is_below(path, folder) else path
+
+
+def _was_rewritten(path: str, kind: StampKind, before: str) -> bool:
+    return kind in ("file", "database") and signature_of(path, kind) != before
 
 
 def _grouped(reads: list[FileRead], folder: str) -> list[FileRead]:

@@ -21,13 +21,13 @@ _OTHERWISE = "or pass sandbox=False to run the code unconfined"
 _CAPABILITIES_V3 = 0x20080522
 
 
-def confine(rules: Iterable[PathRule], *, network: bool, abi: int | None = None) -> None:
+def confine(rules: Iterable[PathRule], *, network: bool, gpu: bool = False, abi: int | None = None) -> None:
     """Confine this process, which must have one thread, and its children for good. Raises `OSError` if it cannot.
 
     `abi` is the version of Landlock to use. It defaults to the kernel's."""
     abi = abi or landlock.version()
     confine_files(rules, abi, network=network)
-    seccomp.restrict(abi, network=network)
+    seccomp.restrict(abi, network=network, gpu=gpu)
 
 
 def confine_files(rules: Iterable[PathRule], abi: int, *, network: bool) -> None:

@@ -91,16 +91,24 @@ def provide_shared_memory(sandbox: Sandbox, needed: Iterable[str]) -> tuple[str,
     return (SHARED_FOLDER,) if sandbox.shared_memory else ()
 
 
-def make_shared_memory_private(size: int) -> None:
-    """Mount an empty folder of `size` bytes for this process, which must have one thread. It ends with the last one."""
+def make_mounts_private() -> bool:
+    """Give this process, which must have one thread, mounts of its own. Return whether it needs a user namespace."""
     user, group = os.geteuid(), os.getegid()
+    in_user_namespace = False
     try:
         call("unshare", _NEW_MOUNTS)
     except PermissionError:  # `confine` drops the powers that a process has in its own namespace of users
         call("unshare", _NEW_USER | _NEW_MOUNTS)
+        in_user_namespace = True
         for name, text in (("setgroups", "deny"), ("uid_map", f"{user} {user} 1"), ("gid_map", f"{group} {group} 1")):
             Path("/proc/self", name).write_text(text, "ascii")
     call("mount", None, b"/", None, _ONLY_RECEIVE, None)  # or the next mount would reach other processes
+    return in_user_namespace
+
+
+def make_shared_memory_private(size: int) -> None:
+    """Mount an empty folder of `size` bytes for this process, which must have one thread. It ends with the last one."""
+    make_mounts_private()
     options = f"size={size},nr_inodes={MOST_FILES}".encode()
     call("mount", b"tmpfs", os.fsencode(SHARED_FOLDER), b"tmpfs", _NO_SUID_OR_DEVICES, options)
 
