@@ -25,6 +25,7 @@ from ..core.votes.file_plan import FilePlan
 from ..core.votes.proposal import ProposalState
 from ..core.votes.study import PAUSES, UNLIMITED
 from ..lab import Lab, ProposalHandle, Study
+from ..lab.lab import connection_of
 from ..lab.study.terms import StudyRequest
 from ..plain_files.first_run import prepare_folds, run_file
 from ..plain_files.improve import (
@@ -33,6 +34,7 @@ from ..plain_files.improve import (
     file_request,
     open_file_study,
     study_limits,
+    take_over_from_last,
     unfinished_study,
 )
 from ..plain_files.preparation import FileRequest, PreparedFile
@@ -66,10 +68,12 @@ def improve_file(
             return stack.enter_context(improving_lab(options))
 
         lab = open_lab() if _has_lab(options.store) and not options.check else None
-        study = None if lab is None else unfinished_study(lab, request, options.agents)
+        study = None if lab is None or options.again else unfinished_study(lab, request, options.agents)
         if lab is not None and study is not None:
             _say_it_continues(study, request, options)
         else:
+            if lab is not None:
+                connection_of(lab).must_be_led("start a study")  # before the file runs
             first = run_file(request, limits.sandbox, in_place=options.in_place)
             warned = print_plan(first.plan, request, default_agents() if options.agents is None else options.agents)
             print(f"{'Limits':<12}{_limits_in_words(options)}", flush=True)
@@ -80,6 +84,8 @@ def improve_file(
             if is_short_search(options):
                 limits = limits._replace(seconds=short_search_seconds(prepared.plan.seconds))
             study = _opened(lab, prepared, limits, options, go_unconfined)
+            if options.again:
+                take_over_from_last(lab, study)
             say_what_is_new(study, warned)
         options.continues = f"`hexdag-lab improve {shlex.quote(options.run)}` continues the study"
         options.continues += f".\nFor a verdict on the best so far, first run `hexdag-lab finish-study {study.run.id}`."

@@ -9,6 +9,7 @@ import time
 from contextlib import suppress
 
 from ..core.base.errors import HexdagError
+from ..core.dag.cells import CELLS
 from ..core.machine import events as ev
 from ..core.machine import messages as ms
 from ..core.machine.evolve import evolve
@@ -17,6 +18,7 @@ from ..core.machine.state import RunState
 from ..core.runs.run import NodeRecord, NodeState
 from ..worker.files.stamps import Disk
 from .connection.connection import Connection
+from .source_check import changed_sources, plan_of
 
 
 def check_files(connection: Connection, run_id: str) -> None:
@@ -34,6 +36,10 @@ def checked_state(connection: Connection, run_id: str) -> RunState:
             why = disk.change(rec.files)
             if why is not None and why != rec.changed_file:
                 marks.append((name, rec.fence, rec.version, why))
+    if state.version == 1 and plan_of(state) is not None:  # a pull compares by itself
+        rec, why = state.nodes[CELLS], changed_sources(state, connection.site)
+        if why != rec.changed_file:
+            marks.append((CELLS, rec.fence, rec.version, why))
     if not marks:
         return state
     message = ms.MarkFiles(time.time(), tuple(marks))

@@ -13,6 +13,8 @@ from pathlib import Path
 from ..agents import Agent, name_of
 from ..core.base.errors import Refused, RunFailed
 from ..core.dag.cells import CELLS, is_notebook
+from ..core.machine.state import RunState
+from ..core.runs.files import Site
 from ..core.runs.sandbox import Sandbox
 from ..core.votes.proposal import ProposalState
 from ..core.votes.study import experiment_limit
@@ -20,6 +22,8 @@ from ..lab import Lab, Run, Study
 from ..lab.lab import connection_of
 from ..lab.notebook.own_run import run_name
 from ..lab.pull.changed_cells import read_cells
+from ..lab.run_index import RunRow
+from ..lab.source_check import changed_sources, has_same_code, plan_of, present_path
 from ..lab.study.opening import agents_for, open_study
 from ..lab.study.short_search import short_search_seconds
 from ..lab.study.terms import StudyRequest, check_limits
@@ -62,6 +66,7 @@ def improve(
     folds: int | None = None,
     by: Agent | str | None = None,
     in_place: bool = False,
+    again: bool = False,
 ) -> Study:
     """Open a study on an ordinary notebook or script, or continue the one that it has.
 
@@ -90,6 +95,7 @@ def improve(
         folds: The number of folds on which an experiment is scored. Defaults to 4, and to 1 for a slow model.
         by: The person who proposes it. Defaults to the lab's owner.
         in_place: Whether the first run happens in the project itself, with all that it writes and deletes.
+        again: Whether to end the file's unfinished study, and measure its change anew on today's data and code.
 
     Returns:
         The study, with its `plan` and its `cells`.
@@ -114,11 +120,12 @@ def improve(
     lab = Lab() if lab is None else lab
     names = None if agents is None else list(map(name_of, agents))
     arguments = digest_of(
-        request.cell, request.metric, request.cells, folds, names, terms, is_short, by and name_of(by)
+        request.cell, request.metric, request.cells, folds, names, terms, is_short, by and name_of(by), in_place
     )
 
     def open_next(search: Search) -> Study:
         latest = file_request(file and request.path, score, cells, folds, running)
+        connection_of(lab).must_be_led("start a study")  # before the file runs
         report = search.report if search.is_shown else None
         first = run_file(latest, terms.sandbox, in_place=in_place, report=report)
         search.show_plan(first.plan)
@@ -129,16 +136,21 @@ def improve(
         asked = terms._replace(is_shown=search.is_shown)
         if is_short:
             asked = asked._replace(seconds=short_search_seconds(plan.seconds))
-        return open_file_study(lab, prepared._replace(plan=plan), asked, agents, by)
+        study = open_file_study(lab, prepared._replace(plan=plan), asked, agents, by)
+        if again:
+            take_over_from_last(lab, study)
+        return study
 
     search = Search(Path(request.path), open_next)
     search.notes += filter(None, [unsaved])
+    if again:
+        return search.begin()
     if (study := unfinished_study(lab, request, agents)) is not None:
         if is_edited_since(study, request.file):
             search.notes.append(EDITED)
         return search.go_on(study, text=f"{study.plan}\n{continuing(study, request)}")
     earlier = _studies_of(lab, request.path)[-1:] if file is None else []
-    if earlier and is_repeat(earlier[0], request.file, arguments):
+    if earlier and is_repeat(earlier[0], request.file, arguments) and not outdated_by(earlier[0], request):
         return search.show_earlier(lab.attach(earlier[0].run.id).studies[-1])
     return search.begin()
 
@@ -228,6 +240,8 @@ def open_file_study(
 ) -> Study:
     """Open the study of a prepared file with the limits of `terms`; by default in a new run with the file's name."""
     plan, connection = prepared.plan, connection_of(lab)
+    if plan.sources is not None:
+        plan = replace(plan, sources=replace(plan.sources, home=connection.site.home))
     earlier = sum(study.proposal is not None for study in _studies_of(lab, plan.path))
     if run is None:
         run = start_file_run(lab, prepared, _free_run_id(lab, plan.file))
@@ -243,10 +257,51 @@ def open_file_study(
 
 def _studies_of(lab: Lab, path: str) -> list[Study]:
     """The studies of a file, oldest first."""
+    site, studies = connection_of(lab).site, list[Study]()
+    for row in sorted(lab.runs(), key=lambda row: row.started):
+        run = lab.open_run(row.id) if _may_be_of_file(row, path) else None
+        if run is not None and _is_of_file(run.view.state, Path(path), site):
+            studies += run.studies
+    return studies
+
+
+def _may_be_of_file(row: RunRow, path: str) -> bool:
     name = run_name(Path(path).name).lstrip("-_.") or "notebook"
-    rows = [row for row in lab.runs() if re.fullmatch(rf"{re.escape(name)}(-\d+)?", row.id)]
-    studies = (study for row in sorted(rows, key=lambda row: row.started) for study in lab.open_run(row.id).studies)
-    return [study for study in studies if study.plan is not None and study.plan.path == path]
+    return re.fullmatch(rf"{re.escape(name)}(-\d+)?", row.id) is not None
+
+
+def _is_of_file(state: RunState, path: Path, site: Site) -> bool:
+    plan = plan_of(state)
+    if plan is None:
+        return False
+    present = present_path(plan, site)
+    # A study of 0.3 knows only an absolute path, so its code has to tell that the file is the one that has moved.
+    return present == path or (not present.exists() and bool(has_same_code(state, plan, path)))
+
+
+def outdated_by(study: Study, request: FileRequest) -> str:
+    """Say how the data or the code behind a study's score has changed, and how to measure again; else ""."""
+    return changed_sources(study.run.view.state, connection_of(study.lab).site, Path(request.path))
+
+
+def take_over_from_last(lab: Lab, study: Study) -> None:
+    """End the study of the same file before this one, and submit its proposed change here if the cells still fit."""
+    assert study.plan is not None
+    earlier = [other for other in _studies_of(lab, study.plan.path) if other.id != study.id]
+    if not earlier:
+        return
+    last = earlier[-1]
+    proposal = last.proposal
+    if last.open or (proposal is not None and not proposal.terminal):
+        last = lab.attach(last.run.id).studies[-1]
+    if last.open:
+        last.stop()
+    elif last.proposal is not None and not last.proposal.terminal:
+        last.proposal.withdraw()
+    if proposal is None or proposal.evidence is None or list(last.cells.values()) != list(study.cells.values()):
+        return
+    texts = last.experiment(proposal.evidence.experiment).cells.values()
+    study.submit(cells=dict(zip(study.cells, texts, strict=True)), reason=proposal.title)
 
 
 def unfinished_study(lab: Lab, request: FileRequest, agents: Iterable[Agent | str] | None) -> Study | None:
@@ -292,6 +347,8 @@ def _is_edited(study: Study, request: FileRequest) -> bool:
 def continuing(study: Study, request: FileRequest) -> str:
     """Return a sentence on a study that is continued."""
     text = f"This continues study {study.id} ({study.status})."
+    if outdated := outdated_by(study, request):
+        return f"{text} It is outdated: {outdated}"
     if not _is_edited(study, request):
         return text
     return (

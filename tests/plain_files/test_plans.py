@@ -35,7 +35,9 @@ def test_labels_may_be_a_column_that_is_encoded_after_the_split_and_scored_in_he
     ]
     plan, texts, inputs = prepared(write_notebook(tmp_path, cells))
     assert (plan.metric, plan.cell, list(texts), plan.doubts) == ("f1_score", 7, [4, 5, 6, 7], ())
-    assert inputs["metrics"] == [{"name": "f1_score", "keywords": {"average": "macro"}, "at": 1}]
+    assert inputs["metrics"] == [
+        {"name": "f1_score", "keywords": {"average": "macro"}, "at": 1, "is_root": False, "is_percent": False}
+    ]
     assert (len(inputs["fold_labels"]), len(inputs["true_labels"])) == (300, 100)
     assert (inputs["test_rows"]["inputs"][0].labels != inputs["true_labels"]).any()
 

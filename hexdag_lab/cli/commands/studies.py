@@ -85,6 +85,8 @@ def _add_file_options(improve: argparse.ArgumentParser) -> None:
     of_file.add_argument("--check", action="store_true", help="only print the plan")
     text = "run the file in its project, with all that it writes and deletes; default: in a private copy"
     of_file.add_argument("--in-place", action="store_true", help=text)
+    text = "end the file's unfinished study, and measure its change anew on today's data and code"
+    of_file.add_argument("--again", action="store_true", help=text)
 
 
 def _add_terms(improve: argparse.ArgumentParser) -> None:
@@ -139,7 +141,9 @@ def _improve(options: argparse.Namespace) -> int:
         return _improve_file(options, sandbox)
     if options.objective is None or not options.may_change:
         options.usage_error("the study of a run needs an objective and --may-change")
-    if flags := [name for name in ("score", "cells", "folds", "yes", "check", "in_place") if getattr(options, name)]:
+    if flags := [
+        name for name in ("score", "cells", "folds", "yes", "check", "in_place", "again") if getattr(options, name)
+    ]:
         options.usage_error(f"--{flags[0].replace('_', '-')} is for a notebook or a script, and not for a run")
     must_exist(options.store)
     options.started = options.run

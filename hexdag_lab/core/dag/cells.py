@@ -11,10 +11,10 @@ from collections.abc import Mapping, Sequence
 
 from ..base.errors import SchemaError
 from ..base.safe_text import python_lines
+from .code.own_code import FILE_NODES
 from .code.syntax import ImportStatement, name_nodes, parsed, single_imports
 from .node import NodeSpec
 
-CELLS_MODULE = "hexdag_lab.plain_files.nodes"
 CELLS, LOOK, CHECKS = "cells", "look", "checks"  #: the nodes that have the text, run `inspect`, and look for leaks
 
 _RUN_THEIR_BODY = ("time", "timeit", "capture", "prun")
@@ -26,7 +26,7 @@ _SHELL_ALIASES = ("cat", "cp", "ls", "mkdir", "mv", "rm")
 
 def cells_in(spec: NodeSpec | None) -> dict[int, str]:
     """Return the cells that a node has, by number; none for any other node."""
-    if spec is None or (spec.code.module, spec.code.name) != (CELLS_MODULE, CELLS):
+    if spec is None or (spec.code.module, spec.code.name) != (FILE_NODES, CELLS):
         return {}
     return numbered(spec.params["texts"])
 

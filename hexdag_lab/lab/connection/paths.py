@@ -74,7 +74,8 @@ def ignore_keys(home: Path) -> None:
     """Add the missing patterns to the `.gitignore` of the folder with a lab's keys. Existing lines stay."""
     file = home / ".gitignore"
     with suppress(OSError):  # a lab can be read from a folder that is not writable
-        home.mkdir(parents=True, exist_ok=True)
+        # Its journal and blobs have her rows. A folder that exists keeps the permissions that she gave it.
+        home.mkdir(mode=0o700, parents=True, exist_ok=True)
         old = file.read_bytes() if file.exists() else b""
         lines = old.decode(errors="replace").splitlines()
         missing = [line for line in (("*",) if home.name == OWN_FOLDER else KEY_PATTERNS) if line not in lines]

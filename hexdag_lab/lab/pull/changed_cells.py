@@ -15,7 +15,6 @@ from ...core.dag.cells import CELLS, cells_in, is_notebook, place
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
 from ...core.machine.state import RunState
-from ...core.machine.studies.opening import openings
 from .documents import Document, document_of
 from .notebook_json import without_outputs
 
@@ -67,14 +66,6 @@ def merged_cells(document: Document, history: Mapping[int, Sequence[str]]) -> tu
         indexes = [number - 1 for number in new if new[number] != old[number]]
         data = without_outputs(data.decode(document.encoding), indexes).encode(document.encoding)
     return data, "".join(_diff(document.name, old, new))
-
-
-def is_edited_above(state: RunState, document: Document) -> bool:
-    """Return whether a file lacks a line of the code that its study ran above the changeable cells."""
-    plans = (opening.opens.plan for opening in openings(state).values() if opening.opens)
-    then = {line.strip() for plan in plans if plan for line in lines_of(plan.above)}
-    now = {line.strip() for cell in document.cells for line in lines_of(masked_code(cell.text))}
-    return any(line and not line.startswith("#") for line in then - now)
 
 
 def _in_notebook(file: str, cells: Mapping[int, str], changed: Mapping[int, Sequence[str]]) -> dict[int, str]:

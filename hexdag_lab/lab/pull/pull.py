@@ -20,9 +20,10 @@ from ...core.votes.ballot import Choice
 from ..connection.connection import Connection
 from ..connection.followed_by import following_notebook
 from ..source_change import stored_functions
+from ..source_check import changed_sources
 from . import files
 from .cells import SourceCell, changed_cells
-from .changed_cells import is_edited_above, read_document, with_changed_cells
+from .changed_cells import read_document, with_changed_cells
 from .commit_subject import subject_of
 from .documents import Document
 from .history import NodeHistory, histories
@@ -64,7 +65,7 @@ class _Edit(NamedTuple):
 def pull(connection: Connection, state: RunState, target: Path, *, check: bool) -> Pulled:
     """Write a run's changes into a file, the modules that it imports, or a folder: see `Run.pull`."""
     if cells_in(state.dag.nodes.get(CELLS)):
-        return _pull_cells(state, target, check=check)
+        return _pull_cells(connection, state, target, check=check)
     partners = paired_with(target)
     notebook = next((path for path in (target, *partners) if path.suffix.lower() == ".ipynb"), None)
     nodes = histories(state, notebook=notebook is not None, earlier=stored_functions(connection.shipping))
@@ -101,7 +102,7 @@ def pull(connection: Connection, state: RunState, target: Path, *, check: bool) 
     )
 
 
-def _pull_cells(state: RunState, target: Path, *, check: bool) -> Pulled:
+def _pull_cells(connection: Connection, state: RunState, target: Path, *, check: bool) -> Pulled:
     """Pull the run of an ordinary notebook or script."""
     if target.is_dir():
         target /= state.dag.nodes[CELLS].params["file"]
@@ -109,11 +110,12 @@ def _pull_cells(state: RunState, target: Path, *, check: bool) -> Pulled:
     data, diff = with_changed_cells(state, document)
     if not diff:
         return Pulled("", "", (), (), ())
+    outdated = changed_sources(state, connection.site, target)
     if not check:
         files.write({document.name: data}, {document.name: document.data})
     notes = [_not_synced(target, path) for path in paired_with(target)]
-    if is_edited_above(state, document):
-        notes.append(f"the code above the change was edited since the study began, so {target} may score otherwise")
+    if outdated:
+        notes.append(f"the evidence is outdated, so {target} may score otherwise: since the study began, {outdated}")
     if is_notebook(target.name):
         old, new = (cells_in(version.dag.nodes[CELLS]).values() for version in (state.versions[0], state.versions[-1]))
         notes += stale_prose(target, old, new)

@@ -145,7 +145,7 @@ class Disk:
         return encodable(changes[0] + more) if changes else ""
 
     def _change(self, stamp: Stamp, files: Files, folder: str) -> str:
-        path = self._moved(stamp.path, files) if os.path.isabs(stamp.path) else _located(stamp, folder)
+        path = self.moved(stamp.path, files) if os.path.isabs(stamp.path) else _located(stamp, folder)
         members = self.members(path, stamp.kind)
         if stamp.stat and _stat(members) == stamp.stat:
             return ""
@@ -162,12 +162,12 @@ class Disk:
         """Where the working directory of an attempt is now; None if this process cannot see it."""
         if files.host != self._site.host and not (files.home and self._site.home):
             return None  # a store in a file moves with its project, also to another machine
-        if os.path.isdir(folder := self._moved(files.folder, files)):
+        if os.path.isdir(folder := self.moved(files.folder, files)):
             return folder
         folder = working_directory()  # the project may have been renamed while its lab is elsewhere
         return folder if any(self.members(_located(stamp, folder), stamp.kind) for stamp in files.stamps) else None
 
-    def _moved(self, path: str, files: Files) -> str:
+    def moved(self, path: str, files: Files) -> str:
         """Where an absolute path is now, if it has moved together with the lab's folder."""
         old, new = files.home, self._site.home
         if old == new or not old or not new:

@@ -27,7 +27,7 @@ from typing import Any
 from ....base.canon import canonical, digest
 from ....base.moved_modules import released_name
 from ..lookups import absolute
-from ..own_code import THIS, is_own, package_of
+from ..own_code import FILE_NODES, THIS, is_own, package_of
 from ..references import annotations_of, cells_of, globals_of, module_of, plain_function
 from .class_values import beyond, is_inside
 from .definition_source import DefinitionSource, functions_in, parts_of, source_of
@@ -261,6 +261,8 @@ def _home(root: Any) -> str:
 
     An installed package counts if the function's module uses hexdag_lab: it is the user's pipeline, not a library."""
     module = module_of(root)
+    if module == FILE_NODES:  # they reach most of this package, which would take minutes to hash
+        return ""
     counts_as_own = is_own(module) or _uses_hexdag_lab(getattr(root, "__globals__", {}))
     return package_of(module) if counts_as_own else ""
 

@@ -1,0 +1,156 @@
+"""Her files stay as they are, whatever her script does with them, and the evidence is about what she has."""
+
+import shutil
+import sqlite3
+import stat
+from contextlib import closing
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.plain_files.first_run import prepare_folds, run_file
+from hexdag_lab.plain_files.improve import file_request
+from tests.plain_files.samples import write_rows
+from tests.worker.sandbox.confined import MARKS
+
+pytestmark = MARKS
+
+HEAD = """import os, shutil, sqlite3, subprocess
+import joblib, numpy as np, pandas as pd
+from sklearn.linear_model import LogisticRegression
+from sklearn.metrics import accuracy_score
+from sklearn.model_selection import *
+"""
+LOAD = "df = pd.read_csv('rows.csv')\n"
+SPLIT = "X_train, X_test, y_train, y_test = train_test_split(df[['a', 'b']], df['label'], random_state=0)\n"
+MODEL = "model = LogisticRegression().fit(X_train, y_train)\n"
+SCORE = "print(model.score(X_test, y_test))\n"
+#: Lets the calls that a kernel lacks fail, in each new interpreter.
+OTHER_KERNEL = """import ctypes
+class Library(ctypes.CDLL):
+    def __getattr__(self, name):
+        function = super().__getattr__(name)
+        return (lambda *_: (ctypes.set_errno(38), -1)[1]) if name in {lacking!r} else function
+ctypes.CDLL = Library
+"""
+
+
+@pytest.fixture(params=[(), ("unshare",), ("unshare", "syscall")], ids=["overlay", "copy", "no Landlock"])
+def lacking(request, tmp_path_factory, monkeypatch):
+    if request.param:
+        folder = tmp_path_factory.mktemp("kernel")
+        (folder / "sitecustomize.py").write_text(OTHER_KERNEL.format(lacking=request.param))
+        monkeypatch.setenv("PYTHONPATH", str(folder))
+    if "syscall" in request.param:
+        monkeypatch.setattr("hexdag_lab.plain_files.first_run.obstacle", lambda: "no Landlock")
+    return request.param
+
+
+def script(folder, text):
+    folder.mkdir(exist_ok=True)
+    write_rows(folder)
+    (folder / "train.py").write_text(HEAD + text)
+    return folder / "train.py"
+
+
+def first_run(path, **options):
+    return run_file(file_request(path, None, None, 1), hx.Sandbox(), **options)
+
+
+def contents(folder):
+    return {path: path.is_file() and path.read_bytes() for path in folder.rglob("*")}
+
+
+def test_all_readers_and_writers_see_the_copy(tmp_path, lacking):
+    text = """import polars, pyarrow.csv, pyarrow.parquet
+assert not os.path.exists(".git")
+pd.concat([pd.read_csv("rows.csv"), pd.read_csv("../data/rows.csv")]).to_csv("../data/all.csv", index=False)
+os.remove("../data/rows.csv")
+pyarrow.parquet.write_table(pyarrow.csv.read_csv("../data/all.csv"), "old.parquet")
+polars.read_parquet("old.parquet").write_csv("rows.csv")
+subprocess.run("mv rows.csv moved.csv", shell=True, check=True)
+pd.read_csv("moved.csv").to_sql("t", sqlite3.connect("old.db"), if_exists="replace")
+df = pd.read_sql("select * from t", sqlite3.connect("old.db"))
+"""
+    save = "joblib.Parallel(2)(joblib.delayed(joblib.dump)(model, 'old.pkl') for _ in 'ab')\nos.remove('old.parquet')\n"
+    path = script(tmp_path / "project", text + SPLIT + MODEL + save + SCORE + "shutil.rmtree('../data')\n")
+    (tmp_path / "project/.git").mkdir()
+    (tmp_path / "data").mkdir()
+    write_rows(tmp_path / "data", seed=1)
+    for name in ("project/old.parquet", "project/old.pkl", "data/all.csv"):
+        (tmp_path / name).write_text("hers")
+    with closing(sqlite3.connect(tmp_path / "project/old.db")) as database:
+        database.execute("create table t (a)")
+    before = contents(tmp_path)
+    plan = prepare_folds(first_run(path)).plan
+    assert contents(tmp_path) == before
+    assert plan.train_rows == 600
+    assert {"rows.csv", str(tmp_path / "data/rows.csv")} <= set(plan.sources.paths)
+    assert str(tmp_path / "data/all.csv") not in plan.sources.paths
+    assert ("cannot stop a compiled library" in str(plan)) == ("syscall" in lacking)
+    assert plan.copy == "files" or not lacking
+
+
+def test_a_write_outside_the_copy_needs_in_place(tmp_path):
+    path = script(tmp_path / "project", f"{LOAD}df.to_csv({str(tmp_path / 'out.csv')!r})\n{SPLIT}{MODEL}{SCORE}")
+    with pytest.raises(hx.Refused, match=r"line 7 of train.py fails in the private copy.*--in-place"):
+        first_run(path)
+    assert not (tmp_path / "out.csv").exists()
+    assert "ran in place" in str(first_run(path, in_place=True).plan)
+    assert (tmp_path / "out.csv").exists()
+
+
+@pytest.mark.parametrize(
+    ("split", "cause"),
+    [
+        ("train, test = (df.iloc[i] for i in next(GroupShuffleSplit().split(df, groups=df.id // 4)))", "by groups"),
+        ("df['year'] = df.id // 100\ntrain, test = df[df.year < 3], df[df.year >= 3]", "by time"),
+        ("df['user'] = df.id // 4\nids, _ = train_test_split(df.user.unique())\n"
+         "train, test = df[df.user.isin(ids)], df[~df.user.isin(ids)]", "by groups .*ids"),
+    ],
+)  # fmt: skip
+def test_groups_and_time_are_named_and_no_random_split_is_advised(tmp_path, split, cause):
+    score = "LogisticRegression().fit(train[['a']], train.label).score(test[['a']], test.label)\n"
+    with pytest.raises(hx.Refused, match=cause) as refused:
+        first_run(script(tmp_path, f"{LOAD}{split}\n{score}"))
+    assert refused.value.fix.startswith("keep that split")
+
+
+def test_the_score_of_a_search_is_seen(tmp_path):
+    search = "model = GridSearchCV(LogisticRegression(), {'C': [1, 2]}, scoring='neg_log_loss').fit(X_train, y_train)\n"
+    plan = prepare_folds(first_run(script(tmp_path, LOAD + SPLIT + search + SCORE))).plan
+    assert (plan.metric, plan.best, plan.call) == ("log_loss", "min", "-model.score(X_test, y_test)")
+
+
+def test_a_study_follows_its_project_and_says_when_it_is_outdated(tmp_path, monkeypatch):
+    path = script(tmp_path / "old", LOAD + SPLIT + MODEL + SCORE)
+    monkeypatch.chdir(path.parent)
+    with hx.Lab(pool="inline", owner="dana") as lab:
+        study = hx.improve(path, lab=lab, agents=[], folds=1)
+        text = "from sklearn.svm import SVC\n" + study.cells[8].replace("LogisticRegression", "SVC")
+        study.submit(cells={8: text}).wait()
+        assert study.propose().evidence.outdated == ""
+    assert stat.S_IMODE((path.parent / ".hexdag").stat().st_mode) == 0o700
+
+    monkeypatch.chdir(shutil.move(tmp_path / "old", tmp_path / "new"))
+    path = tmp_path / "new/train.py"
+    with hx.Lab(pool="inline", owner="dana") as lab:
+        moved = hx.improve(path, lab=lab, agents=[])
+        assert (moved.id, moved.proposal.evidence.outdated) == (study.id, "")
+        code = path.read_text()
+        path.write_text(code.replace(LOAD, LOAD + "df['label'] = df.a > 0\n"))
+        assert "train.py was edited" in moved.proposal.evidence.outdated
+        path.write_text(code.replace(LOAD, LOAD + "# a comment\n"))
+        assert moved.proposal.evidence.outdated == ""
+        write_rows(path.parent, seed=1)
+        assert "rows.csv changed. To measure again" in moved.proposal.evidence.outdated
+
+        anew = hx.improve(path, lab=lab, agents=[], folds=1, again=True)
+        assert moved.proposal.terminal
+        anew.experiment("e1").wait()
+        proposal = anew.propose()
+        assert (proposal.evidence.verdict, proposal.evidence.outdated) == ("better", "")
+        proposal.vote("dana", "approve")
+        write_rows(path.parent, seed=2)
+        with pytest.warns(UserWarning, match="outdated.*rows.csv changed"):
+            anew.run.pull(path)
