@@ -141,9 +141,8 @@ def _improve(options: argparse.Namespace) -> int:
         return _improve_file(options, sandbox)
     if options.objective is None or not options.may_change:
         options.usage_error("the study of a run needs an objective and --may-change")
-    if flags := [
-        name for name in ("score", "cells", "folds", "yes", "check", "in_place", "again") if getattr(options, name)
-    ]:
+    of_file = ("score", "cells", "folds", "yes", "check", "in_place", "again")
+    if flags := [name for name in of_file if getattr(options, name)]:
         options.usage_error(f"--{flags[0].replace('_', '-')} is for a notebook or a script, and not for a run")
     must_exist(options.store)
     options.started = options.run
