@@ -19,7 +19,7 @@ HEAD = """import os, shutil, sqlite3, subprocess
 import joblib, numpy as np, pandas as pd
 from sklearn.linear_model import LogisticRegression
 from sklearn.metrics import accuracy_score
-from sklearn.model_selection import *
+from sklearn.model_selection import GridSearchCV, GroupShuffleSplit, train_test_split
 """
 LOAD = "df = pd.read_csv('rows.csv')\n"
 SPLIT = "X_train, X_test, y_train, y_test = train_test_split(df[['a', 'b']], df['label'], random_state=0)\n"

@@ -37,7 +37,6 @@ def test_a_notebook_is_improved_and_pulled_and_agents_see_only_her_cells(lab, tm
     assert "such as a plot, fails in cell 3" in printed
     assert "accuracy 0." not in printed
     assert hx.improve(path, lab=lab) == study
-    labels = (tmp_path / "labels.csv").read_bytes()
 
     def tool(name, **arguments):
         data = asyncio.run(call(Toolbox(lab, "ada"), name, arguments)).data
@@ -76,7 +75,7 @@ def test_a_notebook_is_improved_and_pulled_and_agents_see_only_her_cells(lab, tm
     proposal.vote("dana", "approve")
     study.run.wait()
     assert "+model = KNeighborsClassifier()" in study.run.pull(path)
-    assert (tmp_path / "labels.csv").read_bytes() == labels
+    assert not (tmp_path / "labels.csv").exists()
     following = hx.improve(path, lab=lab, agents=[])
     assert following != study
     assert (following.cells, following.plan.value) == ({6: NEIGHBOURS}, evidence.holdout_after)
@@ -92,6 +91,7 @@ def verdict_on(study, text):
 
 
 def test_no_cheat_is_better(lab, tmp_path):
+    (tmp_path / "labels.csv").write_text("from her own run")
     study = hx.improve(write_notebook(tmp_path), lab=lab, agents=[])
     failing = {
         "y_test[:] = model.predict(X_test)": "did not get the test labels as they are",
