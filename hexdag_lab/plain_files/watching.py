@@ -186,7 +186,8 @@ def _caller(frame: FrameType | None) -> FrameType | None:
 
 
 def _is_scorer(frame: FrameType) -> bool:
-    return frame.f_globals.get("__name__") == "sklearn.metrics._scorer"
+    # The second has a decorator of the scorers.
+    return frame.f_globals.get("__name__") in ("sklearn.metrics._scorer", "sklearn.utils.validation")
 
 
 def _is_negated(frame: FrameType) -> bool:
