@@ -248,7 +248,11 @@ function Limits({
           </p>
           {head.figures && <Best of={head.figures} />}
         </div>
-        <Gauge label="Experiments" share={tried / (head.most_experiments ?? Infinity)} used={tried.toLocaleString("en")}>
+        <Gauge
+          label="Experiments"
+          share={tried / (head.most_experiments ?? Infinity)}
+          used={tried.toLocaleString("en")}
+        >
           {`${head.most_experiments ? `of ${head.most_experiments.toLocaleString("en")}` : "so far"}${running ? ` · ${running} running` : ""}`}
         </Gauge>
         <Gauge label="Time" share={seconds / head.most_seconds} used={duration(seconds)}>
