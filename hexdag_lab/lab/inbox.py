@@ -1,4 +1,4 @@
-"""`Inbox`: the list that `Lab.inbox` returns."""
+"""`InboxList`: the list that `Lab.inbox` returns."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from .proposal import ProposalHandle
 from .question import QuestionHandle
 
 
-class Inbox(list[ProposalHandle | QuestionHandle]):
+class InboxList(list[ProposalHandle | QuestionHandle]):
     """Open proposals and questions. In a cell, each proposal's line follows its vote."""
 
     def _ipython_display_(self) -> None:

@@ -63,7 +63,7 @@ from .connection.paths import address_of, key_of, login
 from .connection.registry import Announcement
 from .drafts.draft import SharedDraft
 from .file_check import check_files
-from .inbox import Inbox
+from .inbox import InboxList
 from .inputs import check_start
 from .kernel import current_shell, in_kernel, keep_app_globals, public_names
 from .notebook.defining_file import defining_file, this_notebook
@@ -563,7 +563,7 @@ class Lab:
                         check_files(self._connection, run.id)  # a changed file outdates the evidence
                     found += [run.proposal(p.id) for p in state.open_proposals() if undecided(state, p, now)]
                     found += [run.question(q.id) for q in state.open_questions() if q.due is None or q.due > now]
-        return Inbox(sorted(found, key=lambda p: (-p.priority, p.at)))
+        return InboxList(sorted(found, key=lambda p: (-p.priority, p.at)))
 
     def proposal(self, proposal: str) -> ProposalHandle:
         """Return a proposal by its id, such as "run-1/p2".

@@ -13,7 +13,7 @@ from ..core.base.errors import HexdagError
 from ..core.base.screens import Screen
 from ..core.dag.cells import CELLS, cells_in
 from ..lab import Lab, ProposalHandle, Run, SharedDraft, Study
-from ..lab.inbox import Inbox
+from ..lab.inbox import InboxList
 from ..lab.kernel import in_kernel
 from ..lab.lab import lab_of
 from ..lab.notebook.live_graph import LiveGraph
@@ -45,7 +45,7 @@ def render(value: object, screen: Screen) -> Any:
             return _card_pictures(proposal, css_class="hexdag-card")
         case "outputs", ProposalHandle() as proposal:
             return _display_card(proposal)
-        case "outputs", Inbox() as inbox:
+        case "outputs", InboxList() as inbox:
             return _display_inbox(inbox)
         case "output", _:
             return pictures_of(value)
@@ -131,7 +131,7 @@ def _card_widget(proposal: ProposalHandle, *, hides: str) -> dict[str, Any]:
         return {}
 
 
-def _display_inbox(inbox: Inbox) -> None:
+def _display_inbox(inbox: InboxList) -> None:
     from .notebook.proposal_outputs import display_until_decided
 
     handles = list(inbox)  # she may change the list

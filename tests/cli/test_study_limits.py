@@ -34,7 +34,9 @@ def test_a_night_keeps_its_long_limits(text):
 def test_a_time_that_is_asked_for_holds():
     options = options_of("--seconds 3600")
     assert not is_short_search(options)
-    assert limits_of(options) == (100, 3600)
+    experiments, seconds = limits_of(options)
+    assert seconds == 3600
+    assert experiments > 1_000_000, "the time alone ends the search"
 
 
 def test_a_slow_model_gets_more_time():

@@ -21,7 +21,7 @@ TOLERANCE = 1e-6  #: a float32 keeps a value to this share
 #: what people do to a target before they score it
 _TRANSFORMS: tuple[Callable[[Floats], Floats], ...] = (np.positive, np.exp, np.expm1, np.log, np.log1p, np.square)
 
-Rows = slice | NDArray[np.intp]
+LabelRows = slice | NDArray[np.intp]
 
 
 def scored_labels(columns: Sequence[Column], score: Measure) -> Column | None:
@@ -38,7 +38,7 @@ def scored_labels(columns: Sequence[Column], score: Measure) -> Column | None:
     return None
 
 
-def _selections(columns: Sequence[Column], count: int) -> Iterator[tuple[int, Rows]]:
+def _selections(columns: Sequence[Column], count: int) -> Iterator[tuple[int, LabelRows]]:
     """Yield the usual ways to take `count` rows, each with the length of the columns that it applies to."""
     for length in sorted({len(column) for column in columns if len(column) >= count}):
         yield length, slice(length - count, None)

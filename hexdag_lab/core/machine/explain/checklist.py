@@ -26,7 +26,7 @@ _CHOICES = {
 }
 
 
-class Checked(NamedTuple):
+class CheckLine(NamedTuple):
     """A check with its mark."""
 
     mark: str
@@ -61,12 +61,12 @@ def score_line(evidence: Evidence) -> str:
     return safe_line(f"{name}{rows}; {better(evidence.holdout_best or evidence.best)} is better")
 
 
-def checks_of(evidence: Evidence) -> list[Checked]:
+def checks_of(evidence: Evidence) -> list[CheckLine]:
     """Return all checks, the most alarming first."""
     warnings = (*doubts_of(evidence), *evidence.setbacks(), *cautions_of(evidence))
-    checks = [Checked(FAILED, "The loss is too large to be chance.")] if evidence.verdict == "worse" else []
-    checks += [Checked(WARNING, safe_line(text)) for text in warnings]
-    return checks + [Checked(PASSED, text) for text in passed_by(evidence)]
+    checks = [CheckLine(FAILED, "The loss is too large to be chance.")] if evidence.verdict == "worse" else []
+    checks += [CheckLine(WARNING, safe_line(text)) for text in warnings]
+    return checks + [CheckLine(PASSED, text) for text in passed_by(evidence)]
 
 
 def doubts_of(evidence: Evidence) -> list[str]:
