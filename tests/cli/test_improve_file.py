@@ -110,14 +110,15 @@ def test_a_model_that_nothing_beats_is_said_to_be_so(shell):
 
 
 def test_ctrl_c_during_the_plain_run_leaves_no_process(shell):
-    waits = "import os, pathlib, time\npathlib.Path('pid').write_text(f'{os.getpid()} ')\ntime.sleep(600)"
-    write_notebook(shell.home, [waits])
-    child, file = shell.start("improve", "circle.ipynb", "--yes"), shell.home / "pid"
-    until(lambda: file.exists() and file.read_text().endswith(" "), 100)
+    write_notebook(shell.home, ["import subprocess\nsubprocess.run(['sleep', '600'])"])
+    child = shell.start("improve", "circle.ipynb", "--yes")
+    command = psutil.Process(child.pid)
+    until(lambda: any(process.children() for process in command.children() if process.num_threads() > 1), 100)
+    processes = command.children(recursive=True)
     child.send_signal(signal.SIGINT)
     assert "circle.ipynb is unchanged" in child.communicate(timeout=100)[0]
     assert child.returncode == 130
-    assert not psutil.pid_exists(int(file.read_text()))
+    assert not psutil.wait_procs(processes, timeout=30)[1]
 
 
 @pytest.mark.parametrize("file", ["guess.ipynb", "guess.py"])
