@@ -95,7 +95,7 @@ def improve(
         folds: The number of folds on which an experiment is scored. Defaults to 4, and to 1 for a slow model.
         by: The person who proposes it. Defaults to the lab's owner.
         in_place: Whether the first run happens in the project itself, with all that it writes and deletes.
-        again: Whether to end the file's unfinished study, and measure its change anew on today's data and code.
+        again: Whether to end the file's unfinished study, and measure its change on the current data and code.
 
     Returns:
         The study, with its `plan` and its `cells`.

@@ -76,7 +76,7 @@ class Planner:
             sources=self._sources(),
             reads=self._reads(),
             writing=frozenset(index for index, facts in enumerate(run.facts) if facts.files.written),
-            made_above=self._made_above(),
+            made_above=self._find_generated_inputs(),
             replayed_files={path: data for facts in reversed(replayed) for path, data in facts.files.contents.items()},
             later=self._later_cells(),
         )
@@ -176,7 +176,7 @@ class Planner:
             metric=call.metric,
             keywords=keywords_text(call),
             position=self._score.position,
-            packages=installed_modules(self._imported()),
+            packages=installed_modules(self._import_names()),
             modules={name: masked_code(Path(file).read_text("utf-8", "replace")) for name, file in own_modules()},
             folders=tuple(sorted(os.path.relpath(folder, self._split.directory) for folder in folders)),
         )
@@ -237,7 +237,7 @@ class Planner:
         reads += [(self._run.copy.original(os.path.abspath(file)), "file") for _, file in own_modules()]  # noqa: PTH100
         return list(dict.fromkeys(reads))
 
-    def _made_above(self) -> dict[int, str]:
+    def _find_generated_inputs(self) -> dict[int, str]:
         """By statement, a file that it reads and that the code above the changeable cells has written."""
         facts, cells = self._run.facts, self._range
         made = {path for above in facts[: cells.start] for path in above.files.written}
@@ -252,7 +252,7 @@ class Planner:
         files = {path: data for index in reversed(working) for path, data in run.facts[index].files.contents.items()}
         return LaterCells(tuple(run.statements[index] for index in working), files)
 
-    def _imported(self) -> Iterator[str]:
+    def _import_names(self) -> Iterator[str]:
         """The names that may be modules among those that the file imports down to the score."""
         yield from ("sklearn.metrics", "sklearn.model_selection")
         for statement in self._run.statements[: self._range.end]:

@@ -85,7 +85,7 @@ def _add_file_options(improve: argparse.ArgumentParser) -> None:
     of_file.add_argument("--check", action="store_true", help="only print the plan")
     text = "run the file in its project, with all that it writes and deletes; default: in a private copy"
     of_file.add_argument("--in-place", action="store_true", help=text)
-    text = "end the file's unfinished study, and measure its change anew on today's data and code"
+    text = "end the file's unfinished study, and measure its change on the current data and code"
     of_file.add_argument("--again", action="store_true", help=text)
 
 
