@@ -37,7 +37,8 @@ from ..plain_files.improve import (
     take_over_from_last,
     unfinished_study,
 )
-from ..plain_files.preparation import FileRequest, PreparedFile
+from ..plain_files.preparation import PreparedFile
+from ..plain_files.request import FileRequest
 from ..tuner.agent import Tuning
 from ..views.render import terminal, terminal_study
 from ..views.render.terminal_verdict import print_verdict

@@ -15,14 +15,16 @@ from typing import Any
 from ..core.base.safe_text import safe_line
 from ..core.runs.files import Files, Site
 from ..core.runs.sandbox import Sandbox
+from ..core.votes.caveat import caveats_of
 from ..worker.files.stamps import Disk, status
 from ..worker.files.watch import stamps_of
 from ..worker.sandbox.confine import obstacle
 from .child import CellProcess, CellProgress, cell_process
 from .isolation import isolate, seen_from
 from .planning import run_first
-from .preparation import FileRequest, FirstRun, PreparedFile, prepare
+from .preparation import FirstRun, PreparedFile, prepare
 from .private_copy import enter_private_copy, project_folders
+from .request import FileRequest
 
 Reporter = Callable[[str], None]
 
@@ -38,8 +40,8 @@ def run_file(
     with cell_process(partial(enter_private_copy, folders, request.directory), run_first, request) as process:
         first: FirstRun = _receive(process, f"Running {request.file.name}", report)
         has_stopped_write = first.copy.has_stopped(process.output())
-    notes = (*first.plan.notes, *_access_notes(sandbox, has_stopped_write=has_stopped_write))
-    plan = replace(first.plan, notes=notes, sources=_stamp_sources(first, began))
+    notes = caveats_of("note", _access_notes(sandbox, has_stopped_write=has_stopped_write))
+    plan = replace(first.plan, caveats=first.plan.caveats + notes, sources=_stamp_sources(first, began))
     return first._replace(plan=plan, program=first.program._replace(sandbox=seen_from(plan.directory, sandbox)))
 
 

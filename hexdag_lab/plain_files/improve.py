@@ -33,7 +33,8 @@ from .child import INSIDE
 from .first_run import prepare_folds, run_file
 from .isolation import seen_from
 from .nodes import graph
-from .preparation import FileRequest, PreparedFile
+from .preparation import PreparedFile
+from .request import FileRequest
 from .run_all import code_digest, digest_of, is_edited_since, is_repeat
 from .running import NestedImprove
 from .running_cell import RunningCell, cells_above, running_notebook, wait_until_saved

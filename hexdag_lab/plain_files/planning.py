@@ -16,6 +16,7 @@ from ..core.base.wording import listed
 from ..core.dag.cells import is_notebook
 from ..core.dag.code.secrets import masked_code
 from ..core.dag.code.syntax import ImportStatement, lines_of
+from ..core.votes.caveat import caveats_of
 from ..core.votes.file_plan import FilePlan
 from ..worker.files.watch import FileRead
 from .cell_names import first_lines
@@ -25,8 +26,9 @@ from .fitting import CellProgram, installed_modules, keywords_text
 from .labels import RowNumbers, TrueLabels, are_equal, codes_of, repeated_rows
 from .other_splits import mixed_split_warning
 from .plain_run import PlainRun, own_modules
-from .preparation import FileRequest, FirstRun, LaterCells, ScoredSplit
+from .preparation import FirstRun, LaterCells, ScoredSplit
 from .private_copy import PrivateCopy
+from .request import FileRequest
 from .running import Names, NestedImprove
 from .source import bound_by
 from .watching import TEST, TRAIN, direction_of_metric, is_data_set
@@ -110,8 +112,8 @@ class Planner:
             test_rows=len(call.arguments[0]),
             folds=self._request.folds or (1 if is_slow else FOLDS),
             others=tuple(found_score(run, other) for other in self._candidates if other is not self._score),
-            notes=tuple(self._notes()),
-            doubts=(*self._duplicates(), *mixed_split_warning(run)),
+            caveats=caveats_of("note", self._notes())
+            + caveats_of("doubt", (*self._duplicates(), *mixed_split_warning(run))),
             above=self._file.above(first).text(),
             below=self._code_below(last),
             fixed=cells.fixed,

@@ -21,6 +21,7 @@ import numpy as np
 from ..core.base.errors import Refused
 from ..core.base.wording import listed
 from ..core.runs.sandbox import Denial, explain_denials
+from ..core.votes.caveat import caveats_of
 from ..core.votes.file_plan import FilePlan
 from ..worker.failures import message_of
 from ..worker.files.watch import FileRead
@@ -35,23 +36,10 @@ from .plain_run import error_text
 from .private_copy import PrivateCopy
 from .private_files import private_files
 from .running import Leniency, Names, attempt
-from .source import CellStatement, PlainFile, read_by
+from .source import CellStatement, read_by
 from .watching import TRAIN, MetricCall, SplitCall, watcher
 
 _ABOUT_FILES = re.compile(r"permission denied|no such (file|table)|database", re.IGNORECASE)
-
-
-class FileRequest(NamedTuple):
-    """What the owner has asked for. `cell` and `metric` name the score."""
-
-    file: PlainFile
-    path: str
-    directory: str
-    cell: int | None = None
-    metric: str = ""
-    cells: tuple[int, int] | None = None
-    folds: int | None = None
-    prompts: tuple[tuple[int, int], ...] = ()
 
 
 class ScoredSplit(NamedTuple):
@@ -212,8 +200,8 @@ class Preparation:
             "metrics": first.metrics,
             "leaks": {"exposure": exposure, "sources": first.sources, "unchanged": unchanged},
         }
-        doubts = (*plan.doubts, *filter(None, [exposure]))
-        plan = replace(plan, gets=gets, packages=packages, doubts=doubts, seconds=sum(fold.seconds for fold in folds))
+        caveats = (*plan.caveats, *caveats_of("doubt", [exposure]))
+        plan = replace(plan, gets=gets, packages=packages, caveats=caveats, seconds=sum(fold.seconds for fold in folds))
         return PreparedFile(plan, self._range.texts, inputs)
 
     def _attempt(self, statement: CellStatement, names: Names) -> _Failure | None:

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Generator
-from dataclasses import replace
 from functools import wraps
 from pathlib import Path
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from ..core.base import screens
 from ..core.base.safe_text import safe
-from ..core.votes.file_plan import FilePlan
+from ..core.votes.file_plan import FilePlan, format_rows
 from ..lab import ProposalHandle, Study
 from ..lab.kernel import in_main_thread
 from ..lab.lab import connection_of
@@ -119,7 +118,7 @@ class Search:
         """Show the plan of the study that is being opened. Its doubts follow when it opens."""
         self.plan = plan
         if not self.is_shown:
-            print(safe(str(replace(plan, doubts=()))))
+            print(safe(format_rows(*plan.rows())))
         self._tell_observers()
 
     def start_next(self) -> None:

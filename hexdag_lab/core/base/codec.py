@@ -27,6 +27,7 @@ from .typed import KINDS, OBJECT, Typed
 T = TypeVar("T")
 Encoder = Callable[[Any], Any]
 
+STORED_AS = "stored_as"
 _COMPACT = json.JSONEncoder(separators=(",", ":"), allow_nan=False, check_circular=False)  # `encode` makes trees
 _SMALL = 1e15  #: smaller numbers need no encoder
 _ENCODERS: dict[type, Encoder] = {}
@@ -36,16 +37,19 @@ _MODULES: dict[str, str] = {}
 
 @dataclass_transform(frozen_default=True, kw_only_default=False, field_specifiers=(field,))
 def record(cls: type[T]) -> type[T]:
-    """Make a class a frozen, slotted dataclass that `encode` and `decode` know by its name."""
+    """Make a class a frozen, slotted dataclass that `encode` and `decode` know by its name.
+
+    A field that was renamed keeps its key in stores and signatures: `field(metadata={STORED_AS: "old name"})`."""
     made = _with_methods(dataclass(frozen=True, slots=True, eq=False, repr=False)(cls), vars(cls))
     tag = made.__name__
-    defaults = [(f.name, f.default) for f in fields(made)]  # type: ignore[arg-type]  # mypy does not see that it is a dataclass
+    defaults = [(f.name, f.metadata.get(STORED_AS, f.name), f.default) for f in fields(made)]  # type: ignore[arg-type]  # mypy does not see that it is a dataclass
+    renamed = {key: name for name, key, _ in defaults if key != name}
     written: dict[str, Any] = {}  # the defaults as data, encoded on first use
     blank = cache(made)  # records with only default values are shared
 
     def to_data(value: Any) -> dict[str, Any]:
         data = {"!": tag}
-        for name, default in defaults:
+        for name, key, default in defaults:
             item = getattr(value, name)
             if item is default:  # defaults are left out: rows are smaller, and a new field does not change old rows
                 continue
@@ -58,7 +62,7 @@ def record(cls: type[T]) -> type[T]:
                 usual = written[name]  # an unpickled default is another object; `repr` tells 0 from 0.0
                 if item == usual and (type(item) is str or repr(item) == repr(usual)):
                     continue
-            data[name] = item
+            data[key] = item
         return data
 
     def from_data(data: dict[str, Any]) -> Any:
@@ -67,6 +71,8 @@ def record(cls: type[T]) -> type[T]:
         for key, item in given.items():
             if type(item) not in _PLAIN:
                 given[key] = decode(item)
+        if renamed:
+            given = {renamed.get(key, key): item for key, item in given.items()}
         return made(**given) if given else blank()
 
     _register_tagged(made, tag, to_data, from_data)

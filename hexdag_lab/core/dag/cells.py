@@ -8,10 +8,10 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Mapping, Sequence
+from typing import TypeGuard
 
 from ..base.errors import SchemaError
 from ..base.safe_text import python_lines
-from .code.own_code import FILE_NODES
 from .code.syntax import ImportStatement, name_nodes, parsed, single_imports
 from .node import NodeSpec
 
@@ -24,11 +24,22 @@ _HELP = re.compile(r"(\s*)(\?+[\w.]+|[\w.]+\?+|(pip|conda) install .*)\s*")
 _SHELL_ALIASES = ("cat", "cp", "ls", "mkdir", "mv", "rm")
 
 
+def has_regions(spec: NodeSpec | None) -> TypeGuard[NodeSpec]:
+    """Return whether a node holds the changeable code of a notebook or script."""
+    if spec is None or spec.name != CELLS or spec.params.keys() - {"files"} != {"file", "texts", "look"}:
+        return False
+    texts = spec.params["texts"]
+    return isinstance(texts, Mapping) and all(str(key).isdecimal() for key in texts)
+
+
 def cells_in(spec: NodeSpec | None) -> dict[int, str]:
     """Return the cells that a node has, by number; none for any other node."""
-    if spec is None or (spec.code.module, spec.code.name) != (FILE_NODES, CELLS):
-        return {}
-    return numbered(spec.params["texts"])
+    return numbered(spec.params["texts"]) if has_regions(spec) else {}
+
+
+def files_in(spec: NodeSpec | None) -> dict[str, str]:
+    """Return the modules that a node has, by path; none for any other node."""
+    return dict(sorted(spec.params.get("files", {}).items())) if has_regions(spec) else {}
 
 
 def numbered(texts: Mapping[str, str]) -> dict[int, str]:

@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict
+from dataclasses import asdict, field
 from typing import Any, Literal
 
-from ..base.codec import record
+from ..base.codec import STORED_AS, record
 from ..dag.cells import place
 from ..runs.files import Files
 from ..runs.metrics import Direction
+from .caveat import Caveat, caveats_of, sentences
 from .digits import rounded_as_printed
 
 CopyKind = Literal["overlay", "files", "none"]
 """How the private copy of a file's first run was made; "none" if it ran in place."""
 
+ColumnRole = Literal["label", "used", "unused", "hidden"]
+
+WIDTH, HEADING_WIDTH = 80, 12  #: of a printed plan
 MOST_OTHERS = 6  #: other scores that a plan lists
 _NOT_IN_JSON = (
     "above",
@@ -26,6 +30,8 @@ _NOT_IN_JSON = (
     "arguments",
     "code_digest",
     "is_short_search",
+    "old_notes",
+    "old_doubts",
 )
 
 
@@ -47,6 +53,55 @@ class FoundScore:
 
 
 @record
+class TableColumn:
+    """A column of the table that a file reads.
+
+    Attributes:
+        name: Its name.
+        dtype: Its type, such as "float64".
+        role: "label", "used" or "unused" by the file's code, or "hidden" because it tells the label.
+    """
+
+    name: str
+    dtype: str = ""
+    role: ColumnRole = "used"
+
+
+@record
+class CodePlace:
+    """A line of the code that may change.
+
+    Attributes:
+        file: A key of `Study.files`; "" for the studied file.
+        cell: A key of `Study.cells`; 0 in a module.
+        line: Counts from 1 within the text of that cell or module.
+    """
+
+    file: str = ""
+    cell: int = 0
+    line: int = 1
+
+
+@record
+class ModelInput:
+    """What the model of the unchanged file is fitted on.
+
+    Attributes:
+        has_gaps: Whether values are missing.
+        is_sparse: Whether it is a sparse matrix.
+        has_categories: Whether some columns are not numbers.
+        has_weights: Whether the rows are weighted.
+        targets: The number of label columns.
+    """
+
+    has_gaps: bool = False
+    is_sparse: bool = False
+    has_categories: bool = False
+    has_weights: bool = False
+    targets: int = 1
+
+
+@record
 class FilePlan:
     """What a study of a notebook or script measures and may change. Print it to read it.
 
@@ -65,8 +120,8 @@ class FilePlan:
         test_rows: The number of rows that decide.
         folds: The number of folds on which an experiment is scored.
         others: The other scores that were found.
-        notes: What else the owner should know.
-        doubts: What weakens the evidence, each with the fix.
+        old_notes: The `notes` of a study of 0.3, which has no `caveats`.
+        old_doubts: Its `doubts`.
         above: The text of the code above the changeable cells, without secrets.
         fixed: The code at the start of the first changeable cell that may not change, because it has the split.
         gets: The names that the changeable cells get, each with its shape and types.
@@ -74,7 +129,7 @@ class FilePlan:
         earlier_studies: The number of the file's earlier studies that have used its test rows.
         line: In a script, the line that computes the score.
         seconds: How long the unchanged cells take on all folds.
-        below: The code that leads to the score and stands below the changeable cells, without secrets.
+        below: The other code that leads to the score and may not change, without secrets.
         sources: The hashes of the data files and modules that have led to the score; None in a study of 0.3.
         copy: How the private copy of the first run was made: "overlay", "files", or "none" if it ran in place.
         is_guarded: Whether compiled code and other programs could not write outside that copy either.
@@ -83,6 +138,19 @@ class FilePlan:
         arguments: A digest of the arguments of `hx.improve`.
         code_digest: A digest of the code that `hx.improve` has read.
         is_short_search: Whether nobody has chosen its time limit, so that the owner's own experiments reopen it.
+        caveats: What else the owner should know, and what weakens the evidence.
+        validation: How the rows are split for experiments and verdict, in one line; empty for a random split.
+        is_ordered: Whether the test rows are a later period.
+        is_cross_validated: Whether the test rows are one of the file's folds, while `value` is the mean of all.
+        files: The modules that may change, as paths from the file's folder.
+        kept_calls: The text of each call that must stay.
+        table: The text of the call that gives the table; empty if none was found.
+        columns: The table's columns.
+        model_cells: The keys of `Study.cells` from the model's creation down to the score.
+        model_place: Where the model is created; None if that is in no code that may change.
+        split_place: The same for the split.
+        model_class: The name of the model's class.
+        model_input: What the model is fitted on.
     """
 
     file: str
@@ -98,8 +166,8 @@ class FilePlan:
     test_rows: int
     folds: int
     others: tuple[FoundScore, ...] = ()
-    notes: tuple[str, ...] = ()
-    doubts: tuple[str, ...] = ()
+    old_notes: tuple[str, ...] = field(default=(), metadata={STORED_AS: "notes"})
+    old_doubts: tuple[str, ...] = field(default=(), metadata={STORED_AS: "doubts"})
     above: str = ""
     fixed: str = ""
     gets: tuple[tuple[str, str], ...] = ()
@@ -116,6 +184,36 @@ class FilePlan:
     arguments: str = ""
     code_digest: str = ""
     is_short_search: bool = False
+    caveats: tuple[Caveat, ...] = ()
+    validation: str = ""
+    is_ordered: bool = False
+    is_cross_validated: bool = False
+    files: tuple[str, ...] = ()
+    kept_calls: tuple[str, ...] = ()
+    table: str = ""
+    columns: tuple[TableColumn, ...] = ()
+    model_cells: tuple[int, ...] = ()
+    model_place: CodePlace | None = None
+    split_place: CodePlace | None = None
+    model_class: str = ""
+    model_input: ModelInput = ModelInput()
+
+    @property
+    def all_caveats(self) -> tuple[Caveat, ...]:
+        """The caveats, also of a study of 0.3.
+
+        :meta private:"""
+        return (*caveats_of("note", self.old_notes), *caveats_of("doubt", self.old_doubts), *self.caveats)
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """What else the owner should know."""
+        return sentences(self.all_caveats, "note")
+
+    @property
+    def doubts(self) -> tuple[str, ...]:
+        """What weakens the evidence, each with the fix."""
+        return sentences(self.all_caveats, "doubt", "leak")
 
     @property
     def changeable(self) -> str:
@@ -165,7 +263,7 @@ class FilePlan:
             changeable += f"   {line}"
         rows.append(("May change", changeable))
         search = f"experiments use the {self.train_rows:,} training rows{', in one fold' * (self.folds == 1)}"
-        rows.append(("Evidence", f"{search}; the {self.test_rows:,} test rows decide, once"))
+        rows.append(("Evidence", self.validation or f"{search}; the {self.test_rows:,} test rows decide, once"))
         if self.copy is not None:
             rows.append(("Your files", self._first_run()))
         return [*rows, *(("Note", note) for note in self.notes)]
@@ -182,8 +280,13 @@ class FilePlan:
 
     def to_dict(self) -> dict[str, Any]:
         """Return the plan as plain data, for JSON, without the file's code."""
-        return {name: value for name, value in asdict(self).items() if name not in _NOT_IN_JSON}
+        data = {name: value for name, value in asdict(self).items() if name not in _NOT_IN_JSON}
+        return data | {"notes": self.notes, "doubts": self.doubts}
 
     def __str__(self) -> str:
-        rows = [*self.rows(), *(("Warning", doubt) for doubt in self.doubts)]
-        return "\n".join(f"{heading:<12}{text}" for heading, text in rows)
+        return format_rows(*self.rows(), *(("Warning", doubt) for doubt in self.doubts))
+
+
+def format_rows(*rows: tuple[str, str]) -> str:
+    """Return pairs of a heading and a text as the lines of a plan."""
+    return "\n".join(f"{heading:<{HEADING_WIDTH}}{text}" for heading, text in rows)

@@ -34,6 +34,7 @@ from ...core.machine.studies.withheld import Withheld
 from ...core.runs.metrics import Direction, direction_of, named_direction
 from ...core.runs.sandbox import Sandbox
 from ...core.runs.value import Kept
+from ...core.votes.caveat import sentences
 from ...core.votes.file_plan import FilePlan
 from ...core.votes.study import PAUSES, Basis, StudyTerms, better, study_id
 from ...runtime.publish.run_view import RunView
@@ -159,13 +160,15 @@ def _with_warnings(
     """Add what the approver should know. `is_assumed`: only the objective's name says which way is better."""
     dag = view.dag
     terms, held_out = with_holdout(view, terms)
-    terms = replace(terms, leak=describe_leak(view, terms, held_out, connection.shipping))
+    leaks = sentences(terms.plan.caveats, "leak") if terms.plan else ()
+    terms = replace(terms, leak=leaks[0] if leaks else describe_leak(view, terms, held_out, connection.shipping))
     lacking = [
         text
         for name in sorted(chain(dag, terms.may_change, terms.objective))
         for text in _lacking(view, terms, name, readable)
     ]
     doubts = [*(terms.plan.doubts if terms.plan else ()), *holdout_doubts(dag, terms, held_out), *lacking]
+    doubts = list(dict.fromkeys(doubts))
     remarks = list(_warnings(connection, view, terms, readable))
     if (contradiction := overruled(terms)) and contradiction not in doubts:
         doubts.append(contradiction)

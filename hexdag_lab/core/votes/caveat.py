@@ -1,0 +1,40 @@
+"""`Caveat`: one thing that the owner of a study should know. Its kind says what follows from it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Literal
+
+from ..base.codec import record
+
+CaveatKind = Literal["note", "doubt", "leak"]
+
+
+@record
+class Caveat:
+    """One thing that the owner of a study should know. Print it to read it.
+
+    Attributes:
+        kind: A "note" informs. A "doubt" weakens the evidence. A "leak" also makes the verdict "unchecked".
+        text: What is the case.
+        fix: What to do about it; may be empty.
+    """
+
+    kind: CaveatKind
+    text: str
+    fix: str = ""
+
+    def __str__(self) -> str:
+        if not self.fix:
+            return self.text
+        return f"{self.text.removesuffix('.')}. {self.fix[0].upper()}{self.fix[1:].removesuffix('.')}."
+
+
+def caveats_of(kind: CaveatKind, texts: Iterable[str]) -> tuple[Caveat, ...]:
+    """Return a caveat for each text that is not empty."""
+    return tuple(Caveat(kind, text) for text in texts if text)
+
+
+def sentences(caveats: Iterable[Caveat], *kinds: CaveatKind) -> tuple[str, ...]:
+    """Return the caveats of some kinds as text."""
+    return tuple(str(caveat) for caveat in caveats if caveat.kind in kinds)
