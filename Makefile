@@ -5,8 +5,10 @@ BIN := .venv/bin
 DURATIONS = --durations=15 --junitxml=build/$@$(1).xml
 PYTEST = $(BIN)/python -m pytest $(call DURATIONS) --dist worksteal -n
 CORES := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
+# One more than cores, because tests often wait for a process or a server.
+PROCESSES := $(shell expr $(CORES) + 1)
 # The cells of a notebook are tests that need each other, so a notebook stays in one process.
-NOTEBOOKS = $(BIN)/python -m pytest $(call DURATIONS,-notebooks) -p nbval.plugin --nbval --nbval-current-env -n logical --dist loadfile notebooks
+NOTEBOOKS = $(BIN)/python -m pytest $(call DURATIONS,-notebooks) -p nbval.plugin --nbval --nbval-current-env -n $(PROCESSES) --dist loadfile notebooks
 # What may differ from one Python to the next: digests, the identity of code, types, pickles.
 PYTHONS := tests/pythons tests/core/dag/test_code.py tests/core/dag/test_types.py tests/worker/test_ship.py
 # $(call tests-with,PATTERN): the test files in which a line matches. To load all the others takes ten seconds.
@@ -15,6 +17,10 @@ tests-with = $$(grep -rlE --include='test_*.py' '$(1)' tests | sort)
 NODE := PATH="$(CURDIR)/$(BIN):$$PATH" node
 # The tests start hundreds of processes. Where Python must not keep what it has compiled, each compiles all of it again.
 export PYTHONDONTWRITEBYTECODE :=
+# See .ci/quick-start.pth. And idle threads of OpenMP and OpenBLAS sleep, or they would spin on another test's core.
+test test-slow: export QUICK_PYTHON_START := 1
+test test-slow: export OMP_WAIT_POLICY := PASSIVE
+test test-slow: export OPENBLAS_THREAD_TIMEOUT := 4
 
 .PHONY: help install demo test test-slow test-deep test-training test-stalled local-llm lint docs format notebooks pythons bench soak \
 	screenshots lock clean node-modules bundles extension-check
@@ -31,28 +37,28 @@ node-modules: install
 demo: install ## the tuner improves a notebook, reviewers vote, and you decide
 	$(BIN)/hexdag-lab demo
 
-# $(call beside,TARGETS,PROCESSES,MARKS): tests often wait for a process or a server. The targets use that time,
-# and are printed when they are done.
+# $(call beside,TARGETS,OPTIONS): the targets use the time in which tests wait, and are printed when they are done.
 define beside
 @mkdir -p build
 @{ $(MAKE) --no-print-directory $(1) >build/$@.log 2>&1; end=$$?; cat build/$@.log; exit $$end; } & rest=$$!; \
-	$(PYTEST) $(2) -m "$(3)"; tests=$$?; wait $$rest && exit $$tests
+	$(PYTEST) $(PROCESSES) $(2); tests=$$?; wait $$rest && exit $$tests
 endef
 
 test: install ## what each change has to pass: lint and the quick tests
 	@sh .ci/packages
-	$(call beside,lint,$$(($(CORES) + 1)),not slow)
+	$(call beside,lint,-m "not slow")
 
 test-slow: node-modules ## the tests marked slow, such as those with a browser; the notebooks; the documentation
 	@sh .ci/packages
 	$(NOTEBOOKS)
-	$(call beside,extension-check docs,logical,slow and not alone and not local_llm)
+	$(call beside,extension-check docs,--skip-settled -m "slow and not alone and not local_llm")
 	$(BIN)/python -m pytest $(call DURATIONS,-alone) -m "slow and alone" $(call tests-with,mark\.alone)
 
 test-deep: export HEXDAG_DEPTH := deep
 test-deep: node-modules ## before a release: all seeds and sizes, side environments, fresh installs, the other Pythons, a small real model
 	@sh .ci/packages && sh .ci/ipykernel-6 && sh .ci/jupyter-ai && sh .ci/s3
 	$(PYTEST) logical --timeout 3000 $(call tests-with,^from (tests\.depth|hypothesis) import)
+	$(PYTEST) logical -m "slow and not alone and not local_llm" --timeout 3000 tests/conformance tests/runtime tests/lab tests/plain_files
 	for time in first second third; do $(NOTEBOOKS) || exit; done
 	@sh .ci/local-llm
 	$(BIN)/python -m pytest -m local_llm

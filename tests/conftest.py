@@ -12,7 +12,7 @@ import pytest
 from hypothesis import settings
 from hypothesis.internal.conjecture import providers
 
-from tests import servers
+from tests import servers, settled
 from tests.depth import DEEP, examples
 
 settings.register_profile("suite", examples(100))
@@ -43,6 +43,10 @@ QUICK_RELEASED = {
 }
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--skip-settled", action="store_true", help="skip the slow tests of unchanged server stores")
+
+
 def pytest_collection() -> None:
     gc.disable()  # thousands of modules and tests are made, and all of them stay
 
@@ -52,7 +56,7 @@ def pytest_collection_finish() -> None:
     gc.enable()
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Browsers and released programs take seconds a test: `make test` runs a few, and `make test-slow` the rest."""
     for item in items:
         for fixture in STARTS.keys() & set(getattr(item, "fixturenames", ())):
@@ -61,6 +65,18 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             item.add_marker("slow")
         if item.path.parent == RELEASED and item.name.partition("[")[2].removesuffix("]") not in QUICK_RELEASED:
             item.add_marker("slow")
+    if config.getoption("--skip-settled"):
+        skip_settled(settled.Checkout(config.rootpath), items)
+
+
+def skip_settled(checkout: settled.Checkout, items: list[pytest.Item]) -> None:
+    if checkout.difference(settled.STORE_FILES):
+        return
+    skip = pytest.mark.skip(reason=f"the server stores are those of {settled.RELEASE}; `make test-deep` runs it")
+    for item in items:
+        is_settled = item.get_closest_marker("slow") and settled.STORE_TESTS.match(item.nodeid)
+        if is_settled and not checkout.has_changed(item.nodeid.partition("::")[0]):
+            item.add_marker(skip)
 
 
 @pytest.fixture(scope="session")

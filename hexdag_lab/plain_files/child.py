@@ -81,15 +81,9 @@ def cell_process(enter: Callable[[Path], object], work: Callable[..., None], *ar
         temporary = folder / "scratch" / "tmp"
         temporary.mkdir(parents=True)
         variables = {INSIDE: "1", "TMPDIR": str(temporary), "MPLBACKEND": "agg", "PLOTLY_RENDERER": "json"}
+        environment = {**os.environ, **variables, "PYTHONDONTWRITEBYTECODE": "1"}
         with (folder / "output").open("wb") as log:
-            process = subprocess.Popen(
-                command(__name__, "main"),
-                stdin=subprocess.PIPE,
-                stdout=subprocess.PIPE,
-                stderr=log,
-                env={**os.environ, **variables, "PYTHONDONTWRITEBYTECODE": "1"},
-                start_new_session=True,
-            )
+            process = start_process(command(__name__, "main"), environment, log)
         stack.callback(_end, process)
         assert process.stdin is not None
         with suppress(BrokenPipeError):  # `receive` says so
@@ -97,6 +91,13 @@ def cell_process(enter: Callable[[Path], object], work: Callable[..., None], *ar
             pickle.dump((work, arguments), process.stdin, protocol=5)
             process.stdin.flush()
         yield CellProcess(process, folder / "output")
+
+
+def start_process(arguments: list[str], environment: dict[str, str], log: IO[bytes]) -> subprocess.Popen[bytes]:
+    """Start a child in a session of its own, so that its children can be ended with it."""
+    return subprocess.Popen(
+        arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, env=environment, start_new_session=True
+    )
 
 
 def _end(process: subprocess.Popen[bytes]) -> None:

@@ -61,6 +61,7 @@ def contents(folder):
     return {path: path.is_file() and path.read_bytes() for path in folder.rglob("*")}
 
 
+@pytest.mark.cold
 def test_all_readers_and_writers_see_the_copy(tmp_path, lacking):
     text = """import polars, pyarrow.csv, pyarrow.parquet
 assert not os.path.exists(".git")

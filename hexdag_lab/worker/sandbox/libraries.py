@@ -25,6 +25,7 @@ from multiprocessing import connection
 from pathlib import Path
 from typing import Any
 
+from ...core.base.speedups import in_bulk
 from ..process.import_hooks import on_import
 
 _semaphores: list[object] = []  # never freed, because `SemLock` would close them as named ones
@@ -43,6 +44,7 @@ def well_known(source: str) -> tuple[str, ...]:
     return tuple(name for name in names if name.rpartition(".")[2] not in _NOT_LIBRARY)[:MOST_IMPORTS]
 
 
+@in_bulk
 def warm_up(preload: Iterable[str]) -> None:
     """In the server: import what attempts will need, as far as that works."""
     for name in preload:
