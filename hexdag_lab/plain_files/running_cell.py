@@ -27,10 +27,9 @@ class RunningCell(NamedTuple):
     def now(cls) -> RunningCell:
         """Return the cell that runs now; an empty one outside IPython."""
         shell = current_shell()
-        history = getattr(shell, "history_manager", None)
         request = getattr(shell, "parent_header", None) or {}
-        text = history.input_hist_raw[-1].strip() if history is not None else ""
-        return cls(text, str(request.get("metadata", {}).get("cellId") or ""))
+        text = request.get("content", {}).get("code") or "".join(_history()[-1:])
+        return cls(text.strip(), str(request.get("metadata", {}).get("cellId") or ""))
 
     def number_in(self, path: Path) -> int | None:
         """Return its place in a saved notebook; None if it is not saved."""
@@ -38,6 +37,12 @@ class RunningCell(NamedTuple):
         same_id = (number for number, cell in cells if self.id and cell.get("id") == self.id)
         same_text = (number for number, cell in cells if self.text and _code_of(cell) == self.text)
         return next(same_id, None) or next(same_text, None)
+
+
+def _history() -> list[str]:
+    """Return the cells that this kernel has run. It is empty under nbval, which asks the kernel to keep none."""
+    history = getattr(current_shell(), "history_manager", None)
+    return [] if history is None else [text.strip() for text in history.input_hist_raw if text.strip()]
 
 
 def _code_of(cell: Mapping[str, object]) -> str:
@@ -61,7 +66,7 @@ def find_notebook(cell: RunningCell) -> Path | None:
     shell = current_shell()
     name = notebook_name(shell) if shell is not None else ""
     if not is_notebook(name):
-        return None
+        return None if _history() else _only_notebook_with(cell)
     candidates = (Path(name), Path(Path(name).name), Path(Path(name).name.replace("-headless.", ".")))
     named = next((path for path in candidates if path.is_file()), None)
     if not cell.id or (named is not None and _has_id(named, cell.id)):
@@ -72,16 +77,22 @@ def find_notebook(cell: RunningCell) -> Path | None:
     return renamed[0] if len(renamed) == 1 else named
 
 
+def _only_notebook_with(cell: RunningCell) -> Path | None:
+    if not cell.text:
+        return None
+    notebooks = [path for path in Path.cwd().glob("*.ipynb") if cell.number_in(path)]
+    return notebooks[0] if len(notebooks) == 1 else None
+
+
 def _has_id(path: Path, id_: str) -> bool:
     return any(cell.get("id") == id_ for cell in cells_of(path))
 
 
 def wait_until_saved(cell: RunningCell) -> str:
     """Give the editor a moment to save what was run last. Return a warning if the file still lacks it."""
-    history = getattr(current_shell(), "history_manager", None)
-    if not cell.id or history is None:  # no editor has sent it
+    if not cell.id:  # no editor has sent it
         return ""
-    latest = {text.strip() for text in history.input_hist_raw[-2:]} - {""}
+    latest = set(_history()[-2:])
     give_up = time.monotonic() + SAVED_WITHIN
     while (path := find_notebook(cell)) is not None and not latest <= set(map(_code_of, cells_of(path))):
         if time.monotonic() > give_up:

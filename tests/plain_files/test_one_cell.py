@@ -49,6 +49,18 @@ def test_a_renamed_notebook_is_found_by_its_cell_even_if_another_has_its_old_nam
     assert find_notebook(RunningCell("hx.improve()", "c5")) == renamed
 
 
+def test_a_kernel_without_name_and_history_finds_the_only_notebook_with_its_cell(tmp_path, monkeypatch) -> None:
+    shell = SimpleNamespace(parent_header={"content": {"code": "hx.improve()\n"}})
+    monkeypatch.setattr(running_cell, "current_shell", lambda: shell)
+    monkeypatch.setattr(running_cell, "notebook_name", lambda _: "tmp1234")
+    monkeypatch.chdir(tmp_path)
+    write(tmp_path / "other.ipynb", CELLS)
+    path = write(tmp_path / "moons.ipynb", [*CELLS, "hx.improve()"])
+    assert find_notebook(RunningCell.now()) == path
+    write(tmp_path / "copy.ipynb", [*CELLS, "hx.improve()"])
+    assert find_notebook(RunningCell.now()) is None
+
+
 def test_a_notebook_that_was_never_saved_is_refused_with_the_fix(history) -> None:
     with pytest.raises(hx.Refused, match="save it"):
         file_request(None, None, None)
@@ -123,7 +135,7 @@ def test_run_all_shows_the_finished_study_until_a_program_uses_it(tmp_path, monk
 
     own = 'import hexdag_lab as hx\nlab = hx.Lab(pool="inline")\nstudy = hx.improve(lab=lab, agents=[], folds=1)'
     path = write(tmp_path / "moons.ipynb", [*CELLS, own])
-    monkeypatch.setenv("JPY_SESSION_NAME", str(path))
+    monkeypatch.delenv("JPY_SESSION_NAME", raising=False)  # nbconvert and papermill do not name the notebook
 
     def run_all(then: str) -> tuple[str, str]:
         """Return the picture in the cell, and what a last cell prints."""
