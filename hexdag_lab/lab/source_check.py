@@ -8,7 +8,7 @@ import tokenize
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from ..core.dag.cells import CELLS, cells_in, is_notebook
+from ..core.dag.cells import CELLS, cells_in, is_notebook, is_run
 from ..core.dag.code.secrets import masked_code
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import openings
@@ -81,6 +81,6 @@ def _code_lines(texts: Iterable[str]) -> list[str]:
 def _code_of(path: Path) -> list[str]:
     if is_notebook(path.name):
         cells = json.loads(path.read_bytes())["cells"]
-        return ["".join(cell["source"]) for cell in cells if cell["cell_type"] == "code"]
+        return ["".join(cell["source"]) for cell in cells if is_run(cell)]
     with tokenize.open(path) as file:
         return [file.read()]

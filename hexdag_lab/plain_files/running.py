@@ -7,67 +7,34 @@ from __future__ import annotations
 import __future__
 
 import ast
+import asyncio
 import builtins
+import inspect
 import os
 import re
-import runpy
-import subprocess
 import sys
 import traceback
 from collections.abc import Callable
+from functools import cache
 from types import CodeType, ModuleType
 from typing import Any
 
 from ..core.dag.code.syntax import ImportStatement, attribute_chain, name_nodes, run_at_once
+from .colab import colab_imports
+from .lazy_shell import SHELL
+from .magic_rules import RULES
 from .source import CellStatement, bound_by
 
 Names = dict[str, Any]
 
 PLOTTING = frozenset({"altair", "bokeh", "graphviz", "matplotlib", "missingno", "plotly", "pylab", "seaborn", "shap"})
 _DRAWS = re.compile(r"plot.*|.*plot|hist|scatter_matrix|.*Display|display|print")
-_INSTALLS = re.compile(r"\b(pip3?|conda|mamba|uv|apt|apt-get|brew)\b")
-
-
-class PlainShell:
-    """What `get_ipython()` gives. Magics that only set up Jupyter do nothing, and nothing is installed.
-
-    Args:
-        names: The cells' namespace.
-        check_output: Gets the output of a shell line that fails. Without it, shell lines do not run.
-    """
-
-    def __init__(self, names: Names, check_output: Callable[[str], None] | None) -> None:
-        self._names = names
-        self._check_output = check_output
-
-    def getoutput(self, command: str) -> list[str]:
-        """Run a shell line, and return the lines that it prints."""
-        if self._check_output is None or _INSTALLS.search(command):
-            return []
-        code, output = subprocess.getstatusoutput(self._expanded(command))
-        if code:
-            self._check_output(output)
-        return output.splitlines()
-
-    system = getoutput
-
-    def run_line_magic(self, name: str, line: str) -> None:
-        """Do what a magic does to later cells."""
-        argument = self._expanded(line).strip().strip("'\"")
-        if name == "cd":
-            os.chdir(os.path.expanduser(argument))  # noqa: PTH111
-        elif name in ("env", "set_env") and (setting := re.fullmatch(r"(\w+)[= ]\s*(.*)", argument)):
-            os.environ[setting[1]] = setting[2]
-        elif name == "run":
-            defined = runpy.run_path(argument.removeprefix("-i").strip(), self._names, "__main__")
-            self._names.update({key: value for key, value in defined.items() if not key.startswith("__")})
-
-    def _expanded(self, line: str) -> str:
-        return re.sub(r"\{(\w+)\}|\$(\w+)", lambda word: str(self._names.get(word[1] or word[2], word[0])), line)
 
 
 def enter(names: Names, *, check_output: Callable[[str], None] | None = None) -> None:
-    """Make a namespace that of the main module, where `pickle` looks for the cells' classes."""
+    """Make a namespace that of the main module, where `pickle` looks for the cells' classes.
+
+    Shell lines and script cells run only with `check_output`, which gets the errors that they print."""
 
     def attribute(name: str) -> Any:
         if name not in names:
@@ -77,9 +44,15 @@ def enter(names: Names, *, check_output: Callable[[str], None] | None = None) ->
     names["__name__"] = "__main__"
     main = sys.modules["__main__"] = ModuleType("__main__")
     vars(main)["__getattr__"] = attribute
-    shell = PlainShell(names, check_output)
-    vars(builtins)["get_ipython"] = lambda: shell
+    SHELL.names = names
+    RULES.check_output = check_output
+    vars(builtins)["get_ipython"] = lambda: SHELL
     vars(builtins).setdefault("display", lambda *values, **_: print(*values))
+
+
+def passed_over() -> list[str]:
+    """Return a note for each magic or call of Colab that this process has left out, and that might matter."""
+    return list(RULES.notes)
 
 
 def compiled(statement: CellStatement, names: Names) -> CodeType:
@@ -90,18 +63,37 @@ def compiled(statement: CellStatement, names: Names) -> CodeType:
 
 def execute(statement: CellStatement, names: Names) -> None:
     """Run a statement."""
-    exec(compiled(statement, names), names)
+    if stand_ins := colab_imports(statement.node):
+        names.update(stand_ins)
+    else:
+        _run(compiled(statement, names), names)
 
 
 def evaluate(statement: CellStatement, names: Names) -> Any:
     """Run a statement, and return its value if it is an expression."""
     if not isinstance(statement.node, ast.Expr):
         return execute(statement, names)
-    return eval(compile(ast.Expression(statement.node.value), statement.filename, "eval", _flags(names), True), names)
+    return _run(compile(ast.Expression(statement.node.value), statement.filename, "eval", _flags(names), True), names)
+
+
+def _run(code: CodeType, names: Names) -> Any:
+    value = eval(code, names)
+    if code.co_flags & inspect.CO_COROUTINE:
+        return _event_loop(os.getpid()).run_until_complete(value)
+    return value
+
+
+@cache
+def _event_loop(_process: int) -> asyncio.AbstractEventLoop:
+    """One loop serves all statements, as in Jupyter. A forked process cannot use that of its parent."""
+    return asyncio.new_event_loop()
 
 
 def _flags(names: Names) -> int:
-    return __future__.annotations.compiler_flag if isinstance(names.get("annotations"), __future__._Feature) else 0
+    flags = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
+    if isinstance(names.get("annotations"), __future__._Feature):
+        return flags | __future__.annotations.compiler_flag
+    return flags
 
 
 def attempt(statement: CellStatement, names: Names) -> BaseException | None:

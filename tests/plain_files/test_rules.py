@@ -27,9 +27,9 @@ CLASSES, PRICES = RNG.integers(0, 3, 300), RNG.lognormal(size=300)
     ("text", "python"),
     [
         ("%%time\nx = 1", "x = 1"),
-        ("%%bash\nls -l", ""),
+        ("%%bash\nls -l", "get_ipython().run_cell_magic('bash', '', 'ls -l\\n')"),
         ("%time x = f(1)", "x = f(1)"),
-        ("if a:\n    !echo it's \\\n  here\nx = 1", 'if a:\n    get_ipython().getoutput("echo it\'s   here")\nx = 1'),
+        ("if a:\n    !echo it's \\\n  here\nx = 1", 'if a:\n    get_ipython().system("echo it\'s    here")\nx = 1'),
         ("names = !ls data", "names = get_ipython().getoutput('ls data')"),
         ("%cd data\ndf.head?", "get_ipython().run_line_magic('cd', 'data')\npass"),
         ("x = (a\n% b)\ns = '''\n!no\n'''", "x = a % b\ns = '\\n!no\\n'"),

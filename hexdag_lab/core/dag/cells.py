@@ -12,16 +12,11 @@ from typing import TypeGuard
 
 from ..base.errors import SchemaError
 from ..base.safe_text import python_lines
-from .code.syntax import ImportStatement, name_nodes, parsed, single_imports
+from .code.syntax import ImportStatement, name_nodes, single_imports
+from .magics import ExportedWrappers, translate_cell
 from .node import NodeSpec
 
 CELLS, LOOK, CHECKS = "cells", "look", "checks"  #: the nodes that have the text, run `inspect`, and look for leaks
-
-_RUN_THEIR_BODY = ("time", "timeit", "capture", "prun")
-_CELL_MAGIC = re.compile(r"\s*%%(\w+)")
-_MAGIC = re.compile(r"(?P<indent>\s*)(?P<target>[\w, ]+=\s*)?(?P<mark>[%!])\s*(?P<name>[^\s]*)\s*(?P<rest>.*)")
-_HELP = re.compile(r"(\s*)(\?+[\w.]+|[\w.]+\?+|(pip|conda) install .*)\s*")
-_SHELL_ALIASES = ("cat", "cp", "ls", "mkdir", "mv", "rm")
 
 
 def has_regions(spec: NodeSpec | None) -> TypeGuard[NodeSpec]:
@@ -52,6 +47,14 @@ def is_notebook(file: str) -> bool:
     return file.lower().endswith(".ipynb")
 
 
+def is_run(cell: Mapping[str, object]) -> bool:
+    """Return whether a cell is code that runs with its notebook, as nbclient decides."""
+    match cell:
+        case {"metadata": {"tags": [*tags]}} if "skip-execution" in tags:
+            return False
+    return cell["cell_type"] == "code"
+
+
 def place(file: str, first: int, last: int = 0) -> str:
     """Return "cell 7" or "cells 6-7", and for a script "line 40" or "lines 40-52"."""
     unit = "cell" if is_notebook(file) else "line"
@@ -75,52 +78,10 @@ def cells_text(file: str, texts: Mapping[int, str]) -> str:
 
 def statements_of(text: str) -> list[ast.stmt]:
     """Return the statements of a cell, with its magics as calls of `get_ipython()`. Raises `SyntaxError`."""
-    lines = python_lines(text)
-    if magic := _CELL_MAGIC.match(text):
-        if magic[1] not in _RUN_THEIR_BODY:
-            return []
-        lines[magic[0].count("\n")] = ""
-    code = [line for line in lines if line.strip() and not line.lstrip().startswith("#")]
-    if not code or not code[0][0].isspace():
-        return _with_magics(lines).body
-    try:
-        tree = _with_magics(["if True:", *lines])  # as in the body of `if __name__ == "__main__"`
-    except SyntaxError as error:
-        error.lineno = max(1, (error.lineno or 1) - 1)
-        raise
-    block, *rest = ast.increment_lineno(tree, -1).body
-    assert isinstance(block, ast.If)
-    return [*block.body, *rest]
-
-
-def _with_magics(lines: list[str]) -> ast.Module:
-    """Only a line at which Python stops is read as a magic, so that strings and continued lines stay as they are."""
-    while True:
-        try:
-            return parsed("\n".join(lines))
-        except SyntaxError as error:
-            index = min(error.lineno or 1, len(lines)) - 1
-            end = index
-            while lines[end].endswith("\\") and end + 1 < len(lines):
-                end += 1
-            python = _as_python("".join(line.removesuffix("\\") for line in lines[index : end + 1]))
-            if python is None:
-                raise
-            lines[index : end + 1] = [python, *[""] * (end - index)]
-
-
-def _as_python(line: str) -> str | None:
-    if question := _HELP.fullmatch(line):
-        return f"{question[1]}pass"
-    magic = _MAGIC.fullmatch(line)
-    if magic is None:
-        return None
-    start, name, rest = magic["indent"] + (magic["target"] or ""), magic["name"], magic["rest"]
-    if magic["mark"] == "!" or name in _SHELL_ALIASES:
-        return f"{start}get_ipython().getoutput({f'{name} {rest}'!r})"
-    if name == "time" and rest:
-        return start + rest
-    return f"{start}get_ipython().run_line_magic({name!r}, {rest!r})"
+    _, tree = translate_cell(text)
+    if "get_ipython" in text:
+        tree = ExportedWrappers().visit(tree)
+    return tree.body
 
 
 def after_fixed(statements: Sequence[ast.stmt], fixed: Sequence[ast.stmt]) -> list[ast.stmt]:

@@ -21,11 +21,9 @@ from ...core.dag.code.syntax import (
     lines_of,
     parsed,
     run_at_once,
+    tree_or_none,
 )
-
-_MAGIC = re.compile(r"\s*([\w., ]+=\s*)?[%!?]|.*\?\s*$|\s*(cat|cd|conda|ls|mkdir|pip|pwd|run|time|uv)\s")
-_MAGIC_TARGETS = re.compile(r"\s*(?:%time\s+)?([\w, ]+)=(?!=)")
-_PYTHON_MAGICS = re.compile(r"\s*%%(time|capture|prun)\b")  #: cell magics that run their body in the notebook
+from ...core.dag.magics import translate_cell
 
 N = TypeVar("N", bound=ast.AST)
 
@@ -50,16 +48,26 @@ class SourceCell:
         return found[0] if (found := re.search(r"\r\n?|\n", self.text)) else "\n"
 
     @cached_property
+    def _magics(self) -> dict[int, str]:
+        """The lines that are IPython's own, as Python, by number. Raises `SyntaxError`."""
+        if not self.in_notebook:
+            return {}
+        translated, _ = translate_cell(self.text)
+        pairs = enumerate(zip(self.lines, translated, strict=False), 1)
+        return {number: python for number, (line, python) in pairs if line.rstrip() != python.rstrip()}
+
+    @cached_property
     def _parsed(self) -> ast.Module | SyntaxError:
+        if self.in_notebook and self.text.lstrip().startswith("%%timeit"):  # the notebook keeps none of its names
+            return ast.Module([], [])
         lines = [line.rstrip("\r\n") for line in self.lines]
-        if self.in_notebook and self.text.lstrip().startswith("%%") and not _PYTHON_MAGICS.match(self.text):
-            lines = []
-        while True:
-            try:
-                return parsed("\n".join(lines))
-            except SyntaxError as error:
-                if not (self.in_notebook and _mask_magic(lines, (error.lineno or 0) - 1)):
-                    return error
+        try:
+            for number, python in self._magics.items():
+                is_header = lines[number - 1].lstrip().startswith("%%")
+                lines[number - 1] = "0" if is_header else re.sub(r"\S.*", "0", python)  # no pull edits a magic
+            return parsed("\n".join(lines))
+        except SyntaxError as error:
+            return error
 
     @property
     def error(self) -> str:
@@ -89,8 +97,8 @@ class SourceCell:
         for top in self.tree.body:
             statement = statement_at(top, self.text)
             masked = (part for part in run_at_once(top) if isinstance(part, ast.Expr) and has_no_effect(part))
-            targets = (_MAGIC_TARGETS.match(self.lines[part.lineno - 1]) for part in masked)
-            names = {name for target in targets if target for name in re.findall(r"\w+", target[1])}
+            magics = (tree_or_none(self._magics.get(part.lineno, "").strip()) for part in masked)
+            names = {name for magic in magics if magic for part in magic.body for name in bound_by(part)}
             found.append((Position(self, top, top), statement._replace(binds=statement.binds | names)))
         return found
 
@@ -100,7 +108,7 @@ class SourceCell:
         if not self.tree.body:
             return [self.text]
         strings = [node for node in self.find(ast.Constant) if not isinstance(self.parents[node], ast.Expr)]
-        magics = [line for line in self.lines if self.in_notebook and _MAGIC.match(line)]
+        magics = [self.lines[number - 1] for number in self._magics]
         return [*magics, *(node.value for node in strings if isinstance(node.value, str))]
 
     @cached_property
@@ -207,15 +215,3 @@ def changed_cells(
 
 def _node_names(cell: SourceCell) -> set[str]:
     return {function.name for function in cell.decorated}
-
-
-def _mask_magic(lines: list[str], index: int) -> bool:
-    """Replace a magic or a shell command with a placeholder, if the line is one."""
-    if not 0 <= index < len(lines) or not _MAGIC.match(lines[index]):
-        return False
-    line = lines[index]
-    lines[index] = line[: len(line) - len(line.lstrip())] + "0"
-    while line.endswith("\\") and index + 1 < len(lines):
-        index += 1
-        line, lines[index] = lines[index], ""
-    return True

@@ -11,17 +11,21 @@ from pathlib import Path
 
 from ...core.base.errors import Refused
 from ...core.base.limits import check_file
-from ...core.dag.cells import CELLS, cells_in, is_notebook, place
+from ...core.dag.cells import CELLS, cells_in, is_notebook, is_run, place
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
 from ...core.machine.state import RunState
 from .documents import Document, document_of
-from .notebook_json import without_outputs
+from .notebook_json import source_of, without_outputs
 
 
 def read_cells(path: Path) -> dict[int, str]:
-    """Return the code cells of a notebook by number, or a script as the cell 1. Raises `Refused`."""
-    return {(cell.index or 0) + 1: cell.text for cell in read_document(path).cells}
+    """Return the cells of a notebook that run, by number, or a script as the cell 1. Raises `Refused`."""
+    document = read_document(path)
+    if not is_notebook(path.name):
+        return {1: document.cells[0].text}
+    cells = json.loads(document.data)["cells"]
+    return {number: source_of(cell) for number, cell in enumerate(cells, 1) if is_run(cell)}
 
 
 def read_document(path: Path) -> Document:

@@ -1,0 +1,127 @@
+"""Cells do what they do in Jupyter."""
+
+import ast
+import json
+import os
+import subprocess
+import sys
+
+import pytest
+from IPython.core.inputtransformer2 import TransformerManager
+
+from hexdag_lab.core.dag.cells import statements_of
+from hexdag_lab.lab.pull.changed_cells import read_cells
+from tests.plain_files.samples import notebook_text
+
+RUNNER = """
+import json, sys
+from hexdag_lab.plain_files.running import attempt, enter, passed_over
+from hexdag_lab.plain_files.source import cell_statements
+errors, checked = [], []
+for is_first, cells in json.load(sys.stdin):
+    names = {}
+    enter(names, check_output=checked.append if is_first else None)
+    for number, cell in enumerate(cells, 1):
+        errors += [attempt(statement, names) for statement in cell_statements("a.ipynb", number, cell)]
+errors = [f"{type(error).__name__}: {error}" for error in errors if error]
+print("\\n" + json.dumps([errors, checked, passed_over(), "IPython" in sys.modules]))
+"""
+
+
+def run(folder, first, later):
+    """Return the errors, the checked outputs, the notes, and whether IPython was imported."""
+    home = folder / "home"
+    home.mkdir()
+    variables = {**os.environ, "HOME": str(home), "TMPDIR": str(folder), "MPLBACKEND": "agg"}
+    runs = json.dumps([[True, first], [False, later]])
+    output = subprocess.check_output([sys.executable, "-c", RUNNER], input=runs, text=True, cwd=folder, env=variables)
+    assert not list(home.rglob("*ipython*"))
+    return json.loads(output.splitlines()[-1])
+
+
+def python_of(cell):
+    return "\n".join(map(ast.unparse, statements_of(cell)))
+
+
+@pytest.mark.parametrize(
+    "cell",
+    ["!ls  -l", "!!ls", "a.b = !ls", "x = %pwd", "if a:\n  !cp a \\\n b", "\n%%bash -e\nls\n", "%%writefile a\n b\n\n"],
+)
+def test_magics_become_what_ipython_makes_of_them(cell):
+    assert python_of(cell) == ast.unparse(ast.parse(TransformerManager().transform_cell(cell)))
+
+
+@pytest.mark.parametrize("cell", ["pwd", "ls -l", "cd /content", "cd ..", "pip install x", "run a.py"])
+def test_a_magic_alone_in_its_cell_needs_no_percent_sign(cell):
+    assert python_of(cell) == python_of("%" + cell)
+
+
+@pytest.mark.parametrize("cell", ["ls = 1", "time", "rm - 1", "cat in pets", "ls -= 1", "ll /= 2", "ls = 1\nls"])
+def test_variables_may_have_the_names_of_magics(cell):
+    assert python_of(cell) == cell
+
+
+@pytest.mark.parametrize(
+    ("cell", "python"),
+    [
+        ("%%time\nx = 1\nif x:\n    %time f(x)", "x = 1\nif x:\n    f(x)"),
+        ("%%capture\n%%time\n!ls", "get_ipython().system('ls')"),
+        ("x = %time f(1)", "x = f(1)"),
+        ("%timeit -n 3 -r1 f(1)", "f(1)"),
+    ],
+)
+def test_timed_code_is_plain_code_also_in_an_exported_script(cell, python):
+    script = "\n\n" + TransformerManager().transform_cell(cell)
+    assert python_of(cell) == python_of(script) == python
+    code = compile(ast.Module(statements_of(script), []), "a.py", "exec")
+    assert {line for _, _, line in code.co_lines() if line} == {3}
+
+
+def test_cells_that_nbclient_skips_are_not_read(tmp_path):
+    notebook = json.loads(notebook_text(["a", "1 / 0", "b"]))
+    notebook["cells"][1]["metadata"]["tags"] = ["skip-execution"]
+    (tmp_path / "a.ipynb").write_text(json.dumps(notebook))
+    assert read_cells(tmp_path / "a.ipynb") == {1: "a", 3: "b"}
+
+
+def test_ipython_runs_the_magics_in_each_namespace(tmp_path):
+    (tmp_path / "setup.ipynb").write_text(notebook_text(["%matplotlib inline\n!echo pip install x > bad", "size = 3"]))
+    (tmp_path / "broken.py").write_text("1 / 0")
+    first = [
+        "%%writefile utils.py\nRATE = 2",
+        "from utils import RATE\n%run setup.ipynb",
+        "%%bash\necho pip install \\\n x > bad\nmkdir data",
+        "def write(name):\n    !echo {size * RATE} > data/$name\nwrite('six')",
+        "cd data",
+        "lines = !cat six\nassert lines.s == '6'\n%cd ..",
+        "%%capture out\nshell = get_ipython()",
+        "out.show()\nimport cloudpickle\ncloudpickle.dumps({k: v for k, v in globals().items() if k[:2] != '__'})",
+        "%load_ext absent\n%absent",
+        "%run broken.py",
+        "!echo goes on; false",
+        "%%bash\necho no rows >&2; exit 3",
+    ]
+    later = ["%run utils.py\nassert RATE == 2 and 'size' not in dir()", "!touch bad", "%%sh\ntouch bad", "%mkdir bad"]
+    errors, checked, notes, _ = run(tmp_path, first, later)
+    assert errors == ["ZeroDivisionError: division by zero", "ChildProcessError: %%bash ended with code 3. no rows"]
+    assert checked == ["goes on\n", "no rows\n"]
+    assert [note.partition(" is passed over")[0] for note in notes] == ["%load_ext absent", "%absent"]
+    assert not (tmp_path / "bad").exists()
+
+
+def test_settings_await_and_colab_need_no_ipython(tmp_path):
+    (tmp_path / "rows.csv").write_text("a,b")
+    cells = [
+        "%matplotlib inline\n%load_ext autoreload\n%autoreload 2\n!pip --version\n%pip --version",
+        "import asyncio\n%time x = await asyncio.sleep(0, 5)\nassert x == 5",
+        "from google.colab import drive, files\ndrive.mount('/content/drive')\nuploaded = files.upload()",
+        "assert uploaded['rows.csv'] == b'a,b'",
+    ]
+    later = [*cells, "!ls", "%%bash\nls", "from google.colab import userdata\nuserdata.get('a')"]
+    errors, _, notes, has_ipython = run(tmp_path, cells, later)
+    assert errors == ["AttributeError: google.colab.userdata.get works only in Colab"]
+    assert [note.partition(" is passed over")[0] for note in notes] == [
+        "Colab's drive.mount()",
+        "Colab's files.upload()",
+    ]
+    assert not has_ipython
