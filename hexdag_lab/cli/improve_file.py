@@ -25,7 +25,7 @@ from ..core.votes.file_plan import FilePlan
 from ..core.votes.proposal import ProposalState
 from ..core.votes.study import PAUSES, UNLIMITED
 from ..lab import Lab, ProposalHandle, Study
-from ..lab.lab import connection_of
+from ..lab.lab import DEFAULT_STORE, connection_of
 from ..lab.study.terms import StudyRequest
 from ..plain_files.first_run import prepare_folds, run_file
 from ..plain_files.improve import (
@@ -42,6 +42,7 @@ from ..plain_files.request import FileRequest
 from ..tuner.agent import Tuning
 from ..views.render import terminal, terminal_study
 from ..views.render.terminal_verdict import print_verdict
+from .folder_lock import lock_working_directory
 from .follow import WORDS
 from .follow_study import follow_study, say_detached
 from .parser import improving_lab, must_exist, screen
@@ -75,6 +76,8 @@ def improve_file(
         else:
             if lab is not None:
                 connection_of(lab).must_be_led("start a study")  # before the file runs
+            elif options.store == DEFAULT_STORE and not (options.check or options.detach):
+                stack.enter_context(lock_working_directory())
             first = run_file(request, limits.sandbox, in_place=options.in_place)
             warned = print_plan(first.plan, request, default_agents() if options.agents is None else options.agents)
             print(f"{'Limits':<12}{_limits_in_words(options)}", flush=True)

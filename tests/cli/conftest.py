@@ -105,6 +105,7 @@ class Terminal:
 
     def __init__(self, child: subprocess.Popen[bytes], fd: int) -> None:
         self.child, self._fd, self.shown = child, fd, ""
+        self.raw = b""  #: with its escape codes
 
     def wait_for(self, text: str, timeout: float = 100) -> None:
         """Read until some text has been shown."""
@@ -131,6 +132,7 @@ class Terminal:
             data = os.read(self._fd, 65536)
         except OSError:
             return False
+        self.raw += data
         self.shown += ANSI.sub("", data.decode("utf-8", "replace"))
         return bool(data)
 
