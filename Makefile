@@ -67,7 +67,7 @@ test-deep: node-modules ## before a release: all seeds and sizes, side environme
 
 test-training: install ## torch, CatBoost, numba and a Hugging Face model in the sandbox, from an environment of their own
 	@sh .ci/training
-	.venv-training/bin/python -m pytest --timeout 600 tests/worker/sandbox/test_training.py
+	.venv-training/bin/python -m pytest --timeout 600 tests/worker/sandbox/test_training.py tests/plain_files/test_copy_kinds.py
 
 soak: install ## people and agents at work while things break: MINUTES=60 STORE=etcd
 	$(BIN)/python -m tests.soak $(or $(MINUTES),10) --store $(or $(STORE),sqlite) $(ARGS)

@@ -18,12 +18,16 @@ from ..worker.sandbox.libc import PR_SET_NO_NEW_PRIVS, prctl
 
 SYSTEM_FOLDERS = ("/dev", "/proc")  #: joblib keeps its locks in the first, and GPU drivers name threads in the second
 _WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT
+#: Audit events that change the file of their first argument. A hard link would let later writes through to it.
+_FILE_EVENTS = frozenset({"os.truncate", "os.chmod", "os.chown", "os.utime", "os.link"})
 #: Audit events that change a folder's entries, with the positions of each path and of its folder's descriptor.
 _ENTRY_EVENTS = {
     "os.mkdir": [(0, 2)],
     "os.remove": [(0, 1)],
     "os.rmdir": [(0, 1)],
     "os.rename": [(0, 2), (1, 3)],
+    "os.link": [(1, 3)],
+    "os.symlink": [(1, 2)],
     "shutil.rmtree": [(0, 1)],
 }
 
@@ -58,7 +62,7 @@ def restrict_writes(folders: Iterable[str]) -> None:
 def _written_by(event: str, arguments: tuple[Any, ...]) -> Iterator[str]:
     """Yield the real paths that a call is about to change."""
     with suppress(TypeError, ValueError):  # a descriptor in place of a path, or a path that the call will refuse
-        if event in ("os.truncate", "os.chmod") or (event == "open" and arguments[2] & _WRITING):
+        if event in _FILE_EVENTS or (event == "open" and arguments[2] & _WRITING):
             yield os.path.realpath(os.fsdecode(arguments[0]))
         for position, descriptor in _ENTRY_EVENTS.get(event, ()):
             if arguments[descriptor] not in (None, -1):
