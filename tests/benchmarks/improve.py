@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import venv
 from contextlib import chdir, redirect_stdout
 from pathlib import Path
 
@@ -42,7 +43,17 @@ def seconds_of(*arguments: str) -> float:
     return time.perf_counter() - began
 
 
-def to_the_plan(count: int) -> str:
+def add_unread_files() -> None:
+    """Give the project a virtual environment and 5 GB of data, in large and in small files."""
+    venv.create(".venv", with_pip=True)
+    Path("archive").mkdir()
+    block = os.urandom(100_000)  # real bytes, because a sparse file is quicker to copy
+    for number, blocks in enumerate([1000] * 40 + [1] * 10_000):
+        Path(f"archive/{number}.bin").write_bytes(block * blocks)
+    os.sync()
+
+
+def to_the_plan(label: str, count: int) -> str:
     write_rows(Path(), 20_000)
     cells = [cell.replace('df.plot(kind="no such kind")\n', "") for cell in CELLS]
     Path("circle.py").write_text(script_text(cells))
@@ -52,7 +63,7 @@ def to_the_plan(count: int) -> str:
         for _ in range(count)
     ]
     plain, whole = map(statistics.median, zip(*rounds, strict=True))
-    return f"| from the command to the plan | {whole - plain:.1f} s more than the plain run's {plain:.1f} s | 5 s |"
+    return f"| {label} | {whole - plain:.1f} s more than the plain run's {plain:.1f} s | 5 s |"
 
 
 def one_experiment(lab: hx.Lab, megabytes: int, count: int) -> str:
@@ -80,7 +91,10 @@ def one_experiment(lab: hx.Lab, megabytes: int, count: int) -> str:
 def table(rounds: int) -> str:
     load = os.getloadavg()[0]
     with tempfile.TemporaryDirectory() as folder, chdir(folder), redirect_stdout(io.StringIO()):
-        rows = [to_the_plan(rounds)]
+        rows = [to_the_plan("from the command to the plan", rounds)]
+        with tempfile.TemporaryDirectory() as large, chdir(large):
+            add_unread_files()
+            rows.append(to_the_plan("the same, beside 5 GB that it never reads", rounds))
         with hx.Lab(owner="dana") as lab:
             rows += [one_experiment(lab, megabytes, rounds) for megabytes in (2, 200)]
     return "\n".join([f"{machine(load)}.", "", "| | measured | goal |", "| --- | --- | --- |", *rows])
