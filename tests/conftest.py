@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import gc
 import signal
 from collections.abc import Callable, Iterator
@@ -54,6 +55,11 @@ def pytest_collection() -> None:
 def pytest_collection_finish() -> None:
     gc.freeze()  # the collector need not go through all of that again and again
     gc.enable()
+
+
+def pytest_sessionfinish() -> None:
+    # Registered last, so it runs first. Each IPython shell of a test collects all garbage at the exit.
+    atexit.register(gc.freeze)
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
