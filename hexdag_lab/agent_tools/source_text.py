@@ -6,7 +6,6 @@ from collections.abc import Container, Iterable, Mapping
 
 from ..agents.prompt_context import framed_lines
 from ..core.base.errors import Refused
-from ..core.dag.cells import cells_text
 from ..core.dag.code.display.hidden import HIDDEN, Hidden, withheld
 from ..core.dag.code.secrets import masked, masked_code
 from ..core.dag.code.source.definitions import Definition, GlobalName, file_text, needed
@@ -19,6 +18,7 @@ from ..lab.study.changes import offered_names, withheld_in
 from ..lab.study.experiment import Experiment
 from ..lab.study.study import Study
 from ..runtime.artifacts.shipping import Shipping
+from .file_text import code_text
 from .pages import WHOLE
 from .study_text import changeable, scored_nodes
 
@@ -56,8 +56,7 @@ def source_text(run: Run, name: str, offered: Mapping[GlobalName, Definition], h
 def experiment_text(study: Study, experiment: Experiment, name: str, shipping: Shipping) -> str:
     """Return the code of a node or a helper in an experiment, or else of all that make its score. Raises `Refused`."""
     if (plan := study.plan) is not None:
-        cells = {number: masked_code(text) for number, text in experiment.cells.items()}
-        text = f"# These may change:\n\n{cells_text(plan.file, cells)}\n\n# They follow this code:\n\n{plan.above}"
+        text = code_text(plan, experiment.cells, experiment.files)
         return framed_lines(text, f"source of {experiment.id}", WHOLE)
     dag, offered = experiment.dag, offered_names(shipping, study.terms.names)
     kept_back = withheld_in(study.feed.state, shipping)

@@ -23,7 +23,6 @@ from ..core.machine.studies.scope import chain, readable
 from ..core.machine.studies.state import StudyState
 from ..core.runs.experiment import CONTROL
 from ..core.runs.run import NodeState
-from ..core.votes.file_plan import FilePlan
 from ..core.votes.study import StudyTerms
 from ..lab.source_change import stored_functions
 from ..lab.study.changes import withheld_in
@@ -33,6 +32,7 @@ from ..runtime.artifacts.shipping import Shipping
 from ..worker.failures import last_own_line, shortened
 from ..worker.results.preview import Preview, parts_of
 from .assistant_view import pictures_in
+from .file_text import file_inputs, file_rules
 from .pages import WHOLE
 
 ERROR, LINE, PRINTS = 200, 100, 120  #: characters of each in the short answer about an experiment
@@ -66,7 +66,7 @@ def overview(study: Study) -> dict[str, Any]:
         return found
     count = "any number of" if terms.max_experiments is None else terms.experiments - record.used
     left = f"{count} experiments, {span(max(0.0, record.deadline - time.time()))}"
-    rules = _node_rules(state.dag, terms) if terms.plan is None else _cell_rules(terms.plan, study.cells)
+    rules = _node_rules(state.dag, terms) if terms.plan is None else file_rules(terms.plan, study.cells)
     if terms.sandbox is not None:
         rules.append(f"Sandbox: {'; '.join(terms.sandbox.allows())}.")
     if terms.holdout:
@@ -103,18 +103,6 @@ def _node_rules(dag: Dag, terms: StudyTerms) -> list[str]:
     return rules
 
 
-def _cell_rules(plan: FilePlan, cells: Mapping[int, str]) -> list[str]:
-    example = ", ".join(f'"{number}": "…"' for number in cells)
-    rules = [
-        f"Change only {plan.changeable} of {plan.file}: call `experiment` with cells={{{example}}}, each a whole text.",
-        "Write them as their owner would, and keep the names that later cells may use.",
-        "They get the imports and the `inputs`, in which a fold of the training rows stands in for the test rows.",
-        "Its labels are shuffled, so a printed score means nothing: pass them only to the metric, as now.",
-        "Keep every row. `inspect` runs a cell on the same inputs.",
-    ]
-    return rules + ["Keep the code down to the split as it is."] * bool(plan.fixed)
-
-
 def control_text(study: StudyState) -> str:
     """Return what the control has found, and what follows from that for an agent."""
     if study.control is None:
@@ -139,7 +127,7 @@ def scored_nodes(study: Study, dag: Dag) -> frozenset[str]:
 def inputs_text(study: Study, experiment: Experiment) -> str:
     """Describe the results that the changeable nodes take from fixed nodes: shapes, columns and types."""
     if study.plan is not None:
-        return "\n".join(framed_lines(f"{name}: {text}", name, INPUT) for name, text in study.plan.gets)
+        return file_inputs(study.plan)
     names = readable(study.feed.state.dag, study.terms.may_change) - {*study.terms.may_change}
     texts = {name: value_text(experiment.preview(name), rows=False) for name in sorted(names)}
     return "\n".join(framed_lines(f"{name}: {text or 'not shown'}", name, INPUT) for name, text in texts.items())
@@ -279,7 +267,7 @@ def _line(experiment: Experiment) -> str:
 
 def _change(experiment: Experiment) -> str:
     """What differs from its parent: "code of model, model.depth=6"."""
-    if experiment.cells:
+    if experiment.cells or experiment.files:
         return ", ".join(experiment.changed) or "no change"
     old, new, said = (experiment.parent or experiment).dag.nodes, experiment.dag.nodes, []
     for name in experiment.changed:

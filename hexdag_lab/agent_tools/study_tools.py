@@ -15,6 +15,8 @@ from pydantic import BaseModel, ConfigDict, ValidationError
 from ..agents.prompt_context import framed_lines
 from ..core.base.errors import DagError, HexdagError, Refused
 from ..core.base.wording import number
+from ..core.dag.cells import CELLS
+from ..core.dag.regions import regions_in
 from ..core.machine.state import RunState
 from ..core.machine.studies.evolve_studies import study_of
 from ..core.runs.experiment import BASELINE
@@ -28,6 +30,7 @@ from . import study_text
 from .fixes import problem_of
 from .pages import WHOLE, Wait
 from .source_text import experiment_text
+from .text_edits import TextEdit, apply_edits
 from .toolbox import MOST_FIGURES, Toolbox, problems, sentence
 
 STUDY_TOKENS = 10_000  #: the default for `study`, so that a fresh context needs only one page
@@ -43,6 +46,8 @@ class Idea(BaseModel):
 
     code: dict[str, str] | None = None
     cells: dict[int, str] | None = None
+    files: dict[str, str] | None = None
+    edits: list[TextEdit] | None = None
     params: dict[str, dict[str, Any]] | None = None
     remove: list[str] | None = None
     base: str = "best"
@@ -77,11 +82,13 @@ def experiment(
     cells: dict[str, str] | None = None,
     stop: list[str] | None = None,
     discard: list[str] | None = None,
+    files: dict[str, str] | None = None,
+    edits: list[dict[str, Any]] | None = None,
 ) -> Wait:
     """Try a change without a vote, and get its score and its gain over `base` ("best", "baseline" or an id).
 
     `code`: by node, Python text with its whole function and any new helpers. `params`: values by node and parameter.
-    `cells`, in a notebook's study: whole texts by number.
+    `cells`, `files`, `edits`: see a file's `study`.
     `reason`: the idea, in a line. `experiments`: several such objects, run side by side. `wait`: ids still running.
     `stop`, `discard`: your ids, if hopeless or faulty."""
     found = toolbox.study_of(run, study)
@@ -91,10 +98,9 @@ def experiment(
         found.experiment(id_).discard(reason, by=toolbox.agent)
     wait = list(dict.fromkeys([*(stop or ()), *(discard or ()), *(wait or ())]))
     ideas = [{"base": base, "reason": reason, **one} for one in experiments or ()]
-    if code or cells or params or remove or not (ideas or wait):
-        ideas.insert(
-            0, {"code": code, "cells": cells, "params": params, "remove": remove, "base": base, "reason": reason}
-        )
+    change = {"code": code, "cells": cells, "files": files, "edits": edits, "params": params, "remove": remove}
+    if any(change.values()) or not (ideas or wait):
+        ideas.insert(0, {**change, "base": base, "reason": reason})
     if len(ideas) > MOST_AT_ONCE:
         raise Refused(f"these are {len(ideas)} experiments", rule="arguments", fix=f"send {MOST_AT_ONCE} at most")
     made: list[Experiment | str] = [found.experiment(id_) for id_ in wait]
@@ -129,9 +135,11 @@ def _submitted(toolbox: Toolbox, study: Study, arguments: dict[str, Any], best: 
     try:
         idea = Idea.model_validate(arguments)
         base = best if idea.base == "best" else study.experiment(idea.base)
+        idea = _with_whole_texts(idea, base)
         return _running(toolbox, study, idea, base) or study.submit(
             code=idea.code,
             cells=idea.cells,
+            files=idea.files,
             params=idea.params,
             remove=idea.remove or (),
             base=base,
@@ -145,18 +153,33 @@ def _submitted(toolbox: Toolbox, study: Study, arguments: dict[str, Any], best: 
         return problem_of(error)
 
 
+def _with_whole_texts(idea: Idea, base: Experiment) -> Idea:
+    """Return an idea whose `cells` and `files` include its edits."""
+    if not idea.edits:
+        return idea
+    regions = regions_in(base.dag.nodes.get(CELLS))
+    if not regions:
+        raise Refused("edits are for the study of a notebook or script", rule="arguments", fix="give code=")
+    regions.update((idea.cells or {}).items())
+    regions.update((idea.files or {}).items())
+    regions = apply_edits(regions, idea.edits)
+    cells = {key: text for key, text in regions.items() if isinstance(key, int)}
+    files = {key: text for key, text in regions.items() if isinstance(key, str)}
+    return idea.model_copy(update={"cells": cells, "files": files})
+
+
 def _running(toolbox: Toolbox, study: Study, idea: Idea, base: Experiment) -> Experiment | None:
     """The agent's running experiment with this change. A host may repeat a call that it has given up on."""
     state = study.feed.state
     queue = (study_of(state).experiments[id_] for id_ in study_of(state).queue)
     own = {state.dag.apply(one.change).digest: one.id for one in queue if one.by == toolbox.agent and not one.look}
-    if not own or not (idea.cells if study.plan else idea.code or idea.params or idea.remove):
+    if not own or not (idea.cells or idea.files if study.plan else idea.code or idea.params or idea.remove):
         return None
     code = {name: text.lstrip("\n") for name, text in (idea.code or {}).items()}
     shipping = connection_of(toolbox.lab).shipping
     with suppress(DagError):  # `submit` says what is wrong
         if study.plan is not None:
-            change = cell_change(state, base.id, idea.cells or {})
+            change = cell_change(state, base.id, idea.cells or {}, idea.files or {})
         else:
             change = change_for(
                 state,

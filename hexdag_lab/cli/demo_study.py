@@ -17,6 +17,7 @@ from rich.text import Text
 from ..agents import Agent
 from ..agents.model_config import Endpoint
 from ..core.base.errors import AlreadyDecided
+from ..core.dag.cells import CELLS, cells_in
 from ..core.machine.state import RunState
 from ..core.votes.proposal import ProposalState
 from ..demo.project import new_notebook
@@ -120,7 +121,7 @@ def _opened(
     options.started = run.id
     stack.callback(_stop_studies, run)
     with redirect_stdout(None):  # the remarks follow, without those of the plan
-        study = open_file_study(lab, prepared, limits, [agent], None, run=run)
+        study = open_file_study(lab, request, prepared, limits, [agent], None, run=run)
     study.opening.wait()
     say_what_is_new(study, warned)
     return study, file
@@ -212,7 +213,8 @@ def _conclude(study: Study, proposal: ProposalHandle, file: Path, console: Conso
     run.pull(file)
     _step(console, "6. The change is pulled into your file")
     cells = read_cells(file)
-    for number in study.cells:
+    approved = cells_in(run.dag.nodes[CELLS])
+    for number in (number for number, text in study.cells.items() if text != approved[number]):
         console.print(f"Cell {number} of {file} is now:", soft_wrap=True)
         for line in cells[number].splitlines():
             console.print(f"    {line}".rstrip(), style="cyan", soft_wrap=True)

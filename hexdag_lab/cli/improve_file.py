@@ -18,10 +18,12 @@ from ..command_agents.agent import CommandExperiments
 from ..core.base.errors import Refused
 from ..core.base.safe_text import safe, safe_line
 from ..core.base.wording import listed, span
+from ..core.dag.cells import CELLS
+from ..core.dag.regions import changed_regions, files_of
 from ..core.machine.studies.requests import cannot_read
 from ..core.runs.sandbox import Sandbox
 from ..core.votes.ballot import Choice
-from ..core.votes.file_plan import FilePlan
+from ..core.votes.file_plan import FilePlan, format_rows
 from ..core.votes.proposal import ProposalState
 from ..core.votes.study import PAUSES, UNLIMITED
 from ..lab import Lab, ProposalHandle, Study
@@ -38,7 +40,7 @@ from ..plain_files.improve import (
     unfinished_study,
 )
 from ..plain_files.preparation import PreparedFile
-from ..plain_files.request import FileRequest
+from ..plain_files.request import FileRequest, with_options
 from ..tuner.agent import Tuning
 from ..views.render import terminal, terminal_study
 from ..views.render.terminal_verdict import print_verdict
@@ -63,6 +65,7 @@ def improve_file(
     if not Path(options.run).suffix and not Path(options.run).exists():
         options.usage_error("name a .ipynb or .py file, or a run with an objective and --may-change")
     request = file_request(options.run, options.score, options.cells, options.folds)
+    request = with_options(request, options.script_args, options.may_change, options.allow_column)
     options.continues = f"{options.run} is unchanged, and the same command goes on from here"
     with ExitStack() as stack:
 
@@ -80,16 +83,16 @@ def improve_file(
                 stack.enter_context(lock_working_directory())
             first = run_file(request, limits.sandbox, in_place=options.in_place)
             warned = print_plan(first.plan, request, default_agents() if options.agents is None else options.agents)
-            print(f"{'Limits':<12}{_limits_in_words(options)}", flush=True)
+            print(format_rows(("Limits", _limits_in_words(options))), flush=True)
             if options.check or not (options.yes or _agrees_to_start()):
                 return 0, {"plan": first.plan.to_dict()}
             lab = lab or open_lab()
             prepared = prepare_folds(first)
             if is_short_search(options):
                 limits = limits._replace(seconds=short_search_seconds(prepared.plan.seconds))
-            study = _opened(lab, prepared, limits, options, go_unconfined)
-            if options.again:
-                take_over_from_last(lab, study)
+            study = _opened(lab, request, prepared, limits, options, go_unconfined)
+            if options.again and (note := take_over_from_last(lab, study)):
+                print(format_rows(("Note", safe_line(note))))
             say_what_is_new(study, warned)
         options.continues = f"`hexdag-lab improve {shlex.quote(options.run)}` continues the study"
         options.continues += f".\nFor a verdict on the best so far, first run `hexdag-lab finish-study {study.run.id}`."
@@ -137,7 +140,7 @@ def print_plan(plan: FilePlan, request: FileRequest, agents: Sequence[Agent | st
         elif isinstance(function, Tuning):
             remarks += function.warnings_for_file(plan, request.file.between(*plan.may_change))
     for remark in remarks:
-        print(f"{'Warning':<12}{safe_line(remark)}", flush=True)
+        print(format_rows(("Warning", safe_line(remark))), flush=True)
     return [*plan.doubts, *remarks]
 
 
@@ -151,6 +154,7 @@ def _agrees_to_start() -> bool:
 
 def _opened(
     lab: Lab,
+    request: FileRequest,
     prepared: PreparedFile,
     limits: StudyRequest,
     options: argparse.Namespace,
@@ -159,12 +163,12 @@ def _opened(
     try:
         # The remarks are printed afterwards, without those of the plan.
         with screen(stderr=True).status("Starting the study"), redirect_stdout(None):
-            return open_file_study(lab, prepared, limits, options.agents, options.by)
+            return open_file_study(lab, request, prepared, limits, options.agents, options.by)
     except Refused as refused:
         if refused.rule != "sandbox":
             raise
         go_unconfined(refused)
-    return _opened(lab, prepared, limits._replace(sandbox=None), options, go_unconfined)
+    return _opened(lab, request, prepared, limits._replace(sandbox=None), options, go_unconfined)
 
 
 def say_what_is_new(study: Study, said: Sequence[str]) -> None:
@@ -172,7 +176,7 @@ def say_what_is_new(study: Study, said: Sequence[str]) -> None:
     terms = study.terms
     for warning in dict.fromkeys((*terms.weaknesses, *terms.warnings)):
         if warning not in (*said, PAUSES):
-            print(f"{'Warning':<12}{safe_line(warning)}")
+            print(format_rows(("Warning", safe_line(warning))))
 
 
 def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Namespace) -> int:
@@ -180,7 +184,8 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
     if study.state is None:
         console.print(f"study {study.id}: {study.status}; to decide: hexdag-lab vote {study.opening.id} approve")
     if study.open and not study.terms.agents:
-        example = f"hexdag-lab submit {run} --cell {min(study.cells)}=FILE"
+        region = f"--cell {max(study.cells)}" if study.cells else f"--file {shlex.quote(min(study.files))}"
+        example = f"hexdag-lab submit {run} {region}=FILE"
         console.print(
             f"study {study.id} waits for experiments: {example}, then hexdag-lab finish-study {run}", soft_wrap=True
         )
@@ -198,7 +203,8 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
         return 1 if study.state is None else 0
     person = options.by or lab.owner.id
     seen = print_evidence(study, proposal, console, person)
-    choice, wish = _asked_about(proposal, Path(options.run).name, cannot_read(study.run.state, study.terms))
+    written = listed(_changed_files(study, proposal, Path(options.run).name))
+    choice, wish = _asked_about(proposal, written, cannot_read(study.run.state, study.terms))
     if choice is Choice.REQUEST_CHANGES:
         if wish:
             terminal.say(console, str(proposal.vote(person, choice, wish, via="terminal", seen=seen)))
@@ -206,6 +212,12 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
             study.extend(experiments=MORE_EXPERIMENTS, seconds=SHORT_SEARCH, by=person)
         return _follow(lab, study, request, options)
     return _finish(lab, study, proposal, seen, options, approves=choice is Choice.APPROVE)
+
+
+def _changed_files(study: Study, proposal: ProposalHandle, file: str) -> list[str]:
+    """Return what a pull of a study's proposal writes: the studied `file`, its modules, or both."""
+    new = study.run.view.state.proposals[proposal.id].changeset.nodes[CELLS].new
+    return files_of(file, changed_regions(study.baseline.dag.nodes[CELLS], new))
 
 
 def _is_unbeaten(study: Study) -> bool:
@@ -258,7 +270,8 @@ def _finish(
             proposal.wait()
         if proposal.state is ProposalState.APPLIED:
             study.run.pull(options.run)
-            print(f"{options.run} has the change. If it is open in an editor, reload it there.")
+            for file in _changed_files(study, proposal, options.run):
+                print(safe(f"{file} has the change. If it is open in an editor, reload it there."))
             return 0
         print(f"proposal {proposal.id} is {proposal.state}")
     if not proposal.terminal:

@@ -39,15 +39,24 @@ def version(text: str) -> int:
 
 
 class CommandParser(argparse.ArgumentParser):
-    """The parser of one command. `complete` adds arguments that are slow to find, once the command is chosen."""
+    """The parser of one command. `complete` adds arguments that are slow to find, once the command is chosen.
+
+    A command with a default for `script_args` gets there what follows `--`."""
 
     complete: Callable[[argparse.ArgumentParser], None] | None = None
 
-    def parse_known_args(self, *args: Any, **kwargs: Any) -> Any:
+    def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
         complete, self.complete = self.complete, None
         if complete is not None:
             complete(self)
-        return super().parse_known_args(*args, **kwargs)
+        words = list(sys.argv[1:] if args is None else args)
+        own = words[: words.index("--")] if "--" in words else []
+        # Before a file's name, `--` has its usual meaning.
+        if self.get_default("script_args") is None or not any(word.lower().endswith((".py", ".ipynb")) for word in own):
+            return super().parse_known_args(words, namespace)
+        options, unknown = super().parse_known_args(own, namespace)
+        options.script_args = words[len(own) + 1 :]
+        return options, unknown
 
 
 class MainParser(argparse.ArgumentParser):

@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 import tokenize
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from itertools import pairwise, zip_longest
 from pathlib import Path
 
-from ..core.dag.cells import CELLS, cells_in, is_notebook, is_run
+from ..core.dag.cells import CELLS, cells_in, files_in, has_regions, is_notebook, is_run
 from ..core.dag.code.secrets import masked_code
+from ..core.dag.code.syntax import lines_of
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import openings
-from ..core.runs.files import Site
+from ..core.runs.files import NO_FILES, Files, Site
 from ..core.votes.file_plan import FilePlan
 from ..worker.files.stamps import Disk
 
@@ -22,7 +26,7 @@ _HARMLESS = re.compile(r"#.*|%matplotlib.*|(print|display)\([^()]*\)|\w+(\.shape
 
 def plan_of(state: RunState) -> FilePlan | None:
     """Return the plan of a file's run; None for other runs, and before its study."""
-    if not cells_in(state.dag.nodes.get(CELLS)):
+    if not has_regions(state.dag.nodes.get(CELLS)):
         return None
     plans = (opening.opens.plan for opening in openings(state).values() if opening.opens)
     return next(filter(None, plans), None)
@@ -43,12 +47,55 @@ def changed_sources(state: RunState, site: Site, path: Path | None = None) -> st
     if plan is None:
         return ""
     path = path or present_path(plan, site)
-    change = Disk(site).change(plan.sources) if plan.sources is not None else ""
+    change = Disk(site).change(_fixed_sources(plan)) or _changed_module(state, path)
     if not change and has_same_code(state, plan, path) is False:
         change = f"the code that leads to the score in {path.name} was edited"
     if not change:
         return ""
-    return f"{change}. To measure again: hexdag-lab improve {path.name} --again, or hx.improve(…, again=True)"
+    again = "To measure again, with the same options" if plan.options else "To measure again"
+    return f"{change}. {again}: hexdag-lab improve {path.name} --again, or hx.improve(…, again=True)"
+
+
+def module_path(file: Path, module: str) -> Path:
+    """Return where one of a plan's `files` is. It is relative if the studied `file` is."""
+    path = (file.resolve().parent / module).resolve()
+    return path if file.is_absolute() else Path(os.path.relpath(path))
+
+
+def has_module_text(file: Path, module: str, text: str) -> bool:
+    """Return whether a module of a studied `file` has a text now, whatever its line endings are."""
+    try:
+        [present] = _code_of(module_path(file, module))
+    except (OSError, ValueError, SyntaxError):
+        return False
+    return present.rstrip().splitlines() == text.rstrip().splitlines()
+
+
+def _fixed_sources(plan: FilePlan) -> Files:
+    """A pull changes the hash of a changeable module, so those are compared by their text."""
+    sources = plan.sources or NO_FILES
+    changeable = {module_path(Path(plan.path), module) for module in plan.files}
+    stamps = (stamp for stamp in sources.stamps if Path(sources.folder, stamp.path).resolve() not in changeable)
+    return replace(sources, stamps=tuple(stamps))
+
+
+def _changed_module(state: RunState, file: Path) -> str:
+    if not file.exists():  # as on a reviewer's machine
+        return ""
+    versions = [files_in(version.dag.nodes.get(CELLS)) for version in state.versions]
+    for module in versions[0]:
+        if not any(has_module_text(file, module, files[module]) for files in versions if module in files):
+            return f"{module} changed" if module_path(file, module).exists() else f"{module} was deleted"
+    return ""
+
+
+def gaps_between(file: str, texts: Mapping[int, str], cells: Mapping[int, str]) -> tuple[str, ...]:
+    """Return the code between each changeable cell and the next, without secrets. `texts` has all the file's code."""
+    pairs = pairwise(sorted(cells))
+    if is_notebook(file):
+        return tuple("\n".join(masked_code(texts[n]) for n in texts if above < n < below) for above, below in pairs)
+    lines = lines_of(masked_code(texts[1]))
+    return tuple("".join(lines[above - 1 + len(lines_of(cells[above])) : below - 1]) for above, below in pairs)
 
 
 def has_same_code(state: RunState, plan: FilePlan, path: Path) -> bool | None:
@@ -63,14 +110,15 @@ def has_same_code(state: RunState, plan: FilePlan, path: Path) -> bool | None:
         return False
     above = _code_lines([plan.above])
     for version in state.versions:
-        then = above + _cell_lines(cells_in(version.dag.nodes.get(CELLS)))
+        then = above + _cell_lines(cells_in(version.dag.nodes.get(CELLS)), plan.gaps)
         if now[: len(then)] == then:
             return True
     return False
 
 
-def _cell_lines(cells: Mapping[int, str]) -> list[str]:
-    return _code_lines(masked_code(cells[number]) for number in sorted(cells))
+def _cell_lines(cells: Mapping[int, str], gaps: Iterable[str]) -> list[str]:
+    pairs = zip_longest(map(masked_code, cells.values()), gaps, fillvalue="")
+    return _code_lines(text for pair in pairs for text in pair)
 
 
 def _code_lines(texts: Iterable[str]) -> list[str]:

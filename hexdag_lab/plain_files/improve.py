@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import os
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from os import PathLike
 from pathlib import Path
@@ -13,6 +13,8 @@ from pathlib import Path
 from ..agents import Agent, name_of
 from ..core.base.errors import Refused, RunFailed
 from ..core.dag.cells import CELLS, is_notebook
+from ..core.dag.code.syntax import lines_of
+from ..core.dag.regions import changed_regions, region_name
 from ..core.machine.state import RunState
 from ..core.runs.files import Site
 from ..core.runs.sandbox import Sandbox
@@ -23,7 +25,7 @@ from ..lab.lab import connection_of
 from ..lab.notebook.own_run import run_name
 from ..lab.pull.changed_cells import read_cells
 from ..lab.run_index import RunRow
-from ..lab.source_check import changed_sources, has_same_code, plan_of, present_path
+from ..lab.source_check import changed_sources, gaps_between, has_module_text, has_same_code, plan_of, present_path
 from ..lab.study.opening import agents_for, open_study
 from ..lab.study.short_search import short_search_seconds
 from ..lab.study.terms import StudyRequest, check_limits
@@ -34,7 +36,7 @@ from .first_run import prepare_folds, run_file
 from .isolation import seen_from
 from .nodes import graph
 from .preparation import PreparedFile
-from .request import FileRequest
+from .request import FileRequest, with_options
 from .run_all import code_digest, digest_of, is_edited_since, is_repeat
 from .running import NestedImprove
 from .running_cell import RunningCell, cells_above, running_notebook, wait_until_saved
@@ -44,6 +46,7 @@ from .units import names_metric
 
 CellNumbers = int | str | tuple[int, int] | list[int] | range
 EDITED = "You have edited your code since this search began. To search on the new code, stop or reject this one."
+NOT_AGAIN = "Your code and data are as they were in this search, so again=True has nothing to measure again."
 
 
 def default_agents() -> list[Agent | str]:
@@ -68,6 +71,9 @@ def improve(
     by: Agent | str | None = None,
     in_place: bool = False,
     again: bool = False,
+    args: Sequence[str | PathLike[str]] = (),
+    may_change: Iterable[str | PathLike[str]] | None = None,
+    allow_columns: Iterable[str] = (),
 ) -> Study:
     """Open a study on an ordinary notebook or script, or continue the one that it has.
 
@@ -97,9 +103,12 @@ def improve(
         by: The person who proposes it. Defaults to the lab's owner.
         in_place: Whether the first run happens in the project itself, with all that it writes and deletes.
         again: Whether to end the file's unfinished study, and measure its change on the current data and code.
+        args: A script's arguments, as in `["--data", "sales.csv"]`.
+        may_change: The files that may change, as paths from the file's folder. Its own name stands for its cells.
+        allow_columns: Columns that experiments may use although they tell the label.
 
     Returns:
-        The study, with its `plan` and its `cells`.
+        The study, with its `plan`, its `cells` and its `files`.
 
     Raises:
         Refused: If the file cannot be read, fails above its score, or does not fit. The message has the fix.
@@ -117,15 +126,15 @@ def improve(
         agents = [agents] if isinstance(agents, Agent | str) else list(agents)
     running = RunningCell.now()
     unsaved = wait_until_saved(running) if file is None else ""
-    request = file_request(file, score, cells, folds, running)
+    request = with_options(file_request(file, score, cells, folds, running), args, may_change, allow_columns)
     lab = Lab() if lab is None else lab
     names = None if agents is None else list(map(name_of, agents))
-    arguments = digest_of(
-        request.cell, request.metric, request.cells, folds, names, terms, is_short, by and name_of(by), in_place
-    )
+    of_file = (request.cell, request.metric, request.cells, folds, _options_digest(request))
+    arguments = digest_of(*of_file, names, terms, is_short, by and name_of(by), in_place)
 
     def open_next(search: Search) -> Study:
         latest = file_request(file and request.path, score, cells, folds, running)
+        latest = with_options(latest, request.args, request.may_change, request.allow_columns)
         connection_of(lab).must_be_led("start a study")  # before the file runs
         report = search.report if search.is_shown else None
         first = run_file(latest, terms.sandbox, in_place=in_place, report=report)
@@ -137,21 +146,24 @@ def improve(
         asked = terms._replace(is_shown=search.is_shown)
         if is_short:
             asked = asked._replace(seconds=short_search_seconds(plan.seconds))
-        study = open_file_study(lab, prepared._replace(plan=plan), asked, agents, by)
-        if again:
-            take_over_from_last(lab, study)
+        study = open_file_study(lab, latest, prepared._replace(plan=plan), asked, agents, by)
+        if again and (note := take_over_from_last(lab, study)):
+            search.notes.append(note)
         return study
 
     search = Search(Path(request.path), open_next)
     search.notes += filter(None, [unsaved])
-    if again:
+    earlier = _studies_of(lab, request.path)[-1:] if file is None else []
+    is_same = any(is_repeat(last, request.file, arguments) and not outdated_by(last, request) for last in earlier)
+    if again and not is_same:
         return search.begin()
+    if again:  # it was left in the cell
+        search.notes.append(NOT_AGAIN)
     if (study := unfinished_study(lab, request, agents)) is not None:
         if is_edited_since(study, request.file):
             search.notes.append(EDITED)
         return search.go_on(study, text=f"{study.plan}\n{continuing(study, request)}")
-    earlier = _studies_of(lab, request.path)[-1:] if file is None else []
-    if earlier and is_repeat(earlier[0], request.file, arguments) and not outdated_by(earlier[0], request):
+    if is_same:
         return search.show_earlier(lab.attach(earlier[0].run.id).studies[-1])
     return search.begin()
 
@@ -193,6 +205,11 @@ def file_request(
     return FileRequest(source, str(path), directory, cell, named[2], _cell_range(cells), folds, prompts)
 
 
+def _options_digest(request: FileRequest) -> str:
+    options = (request.args, request.may_change, request.allow_columns)
+    return digest_of(*options) if any(options) else ""
+
+
 def _cell_range(cells: CellNumbers | None) -> tuple[int, int] | None:
     if cells is None:
         return None
@@ -232,6 +249,7 @@ def _free_run_id(lab: Lab, file: str) -> str:
 
 def open_file_study(
     lab: Lab,
+    request: FileRequest,
     prepared: PreparedFile,
     terms: StudyRequest,
     agents: Iterable[Agent | str] | None,
@@ -240,7 +258,9 @@ def open_file_study(
     run: Run | None = None,
 ) -> Study:
     """Open the study of a prepared file with the limits of `terms`; by default in a new run with the file's name."""
-    plan, connection = prepared.plan, connection_of(lab)
+    connection = connection_of(lab)
+    gaps = gaps_between(request.file.name, request.file.texts, prepared.texts)
+    plan = replace(prepared.plan, gaps=gaps, options=_options_digest(request))
     if plan.sources is not None:
         plan = replace(plan, sources=replace(plan.sources, home=connection.site.home))
     earlier = sum(study.proposal is not None for study in _studies_of(lab, plan.path))
@@ -285,12 +305,14 @@ def outdated_by(study: Study, request: FileRequest) -> str:
     return changed_sources(study.run.view.state, connection_of(study.lab).site, Path(request.path))
 
 
-def take_over_from_last(lab: Lab, study: Study) -> None:
-    """End the study of the same file before this one, and submit its proposed change here if the cells still fit."""
+def take_over_from_last(lab: Lab, study: Study) -> str:
+    """End the study of the same file before this one, and submit its proposed change here.
+
+    Return a sentence if that change no longer fits; else ""."""
     assert study.plan is not None
     earlier = [other for other in _studies_of(lab, study.plan.path) if other.id != study.id]
     if not earlier:
-        return
+        return ""
     last = earlier[-1]
     proposal = last.proposal
     if last.open or (proposal is not None and not proposal.terminal):
@@ -299,10 +321,30 @@ def take_over_from_last(lab: Lab, study: Study) -> None:
         last.stop()
     elif last.proposal is not None and not last.proposal.terminal:
         last.proposal.withdraw()
-    if proposal is None or proposal.evidence is None or list(last.cells.values()) != list(study.cells.values()):
-        return
-    texts = last.experiment(proposal.evidence.experiment).cells.values()
-    study.submit(cells=dict(zip(study.cells, texts, strict=True)), reason=proposal.title)
+    if proposal is None or proposal.evidence is None:
+        return ""
+    proposed = last.experiment(proposal.evidence.experiment)
+    cells: dict[int, str] = {}
+    files: dict[str, str] = {}
+    for key, (old, new) in changed_regions(last.baseline.dag.nodes[CELLS], proposed.dag.nodes[CELLS]).items():
+        if isinstance(key, str) and study.files.get(key) == old:
+            files[key] = new
+        elif isinstance(key, int) and (number := _find_cell(study.cells, key, old)):
+            cells[number] = new
+        elif new not in (*study.cells.values(), *study.files.values()):  # else it was pulled
+            where = region_name(study.plan.file, key)
+            return f"The change of {proposal.id} is not measured again, because {where} has other code now."
+    if cells or files:
+        study.submit(cells=cells, files=files, base="baseline", reason=proposal.title)
+    return ""
+
+
+def _find_cell(cells: dict[int, str], number: int, text: str) -> int | None:
+    """Return the number that a cell has now, after others were added or removed above it."""
+    if cells.get(number) == text:
+        return number
+    numbers = [key for key in cells if cells[key] == text]
+    return numbers[0] if len(numbers) == 1 else None
 
 
 def unfinished_study(lab: Lab, request: FileRequest, agents: Iterable[Agent | str] | None) -> Study | None:
@@ -318,6 +360,9 @@ def unfinished_study(lab: Lab, request: FileRequest, agents: Iterable[Agent | st
         text = f"{plan.file} has the study {study.id}, of {plan.metric} and {plan.changeable}"
         fix = f"leave out the score and the cells to continue it, or end it: hexdag-lab stop-study {study.run.id}"
         raise Refused(text, rule="study", fix=fix if study.open else "decide on its proposal first")
+    if _options_digest(request) not in ("", plan.options):
+        text = f"{plan.file} has the study {study.id}, with other arguments, changeable files or allowed columns"
+        raise Refused(text, rule="study", fix="leave them out to continue it, or start anew with --again (again=True)")
     wanted = default_agents() if agents is None else agents
     for agent in [wanted] if isinstance(wanted, Agent | str) else wanted:
         if isinstance(agent, Agent) and agent.id in study.terms.agents and agent.id not in lab.agents:
@@ -335,14 +380,22 @@ def _is_unfinished(study: Study, request: FileRequest) -> bool:
 
 
 def _is_edited(study: Study, request: FileRequest) -> bool:
-    """Whether the file differs from the study's baseline, down to the last changeable cell."""
+    """Whether the file or a module differs from the study's baseline, down to the last changeable cell."""
     plan, source = study.plan, request.file
     assert plan is not None
-    if source.above(plan.may_change[0]).text() != plan.above:
+    if not all(has_module_text(Path(request.path), module, text) for module, text in study.files.items()):
+        return True
+    if study.cells and source.above(plan.may_change[0]).text() != plan.above:
         return True
     if is_notebook(plan.file):
         return any(source.texts.get(number) != text for number, text in study.baseline.cells.items())
-    return any(text not in re.sub(r"\r\n?", "\n", source.texts[1]) for text in study.baseline.cells.values())
+    script = re.sub(r"\r\n?", "\n", source.texts[1])
+    lines = lines_of(script)
+    if any(not "".join(lines[number - 1 :]).startswith(text) for number, text in study.cells.items()):
+        return True
+    # A pull may only have added lines to the end of the last block.
+    approved = changed_regions(study.baseline.dag.nodes[CELLS], study.run.view.dag.nodes[CELLS])
+    return any(new in script and new not in old for old, new in approved.values())
 
 
 def continuing(study: Study, request: FileRequest) -> str:

@@ -187,6 +187,11 @@ class StudyInCell(Study):
         """The owner's text of the cells that may change, by number."""
         return _starts_next(lambda _: super(StudyInCell, self).cells)(self)
 
+    @property
+    def files(self) -> dict[str, str]:
+        """The owner's text of the modules that may change, by path."""
+        return _starts_next(lambda _: super(StudyInCell, self).files)(self)
+
     def __await__(self) -> Generator[Any, None, ProposalHandle | None]:
         return _starts_next(Study.__await__)(self)
 

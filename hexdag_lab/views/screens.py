@@ -11,7 +11,7 @@ from typing import Any
 
 from ..core.base.errors import HexdagError
 from ..core.base.screens import Screen
-from ..core.dag.cells import CELLS, cells_in
+from ..core.dag.cells import CELLS, has_regions
 from ..lab import Lab, ProposalHandle, Run, SharedDraft, Study
 from ..lab.inbox import InboxList
 from ..lab.kernel import in_kernel
@@ -54,7 +54,7 @@ def render(value: object, screen: Screen) -> Any:
             from .session.user_session import Identity
 
             return WorkbenchWidget(lab, Identity(lab.owner.id, "notebook"))
-        case "report", Run() as run if cells_in(run.state.dag.nodes.get(CELLS)):
+        case "report", Run() as run if has_regions(run.state.dag.nodes.get(CELLS)):
             from .render.file_report import file_report
 
             return file_report(run.state, [one.state for one in run.studies if one.state], lab_of(run).owner.id)
@@ -146,7 +146,7 @@ def _card_pictures(proposal: ProposalHandle, *, css_class: str) -> dict[str, str
 
     state = proposal.run_state
     pictures = card_pictures(state, state.proposals[proposal.id], css_class=css_class)
-    if not any(cells_in(node.new) for node in state.proposals[proposal.id].changeset.nodes.values()):
+    if not any(has_regions(node.new) for node in state.proposals[proposal.id].changeset.nodes.values()):
         return pictures
     offer = offer_of_cells(proposal)
     return {PLAIN: offer[PLAIN], HTML: pictures[HTML] + offer[HTML]}

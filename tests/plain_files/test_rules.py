@@ -7,8 +7,9 @@ import numpy as np
 import pytest
 
 from hexdag_lab.core.base.errors import Refused, SchemaError
-from hexdag_lab.core.dag.cells import after_fixed, failing_place, statements_of
+from hexdag_lab.core.dag.cells import after_fixed, statements_of
 from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.regions import failing_place
 from hexdag_lab.core.machine.studies.file_checks import rows_to_settle
 from hexdag_lab.core.machine.studies.seeds import only_seeds
 from hexdag_lab.lab.pull.changed_cells import merged_cells, read_cells, read_document

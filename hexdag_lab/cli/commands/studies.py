@@ -29,7 +29,7 @@ def add(commands: Commands) -> None:
     """Add them to the parser."""
     improve = commands.add("improve", _improve, "let agents improve the score of a notebook, a script or a run")
     improve.add_argument("run", metavar="FILE|RUN", help="a .ipynb or .py file; or the id of a run, with an objective")
-    improve.set_defaults(usage_error=improve.error)
+    improve.set_defaults(usage_error=improve.error, script_args=())
     _add_file_options(improve)
     _add_terms(improve)
     add_options(improve)
@@ -42,6 +42,7 @@ def add(commands: Commands) -> None:
     many: dict[str, Any] = {"action": "append", "default": []}
     submit.add_argument("--code", **many, metavar="NODE=FILE", help="a file with the node's function; repeatable")
     submit.add_argument("--cell", **many, metavar="NUMBER=FILE", help="a file with a cell's new text; repeatable")
+    submit.add_argument("--file", **many, metavar="PATH=NEW", help="a file with a module's new text; repeatable")
     submit.add_argument("--param", **many, metavar="NODE.NAME=VALUE", help="a value, as JSON or text; repeatable")
     submit.add_argument("--remove", **many, metavar="NODE", help="a node to remove; repeatable")
     submit.add_argument("--base", default="best", help='what to change: "best" (the default), "baseline" or an id')
@@ -76,10 +77,12 @@ def _add_interventions(commands: Commands) -> tuple[argparse.ArgumentParser, ...
 
 
 def _add_file_options(improve: argparse.ArgumentParser) -> None:
-    of_file = improve.add_argument_group("for a notebook or a script")
+    of_file = improve.add_argument_group("for a notebook or a script", "A script's own arguments follow --.")
     of_file.add_argument("--score", metavar="CELL[:METRIC]", help="the score to improve; default: the last one")
     text = "the cells that may change, or a script's lines; default: from the model's creation to the score"
     of_file.add_argument("--cells", metavar="A-B", help=text)
+    text = "a column that experiments may use although it tells the label; repeatable"
+    of_file.add_argument("--allow-column", action="append", default=[], metavar="NAME", help=text)
     of_file.add_argument("--folds", type=int, metavar="N", help="for an experiment; default: 4, or 1 for a slow model")
     of_file.add_argument("--yes", action="store_true", help="start without asking; this never approves a change")
     of_file.add_argument("--check", action="store_true", help="only print the plan")
@@ -92,7 +95,7 @@ def _add_file_options(improve: argparse.ArgumentParser) -> None:
 def _add_terms(improve: argparse.ArgumentParser) -> None:
     names: dict[str, Any] = {"action": "extend", "type": _names, "metavar": "NAME,…"}
     improve.add_argument("objective", nargs="?", help="for a run: the node that returns the score, or NODE.KEY")
-    improve.add_argument("--may-change", **names, help="for a run: the nodes that experiments may change")
+    improve.add_argument("--may-change", **names, help="the files that experiments may change; for a run, the nodes")
     improve.add_argument("--best", choices=["min", "max"], help="which is better; default: from the node or its name")
     improve.add_argument("--holdout", metavar="NODE[.KEY]", help="a node like the objective, on other data")
     text = "who may experiment besides you; default: agents with an experiment function, and invited assistants"
@@ -137,11 +140,12 @@ def _improve(options: argparse.Namespace) -> int:
 
     sandbox = _sandbox(options)
     options.agents = named_agents(options)
-    if options.objective is None and not options.may_change:
+    is_file = options.run.lower().endswith((".py", ".ipynb"))
+    if options.objective is None and (is_file or not options.may_change):
         return _improve_file(options, sandbox)
     if options.objective is None or not options.may_change:
         options.usage_error("the study of a run needs an objective and --may-change")
-    of_file = ("score", "cells", "folds", "yes", "check", "in_place", "again")
+    of_file = ("score", "cells", "folds", "yes", "check", "in_place", "again", "allow_column")
     if flags := [name for name in of_file if getattr(options, name)]:
         options.usage_error(f"--{flags[0].replace('_', '-')} is for a notebook or a script, and not for a run")
     must_exist(options.store)
@@ -240,13 +244,15 @@ def _submit(options: argparse.Namespace) -> int:
     for node, parameter, value in (node_parameter(text, "--param") for text in options.param):
         params.setdefault(node, {})[parameter] = value
     cells: dict[Any, str] = {cell: read_text(Path(file)) for cell, file in (pair(t, "--cell") for t in options.cell)}
-    if not (code or cells or params or options.remove):
-        raise ValueError("this experiment changes nothing; give --code, --param or --remove, or --cell")
+    files = {path: read_text(Path(file)) for path, file in (pair(text, "--file") for text in options.file)}
+    if not (code or cells or files or params or options.remove):
+        raise ValueError("this experiment changes nothing; give --code, --param or --remove, or --cell or --file")
     with _lab(options) as lab:
         study = _chosen(lab.attach(options.run), options.study)
         one = study.submit(
             code=code,
             cells=cells or None,
+            files=files or None,
             params=params,
             remove=options.remove,
             base=options.base,
@@ -352,7 +358,7 @@ def _as_data(lab: Lab, study: Study) -> dict[str, Any]:
         "open": study.open,
         "opening": study.opening.id,
         "terms": study.terms.lines(),
-        **({} if study.plan is None else {"run": study.run.id, "plan": study.plan.to_dict(), "cells": study.cells}),
+        **_file_data(study),
         "objective": study.terms.label,
         "baseline": study.terms.baseline.mean,
         "best": None if state is None else state.best,
@@ -365,6 +371,12 @@ def _as_data(lab: Lab, study: Study) -> dict[str, Any]:
         "proposal": None if proposal is None else proposal.id,
         "evidence": None if evidence is None else evidence.to_dict(),
     }
+
+
+def _file_data(study: Study) -> dict[str, Any]:
+    if study.plan is None:
+        return {}
+    return {"run": study.run.id, "plan": study.plan.to_dict(), "cells": study.cells, "files": study.files}
 
 
 def _in_detail(one: Experiment) -> dict[str, Any]:

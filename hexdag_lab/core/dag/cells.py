@@ -61,15 +61,6 @@ def place(file: str, first: int, last: int = 0) -> str:
     return f"{unit}s {first}-{last}" if last > first else f"{unit} {first}"
 
 
-def failing_place(file: str, trace: str) -> str:
-    """Return the last place in a file's cells that a traceback names, as "cell 7, line 3"; "" if it names none."""
-    frames = re.findall(rf'File "(cell \d+|{re.escape(file)})", line (\d+)', trace)
-    if not frames:
-        return ""
-    name, line = frames[-1]
-    return f"line {line}" if name == file else f"{name}, line {line}"
-
-
 def cells_text(file: str, texts: Mapping[int, str]) -> str:
     """Return cells as one text, each after a comment with its place."""
     parts = ("\n".join([f"# {place(file, number)}", *python_lines(text.rstrip())]) for number, text in texts.items())

@@ -9,7 +9,7 @@ from typing import Any, Literal
 from ..base.codec import record
 from ..base.frozen import FrozenDict
 from ..base.safe_text import safe_line
-from ..base.wording import span
+from ..base.wording import listed, span
 from ..runs.experiment import ControlOutcome
 from ..runs.metrics import Direction
 from .digits import (
@@ -26,6 +26,8 @@ from .study import TEST_ROWS, UNCONFINED, better
 HoldoutVerdict = Literal["better", "worse", "unclear", "unchecked"]
 
 JITTER = 0.3  #: seconds by which two runs of the same code may differ
+MAX_NEW_COLUMNS = 8  #: that a line names
+ONE_FOLD = "one of your folds, so not the mean that your file prints"
 _NO_METRICS: FrozenDict[tuple[float, float]] = FrozenDict()
 _CONTROL = {
     "random": "The unchanged code gave other results each time, so the validation score is partly luck.",
@@ -113,6 +115,9 @@ class Evidence:
         much_worse: The names of those that got worse by more than a tenth.
         seconds: The run time of the nodes from the changeable ones to the objective, as (before, after).
         simpler: The study's `simplest` experiment, if that changes fewer lines.
+        new_columns: The columns of a file's table that the change newly uses.
+        is_ordered: Whether the holdout is a later period, so that the verdict is about that period.
+        is_cross_validated: Whether the holdout is one of the folds of a file's cross-validation.
     """
 
     study: str
@@ -150,6 +155,9 @@ class Evidence:
     much_worse: tuple[str, ...] = ()
     seconds: tuple[float, float] = (0.0, 0.0)
     simpler: SimplerExperiment | None = None
+    new_columns: tuple[str, ...] = ()
+    is_ordered: bool = False
+    is_cross_validated: bool = False
 
     @property
     def good(self) -> bool:
@@ -189,6 +197,20 @@ class Evidence:
         :meta private:"""
         return self.holdout_uses <= 3
 
+    @property
+    def verdict_text(self) -> str:
+        """The verdict with its limit: "better in this period".
+
+        :meta private:"""
+        return f"{self.verdict} in this period" if self.is_ordered and self.verdict != "unchecked" else self.verdict
+
+    @property
+    def newly_used(self) -> str:
+        """The new columns in words, as "newly used: arrival_date"; empty if there are none.
+
+        :meta private:"""
+        return f"newly used: {listed(self.new_columns, most=MAX_NEW_COLUMNS)}" if self.new_columns else ""
+
     def test_scores(self) -> tuple[str, str]:
         """Return the holdout's scores as text. Those of a file have the digits of its plan, which has the first.
 
@@ -216,7 +238,9 @@ class Evidence:
             steps: Whether to include the steps, which contain text written by agents.
         """
         said = [f"Outdated: {self.outdated}."] if self.outdated else []
-        said += [*self._scores(), self._verdict(), *self.basis()]
+        said += [*self._scores(), self.verdict_sentences(), *self.basis()]
+        if self.new_columns:
+            said.append(f"Columns {self.newly_used}.")
         if self.interval is not None and self.control is not None and self.repeats == 1:
             said.append("Measured with one seed, so the verdict is about this one fit.")
         said += [*self.side_effects(), *self.setbacks()]
@@ -281,15 +305,20 @@ class Evidence:
             label = {TEST_ROWS: "Test score", "holdout": "Holdout"}.get(self.holdout, f"Holdout {self.holdout}")
             uses = "" if self.has_fresh_holdout else f"; {uses_text(self)}"
             yield f"{label}: {change}; {better(self.holdout_best or self.best)} is better{uses}"
+            if self.is_cross_validated:
+                yield f"The test score is that of {ONE_FOLD}."
 
-    def _verdict(self) -> str:
-        return " ".join(filter(None, (f"Verdict: {self.verdict}.", self.interval_sentence(), self.why)))
+    def verdict_sentences(self) -> str:
+        """Return the verdict with its interval and its reason.
+
+        :meta private:"""
+        return " ".join(filter(None, (f"Verdict: {self.verdict_text}.", self.interval_sentence(), self.why)))
 
     def _rows(self) -> str:
         if self.is_sequence:
             return f"The interval counts the holdout's {self.rows:,} values as independent rows, not as resamples."
         if self.groups is not None:
-            return f"The interval covers {self.rows:,} rows in {self.groups:,} groups."
+            return f"The interval covers {self.rows:,} rows in {self.groups:,} {'blocks' if self.is_ordered else 'groups'}."
         return f"The interval covers {self.rows:,} independent rows."
 
     def side_effects(self) -> Iterator[str]:

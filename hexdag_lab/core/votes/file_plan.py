@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import asdict, field
+from textwrap import fill
 from typing import Any, Literal
 
 from ..base.codec import STORED_AS, record
+from ..base.wording import listed
 from ..dag.cells import place
 from ..runs.files import Files
 from ..runs.metrics import Direction
@@ -19,6 +22,8 @@ ColumnRole = Literal["label", "used", "unused", "hidden"]
 
 WIDTH, HEADING_WIDTH = 80, 12  #: of a printed plan
 MOST_OTHERS = 6  #: other scores that a plan lists
+#: A line is not broken within a place or an option, which people search for and copy.
+_UNBROKEN = re.compile(r"\b(cell|line)s? \[?\d+\]?(, line \d+)?|--[\w-]+ \S+")
 _NOT_IN_JSON = (
     "above",
     "below",
@@ -30,6 +35,8 @@ _NOT_IN_JSON = (
     "arguments",
     "code_digest",
     "is_short_search",
+    "gaps",
+    "options",
     "old_notes",
     "old_doubts",
 )
@@ -115,7 +122,7 @@ class FilePlan:
             first line.
         call: The text of the metric's call.
         best: Whether lower or higher is better.
-        may_change: The first and the last cell that may change; in a script, lines.
+        may_change: The first and the last cell that may change; in a script, lines. (0, 0) if only modules may.
         train_rows: The number of rows that experiments use.
         test_rows: The number of rows that decide.
         folds: The number of folds on which an experiment is scored.
@@ -151,6 +158,8 @@ class FilePlan:
         split_place: The same for the split.
         model_class: The name of the model's class.
         model_input: What the model is fitted on.
+        gaps: The code between each changeable cell and the next, without secrets.
+        options: A digest of `args`, `may_change` and `allow_columns`; empty if none was given.
     """
 
     file: str
@@ -197,6 +206,8 @@ class FilePlan:
     split_place: CodePlace | None = None
     model_class: str = ""
     model_input: ModelInput = ModelInput()
+    gaps: tuple[str, ...] = ()
+    options: str = ""
 
     @property
     def all_caveats(self) -> tuple[Caveat, ...]:
@@ -217,8 +228,25 @@ class FilePlan:
 
     @property
     def changeable(self) -> str:
-        """The cells that may change, in words: "cells 6-7"."""
-        return place(self.file, *self.may_change)
+        """The cells and modules that may change, in words: "cells 6-7"."""
+        return self._with_modules(place(self.file, *self.may_change))
+
+    @property
+    def changeable_code(self) -> str:
+        """The same with the file's name: "cells 6-7 of titanic.ipynb".
+
+        :meta private:"""
+        return self._with_modules(f"{place(self.file, *self.may_change)} of {self.file}")
+
+    @property
+    def changeable_on_screen(self) -> str:
+        """The same as their owner sees them: "cells [4] to [8]".
+
+        :meta private:"""
+        return self._with_modules(self.on_screen(*self.may_change))
+
+    def _with_modules(self, cells: str) -> str:
+        return listed([cells, *self.files] if any(self.may_change) else self.files)
 
     @property
     def value_text(self) -> str:
@@ -261,7 +289,10 @@ class FilePlan:
         changeable = self.on_screen(*self.may_change) + (", below the split" if self.fixed else "")
         if line := dict(self.first_lines).get(self.may_change[0]):
             changeable += f"   {line}"
-        rows.append(("May change", changeable))
+        if any(self.may_change):
+            rows.append(("May change", changeable))
+        if self.files:
+            rows.append(("May change", ", ".join(self.files)))
         search = f"experiments use the {self.train_rows:,} training rows{', in one fold' * (self.folds == 1)}"
         rows.append(("Evidence", self.validation or f"{search}; the {self.test_rows:,} test rows decide, once"))
         if self.copy is not None:
@@ -289,4 +320,16 @@ class FilePlan:
 
 def format_rows(*rows: tuple[str, str]) -> str:
     """Return pairs of a heading and a text as the lines of a plan."""
-    return "\n".join(f"{heading:<{HEADING_WIDTH}}{text}" for heading, text in rows)
+    return "\n".join(_format_row(heading, text) for heading, text in rows)
+
+
+def _format_row(heading: str, text: str) -> str:
+    wrapped = fill(
+        _UNBROKEN.sub(lambda match: match[0].replace(" ", "\N{NO-BREAK SPACE}"), text),
+        WIDTH,
+        initial_indent=heading.ljust(HEADING_WIDTH),
+        subsequent_indent=" " * HEADING_WIDTH,
+        break_long_words=False,
+        break_on_hyphens=False,
+    )
+    return wrapped.replace("\N{NO-BREAK SPACE}", " ")

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...core.base.wording import listed
-from ...core.dag.cells import CELLS, cells_in
+from ...core.dag.cells import CELLS, has_regions
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.secrets import masked
 from ...core.dag.code.source.literals import literal
 from ...core.dag.code.source.text_nodes import full_source, own_data
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec, part_of
-from ...core.machine.explain.title import MAX_TITLE_LENGTH, about_cells, about_code
+from ...core.machine.explain.title import MAX_TITLE_LENGTH, about_code, about_regions
 
 
 def subject_of(old: Dag, new: Dag) -> str:
@@ -23,8 +23,8 @@ def subject_of(old: Dag, new: Dag) -> str:
 
 
 def _sentences(old: Dag, new: Dag) -> Iterator[str]:
-    if cells := cells_in(new.nodes.get(CELLS)):
-        yield from about_cells(cells_in(old.nodes[CELLS]), cells, new.nodes[CELLS].params["file"])
+    if has_regions(new.nodes.get(CELLS)):
+        yield from about_regions(old.nodes[CELLS], new.nodes[CELLS])
         return
     change = Changeset.between(old, new)
     added = sorted((name for name in change.added if not part_of(new.nodes[name])), key=new.level)

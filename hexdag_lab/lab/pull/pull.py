@@ -9,9 +9,10 @@ from typing import NamedTuple
 
 from ...core.base.errors import Refused
 from ...core.base.safe_text import safe_line
-from ...core.dag.cells import CELLS, cells_in, is_notebook
+from ...core.dag.cells import CELLS, has_regions, is_notebook
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
+from ...core.dag.regions import regions_in
 from ...core.machine.explain.title import MAX_TITLE_LENGTH, change_in_words, title_of
 from ...core.machine.state import RunState, Version
 from ...core.machine.studies.opening import evidence_now
@@ -23,7 +24,7 @@ from ..source_change import stored_functions
 from ..source_check import changed_sources
 from . import files
 from .cells import SourceCell, changed_cells
-from .changed_cells import read_document, with_changed_cells
+from .changed_cells import FileEdit, cell_edits, module_edits
 from .commit_subject import subject_of
 from .documents import Document
 from .history import NodeHistory, histories
@@ -64,7 +65,7 @@ class _Edit(NamedTuple):
 
 def pull(connection: Connection, state: RunState, target: Path, *, check: bool) -> Pulled:
     """Write a run's changes into a file, the modules that it imports, or a folder: see `Run.pull`."""
-    if cells_in(state.dag.nodes.get(CELLS)):
+    if has_regions(state.dag.nodes.get(CELLS)):
         return _pull_cells(connection, state, target, check=check)
     partners = paired_with(target)
     notebook = next((path for path in (target, *partners) if path.suffix.lower() == ".ipynb"), None)
@@ -106,20 +107,31 @@ def _pull_cells(connection: Connection, state: RunState, target: Path, *, check:
     """Pull the run of an ordinary notebook or script."""
     if target.is_dir():
         target /= state.dag.nodes[CELLS].params["file"]
-    document = read_document(target)
-    data, diff = with_changed_cells(state, document)
-    if not diff:
+    of_cells = cell_edits(state, target)
+    edits = of_cells + module_edits(state, target)
+    if not edits:
         return Pulled("", "", (), (), ())
     outdated = changed_sources(state, connection.site, target)
     if not check:
-        files.write({document.name: data}, {document.name: document.data})
-    notes = [_not_synced(target, path) for path in paired_with(target)]
+        _write(edits)
+    notes = [_not_synced(target, path) for path in paired_with(target) if of_cells]
     if outdated:
         notes.append(f"the evidence is outdated, so {target} may score otherwise: since the study began, {outdated}")
     if is_notebook(target.name):
-        old, new = (cells_in(version.dag.nodes[CELLS]).values() for version in (state.versions[0], state.versions[-1]))
-        notes += stale_prose(target, old, new)
+        old = regions_in(state.versions[0].dag.nodes[CELLS])
+        notes += stale_prose(target, old.values(), regions_in(state.dag.nodes[CELLS]).values())
+    diff = "".join(edit.diff for edit in edits)
     return Pulled(diff, commit_message(state, range(2, state.version + 1)), (), tuple(notes), ())
+
+
+def pull_modules(state: RunState, notebook: Path) -> None:
+    """Write only the modules of a notebook's run, all or none. The editor that has it open writes its cells."""
+    _write(module_edits(state, notebook))
+
+
+def _write(edits: Sequence[FileEdit]) -> None:
+    old = {edit.document.name: edit.document.data for edit in edits}
+    files.write({edit.document.name: edit.data for edit in edits}, old)
 
 
 def _merged(target: Path, nodes: Mapping[str, NodeHistory]) -> tuple[Merged, list[_Edit]]:

@@ -1,8 +1,9 @@
-"""Turns the cells of an experiment into a change of the study's baseline. Their text is only read."""
+"""Turns the cells and modules of an experiment into a change of the study's baseline. Their text is only read."""
 
 from __future__ import annotations
 
 import ast
+import posixpath
 import re
 from collections.abc import Mapping
 from textwrap import dedent, indent
@@ -10,35 +11,80 @@ from textwrap import dedent, indent
 from ...core.base.encoding import text_of
 from ...core.base.errors import Refused, SchemaError
 from ...core.base.limits import MOST_SOURCE, limited_nesting
-from ...core.dag.cells import CELLS, after_fixed, cells_in, is_notebook, place, statements_of
+from ...core.dag.cells import CELLS, after_fixed, cells_in, files_in, is_notebook, place, statements_of
 from ...core.dag.changeset import Changeset, NodeChange
 from ...core.dag.code.proposed_text.parsing import unfenced
+from ...core.dag.code.secrets import masked_code
+from ...core.dag.code.syntax import parsed
+from ...core.dag.node import NodeSpec
+from ...core.dag.regions import regions_in, with_regions
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.votes.file_plan import FilePlan
 
 
 @limited_nesting()
-def cell_change(state: RunState, parent: str, cells: Mapping[int, str], look: str = "") -> Changeset:
-    """Return the change from the baseline to `parent` with other cells. Raises `SchemaError` or `Refused`.
+def cell_change(
+    state: RunState, parent: str, cells: Mapping[int, str], files: Mapping[str, str], look: str = ""
+) -> Changeset:
+    """Return the change from the baseline to `parent` with other regions. Raises `SchemaError` or `Refused`.
 
     `look` is a cell that runs in their place, for `Study.inspect`."""
     study = study_of(state)
     plan, baseline = study.terms.plan, state.dag.nodes[CELLS]
     assert plan is not None
-    texts = cells_in(state.dag.apply(study.experiments[parent].change).nodes[CELLS])
+    old_cells = cells_in(baseline)
+    old_files = files_in(baseline)
+    regions = regions_in(state.dag.apply(study.experiments[parent].change).nodes[CELLS])
     for key, text in cells.items():
         number = int(key) if str(key).isdecimal() else None
-        if number not in texts:
-            fix = f"give cells={{{', '.join(f'{known}: …' for known in texts)}}}"
-            raise Refused(f"this study may change only {plan.changeable}, not {key!r}", rule="may-change", fix=fix)
-        texts[number] = _checked(plan, number, text, cells_in(baseline)[number], is_first=number == min(texts))
+        if number not in old_cells:
+            raise _not_changeable(plan, baseline, key)
+        regions[number] = _checked(plan, number, text, old_cells[number], is_first=number == min(old_cells))
+    for name, text in files.items():
+        path = posixpath.normpath(str(name))
+        if path not in old_files:
+            raise _not_changeable(plan, baseline, name)
+        regions[path] = _checked_module(path, text, old_files[path])
     if look:
         _statements("the cell", look := _cleaned("the cell", look))
-    params = {**baseline.params, "texts": {str(number): text for number, text in texts.items()}, "look": look}
-    new = baseline.but(params=params)
+    new = with_regions(baseline, regions, look)
     nodes = {} if new.digest == baseline.digest else {CELLS: NodeChange(baseline.digest, new)}
     return Changeset(state.dag.digest, nodes)
+
+
+def how_to_submit(baseline: NodeSpec) -> str:
+    """Return the arguments that name each region: "cells={6: …} or files={'features.py': …}"."""
+    arguments = []
+    for name, keys in (("cells", cells_in(baseline)), ("files", files_in(baseline))):
+        if items := ", ".join(f"{key!r}: …" for key in keys):
+            arguments.append(f"{name}={{{items}}}")
+    return " or ".join(arguments)
+
+
+def _not_changeable(plan: FilePlan, baseline: NodeSpec, key: object) -> Refused:
+    text = f"this study may change only {plan.changeable}, not {key!r}"
+    return Refused(text, rule="may-change", fix=f"give {how_to_submit(baseline)}")
+
+
+def _checked_module(path: str, given: object, old: str) -> str:
+    if given == old:
+        return old
+    text = _with_secrets(old, _cleaned(path, given))
+    try:
+        parsed(text)
+    except SyntaxError as error:
+        raise _not_python(path, error) from None
+    return text.rstrip("\n") + old[len(old.rstrip("\n")) :]
+
+
+def _with_secrets(old: str, text: str) -> str:
+    """An agent sends back the masks that it was shown. No diff would show that they replace her secrets."""
+    lines = text.split("\n")
+    for line, masked in zip(old.split("\n"), masked_code(old).split("\n"), strict=False):
+        if masked != line and masked.strip() and masked in lines:
+            lines[lines.index(masked)] = line
+    return "\n".join(lines)
 
 
 def _checked(plan: FilePlan, number: int, given: object, old: str, *, is_first: bool) -> str:
@@ -48,6 +94,7 @@ def _checked(plan: FilePlan, number: int, given: object, old: str, *, is_first: 
     text = _cleaned(where, given)
     if not is_notebook(plan.file):
         text = _indented_like(old, text)
+    text = _with_secrets(old, text)
     statements = _statements(where, text)
     if is_first:
         after_fixed(statements, statements_of(plan.fixed))
@@ -67,7 +114,11 @@ def _statements(where: str, text: str) -> list[ast.stmt]:
     try:
         return statements_of(text)
     except SyntaxError as error:
-        raise SchemaError(f"{where} is not valid Python: {error.msg}, in line {error.lineno} of its text") from None
+        raise _not_python(where, error) from None
+
+
+def _not_python(where: str, error: SyntaxError) -> SchemaError:
+    return SchemaError(f"{where} is not valid Python: {error.msg}, in line {error.lineno} of its text")
 
 
 def _indented_like(old: str, text: str) -> str:
@@ -77,9 +128,14 @@ def _indented_like(old: str, text: str) -> str:
         text = f"{margin}pass"
     elif own != margin:
         text = indent(dedent(text), margin)
-    if any("get_ipython" in ast.dump(statement) for statement in _statements("the text", text)):
+    code = "".join(map(ast.unparse, _statements("the text", text)))
+    allowed_calls = text.count("get_ipython") if "get_ipython" in old else 0  # nbconvert writes them out
+    if code.count("get_ipython") > allowed_calls:
         raise SchemaError("a script cannot have magics or shell lines")
-    return text.strip("\n") + "\n" * old.endswith("\n")
+    # The empty lines around a block part it from the next one.
+    above = old[: len(old) - len(old.lstrip("\n"))]
+    below = old[len(old.rstrip("\n")) :]
+    return above + text.strip("\n") + below
 
 
 def _margin(text: str) -> str:

@@ -10,11 +10,12 @@ from typing import Any, Self
 from ...agents import Agent, name_of
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe, safe_line
-from ...core.dag.cells import CELLS, cells_in, failing_place, place
+from ...core.dag.cells import CELLS, cells_in, files_in, has_regions
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.display.text_diff import TextDiff
 from ...core.dag.code.source.text_nodes import full_source, own_params
 from ...core.dag.dag import Dag
+from ...core.dag.regions import changed_regions, failing_place, region_name
 from ...core.machine import messages as ms
 from ...core.machine.execution.attempts import NOTHING
 from ...core.machine.explain.diffs import experiment_diff
@@ -134,7 +135,7 @@ class Experiment:
         if record.failure is None:
             return None
         plan = study_of(self._state).terms.plan
-        where = record.node if plan is None else failing_place(plan.file, record.failure.trace)
+        where = record.node if plan is None else failing_place(plan.file, record.failure.trace, plan.files)
         return f"{where}: " * bool(where) + str(record.failure)
 
     @property
@@ -176,14 +177,15 @@ class Experiment:
 
     @property
     def changed(self) -> tuple[str, ...]:
-        """The nodes in which it differs from its parent, sorted; in the study of a file, the cells."""
+        """The nodes in which it differs from its parent, sorted; in the study of a file, the cells and modules."""
         parent, plan = self.parent, study_of(self._state).terms.plan
         if parent is None:
             return ()
         if plan is None:
             return Changeset.between(parent.dag, self.dag).touches
-        before = parent.cells
-        return tuple(place(plan.file, number) for number, text in self.cells.items() if text != before[number])
+        return tuple(
+            region_name(plan.file, key) for key in changed_regions(parent.dag.nodes[CELLS], self.dag.nodes[CELLS])
+        )
 
     @property
     def cells(self) -> dict[int, str]:
@@ -191,9 +193,14 @@ class Experiment:
         return cells_in(self.dag.nodes.get(CELLS))
 
     @property
+    def files(self) -> dict[str, str]:
+        """Its text of the modules that may change, by path; empty in the study of a graph."""
+        return files_in(self.dag.nodes.get(CELLS))
+
+    @property
     def params(self) -> dict[str, dict[str, Any]]:
         """The values that its changeable nodes are given, by node. Defaults are not listed."""
-        if self.cells:
+        if has_regions(self.dag.nodes.get(CELLS)):
             return {}
         dag, names = self.dag, (*study_of(self._state).terms.may_change, *self.record.change.added)
         return {name: values for name in names if name in dag and (values := dict(own_params(dag.nodes[name])))}

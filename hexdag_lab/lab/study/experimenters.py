@@ -30,7 +30,7 @@ from .study import Study
 
 POLL_INTERVAL = 0.5  #: seconds between two checks for new studies, and whether the lab is still open
 MOST_FAILURES = 5  #: in a row, after which an agent is not asked until it is added again
-_ARGUMENTS = ("code", "cells", "params", "remove", "base", "reason")
+_ARGUMENTS = ("code", "cells", "files", "params", "remove", "base", "reason")
 _log = logging.getLogger(__name__)
 _running: WeakKeyDictionary[Connection, Experimenters] = WeakKeyDictionary()
 _lock = threading.Lock()

@@ -15,9 +15,10 @@ from ...core.base import screens
 from ...core.base.encoding import composed
 from ...core.base.errors import AlreadyDecided, DagError, HexdagError, Refused, RunFailed
 from ...core.base.safe_text import safe_line
-from ...core.dag.cells import CELLS, LOOK, cells_in
+from ...core.dag.cells import CELLS, LOOK, cells_in, files_in
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.proposed_text.names import new_packages
+from ...core.dag.dag import Dag
 from ...core.dag.node import NodeRef, names_of
 from ...core.dag.node import name_of as node_name
 from ...core.machine import messages as ms
@@ -44,7 +45,7 @@ from ..kernel import public_names
 from ..notebook.live_graph import keep_out_of_live_runs
 from ..proposal import ProposalHandle, submit
 from ..waiting import wait
-from .cell_changes import cell_change
+from .cell_changes import cell_change, how_to_submit
 from .changes import change_for, look_in
 from .experiment import Experiment, send_to_study
 from .ideas import NodeIdea, function_of, values_of, with_new_nodes
@@ -99,8 +100,16 @@ class Study:
         """The owner's text of the cells that may change, by number; empty in the study of a graph.
 
         Cells count from 1, Markdown too. In a script, the number is that of the first line."""
-        baseline = self._connection.feed(self._run).state.versions[self.terms.version - 1]
-        return cells_in(baseline.dag.nodes.get(CELLS))
+        return cells_in(self._baseline_dag.nodes.get(CELLS))
+
+    @property
+    def files(self) -> dict[str, str]:
+        """The owner's text of the modules that may change, by their path from the folder of the studied file."""
+        return files_in(self._baseline_dag.nodes.get(CELLS))
+
+    @property
+    def _baseline_dag(self) -> Dag:
+        return self._connection.feed(self._run).state.versions[self.terms.version - 1].dag
 
     @property
     def _opening(self) -> Proposal:
@@ -276,6 +285,7 @@ class Study:
         *,
         code: Mapping[str, NodeIdea] | None = None,
         cells: Mapping[int, str] | None = None,
+        files: Mapping[str, str] | None = None,
         params: Mapping[str, Mapping[str, Any]] | None = None,
         remove: Iterable[NodeRef] = (),
         base: Experiment | str = "best",
@@ -288,6 +298,7 @@ class Study:
             code: By node, a function or `@hx.node` of any name, or Python text with the node's function. It can use the
                 owner's functions, imports and plain constants. A new name adds a node. It does not join a live run.
             cells: In the study of a notebook or script, the whole new text of some of its `cells`, by number.
+            files: The same for some of its `files`, by path.
             params: Parameter values by node. Others keep those of `base`, unless `code` gives them a new default.
             remove: The nodes to remove.
             base: What to change: "best", "baseline", or an experiment or its id.
@@ -301,10 +312,10 @@ class Study:
         Example:
             >>> study.submit(code={"model": boosted}, params={"model": {"depth": 6}}, reason="boosted trees")
         """
-        if self.plan is not None or cells is not None:
-            self._check_cells(cells, has_nodes=bool(code or params or remove))
-            return self._submit({}, {}, (), base=base, reason=reason, by=by, cells=cells)
-        baseline = self._connection.feed(self._run).state.versions[self.terms.version - 1].dag
+        if self.plan is not None or cells is not None or files is not None:
+            self._check_regions(cells, files, has_nodes=bool(code or params or remove))
+            return self._submit({}, {}, (), base=base, reason=reason, by=by, cells=cells or {}, files=files)
+        baseline = self._baseline_dag
         ideas = with_new_nodes(_by_node(code, "code"), baseline)
         keep_out_of_live_runs([function_of(idea) for idea in ideas.values() if not isinstance(idea, str)], baseline)
         values = _with_values_of(ideas, _by_node(params, "params"))
@@ -313,12 +324,15 @@ class Study:
             raise Refused("this experiment changes nothing", rule="no-change", fix="give code=, params= or remove=")
         return self._submit(ideas, values, gone, base=base, reason=reason, by=by)
 
-    def _check_cells(self, cells: object, *, has_nodes: bool) -> None:
+    def _check_regions(self, cells: object, files: object, *, has_nodes: bool) -> None:
         if self.plan is None:
-            raise Refused("this is the study of a graph, which has no cells", rule="unfit-code", fix="give code=")
-        if has_nodes or not cells or not isinstance(cells, Mapping):
-            fix = f"give their whole text by number: cells={{{min(self.cells)}: …}}"
-            raise Refused(f"this study changes {self.plan.changeable} of {self.plan.file}", rule="unfit-code", fix=fix)
+            raise Refused(
+                "this is the study of a graph, which has no cells or files", rule="unfit-code", fix="give code="
+            )
+        given = [texts for texts in (cells, files) if texts]
+        if has_nodes or not given or not all(isinstance(texts, Mapping) for texts in given):
+            fix = f"give their whole text: {how_to_submit(self._baseline_dag.nodes[CELLS])}"
+            raise Refused(f"this study changes {self.plan.changeable_code}", rule="unfit-code", fix=fix)
 
     def inspect(
         self,
@@ -332,7 +346,8 @@ class Study:
 
         Args:
             source: The text of a function `look`. Its parameters name nodes that experiments may take. In the
-                study of a notebook or script: a cell, which runs on the first fold of the training rows.
+                study of a notebook or script: a cell, which runs on the first fold of the training rows. If the plan
+                has a table, the variable `table` has its training rows.
             base: The experiment whose results it gets.
             by: Who looks. Defaults to the lab's owner.
             timeout: The maximum number of seconds to wait.
@@ -385,6 +400,7 @@ class Study:
         by: Agent | str | None,
         look: str = "",
         cells: Mapping[int, str] | None = None,
+        files: Mapping[str, str] | None = None,
     ) -> Experiment:
         self._catch_up()
         self._reopen_short_search(by)
@@ -395,7 +411,7 @@ class Study:
         current_names = partial(self._connection.names.of, self._run) if who == state.owner else dict
         try:
             if cells is not None:
-                change = cell_change(state, parent.id, cells, str(code.get(look, "")))
+                change = cell_change(state, parent.id, cells, files or {}, str(code.get(look, "")))
             else:
                 change = change_for(
                     state,

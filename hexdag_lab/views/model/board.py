@@ -66,7 +66,7 @@ def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
         "simplest": simplest_of(own).id if study else BASELINE,
         "most_experiments": terms.max_experiments,
         "most_seconds": terms.seconds,
-        "may_change": terms.may_change if terms.plan is None else (terms.plan.on_screen(*terms.plan.may_change),),
+        "may_change": terms.may_change if terms.plan is None else (terms.plan.changeable_on_screen,),
         "terms": terms_data(terms, ended=refused or (study is not None and not is_open)),
         "errors": [wording.clean(f"{name}: {why}", 300) for name, why in study.errors.items()] if study else [],
         "proposal": proposed.id if proposed else "",

@@ -8,11 +8,12 @@ from typing import Any
 
 from ...core.base.field_types import full_repr
 from ...core.base.wording import duration, first_few, first_lines, listed, shortened, span
-from ...core.dag.cells import CELLS, cells_in
+from ...core.dag.cells import CELLS, has_regions
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
+from ...core.dag.regions import changed_regions, files_of, regions_in
 from ...core.machine.explain.checklist import reason_of
 from ...core.machine.explain.conversation import Remark, previous, requests_in, rivals, thread
 from ...core.machine.explain.needed import needed_for, progress
@@ -278,8 +279,9 @@ def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES) -> tuple[s
     for sign, names in (("+", changeset.added), ("-", changeset.removed), ("~", changeset.changed)):
         for name in names:
             spec = changeset.nodes[name].new or dag.nodes.get(name)
-            if spec is not None and cells_in(spec):
-                lines.append(f"{sign} {spec.params['file']}")
+            if has_regions(spec):
+                keys = changed_regions(dag.nodes.get(name), spec) or regions_in(spec)
+                lines += [f"{sign} {path}" for path in files_of(spec.params["file"], keys)]
                 continue
             params = ", ".join(f"{key}={_short(value)}" for key, value in own_params(spec).items()) if spec else ""
             after = ", ".join(sorted(upstreams.get(name, ())))
@@ -309,7 +311,7 @@ def _effect(proposal: Proposal) -> str:
         return f"the run may use {proposal.raises} more" if proposal.raises else ""
     if proposal.evidence is None or effect.restart or effect.cancel:
         return effect_text(effect)
-    if CELLS in proposal.changeset.nodes and cells_in(proposal.changeset.nodes[CELLS].new):
+    if CELLS in proposal.changeset.nodes and has_regions(proposal.changeset.nodes[CELLS].new):
         return "the cells change, and their scores are those of the study"
     return f"keeps {effect.keep} done or running · new results for {listed(sorted(effect.verbs()))}"
 

@@ -34,7 +34,7 @@ def evidence_data(evidence: Evidence) -> EvidenceData:
         "doubts": doubts_of(evidence),
         "cautions": list(cautions_of(evidence)),
         "passed": list(passed_by(evidence)),
-        "score": score_line(evidence),
+        "score": f"in this period: {score_line(evidence)}" if evidence.is_ordered else score_line(evidence),
         "confidence": f"{100 * evidence.confidence:.10g} %",
         "interval_text": None if evidence.interval is None else rounded_interval(*evidence.interval),
         "basis": list(evidence.basis()),

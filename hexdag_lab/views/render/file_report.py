@@ -9,8 +9,9 @@ from collections.abc import Iterable, Sequence
 from html import escape
 
 from ...core.base.safe_text import safe_line, visible
-from ...core.dag.cells import CELLS, cells_in, place
+from ...core.dag.cells import CELLS
 from ...core.dag.code.secrets import masked_code
+from ...core.dag.regions import region_name, regions_in
 from ...core.machine.explain import checklist
 from ...core.machine.explain.title import title_of
 from ...core.machine.state import RunState
@@ -74,9 +75,9 @@ def _proposal(state: RunState, proposal: Proposal, file: str, viewer: str) -> st
 
 def _cells(state: RunState, file: str) -> str:
     parts = [_tag("h2", f"The code of {file}, {'as approved' if state.version > 1 else 'unchanged'}")]
-    for number, text in cells_in(state.dag.nodes[CELLS]).items():
+    for key, text in regions_in(state.dag.nodes[CELLS]).items():
         code = "\n".join(map(visible, masked_code(text).rstrip().split("\n")))
-        parts += [_tag("h3", place(file, number)), f"<pre>{escape(code)}</pre>"]
+        parts += [_tag("h3", region_name(file, key)), f"<pre>{escape(code)}</pre>"]
     return "".join(parts)
 
 

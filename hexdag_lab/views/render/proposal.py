@@ -6,7 +6,7 @@ from base64 import b64encode
 from html import escape
 
 from ...core.base.safe_text import safe_line
-from ...core.dag.cells import cells_in
+from ...core.dag.cells import has_regions
 from ...core.dag.changeset import Changeset
 from ...core.dag.diff import diff
 from ...core.machine.state import RunState
@@ -25,7 +25,7 @@ def graph_svg(state: RunState, proposal: Proposal) -> str:
     change = (proposal.first or proposal.changeset).rebase(old)
     if not isinstance(change, Changeset) or change.target is None:
         return ""
-    if any(cells_in(node.new) for node in change.nodes.values()):  # the graph of a plain file is ours, not hers
+    if any(has_regions(node.new) for node in change.nodes.values()):  # the graph of a plain file is ours, not hers
         return ""
     return change_svg(diff(old, change.target), other_results=proposal.changeset.results.keys())
 

@@ -22,7 +22,7 @@ from rich.text import Text
 
 from ...core.base.safe_text import UNSAFE, safe, safe_line
 from ...core.base.wording import dots_more, duration
-from ...core.machine.explain.checklist import lines_of
+from ...core.machine.explain.checklist import lines_of, verdict_line
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now, handover, study_terms_in
 from ...core.runs.run import NodeState
@@ -266,7 +266,7 @@ def study_lines(state: RunState, proposal: Proposal) -> list[Text]:
         lines = list(terms.lines())
     elif (evidence := evidence_now(state, proposal)) is not None:
         lines = [*(lines_of(evidence) if evidence.is_of_file else evidence.lines()), handover(state, proposal)]
-        verdict = next(line for line in lines if line.startswith(f"Verdict: {evidence.verdict}."))
+        verdict = verdict_line(evidence) if evidence.is_of_file else safe_line(evidence.verdict_sentences())
         lines.sort(key=lambda line: line != verdict)
         styles[verdict] = {"better": "bold green", "worse": "bold red"}.get(evidence.verdict, "bold yellow")
         styles |= dict.fromkeys(map(safe_line, evidence.setbacks()), "yellow")

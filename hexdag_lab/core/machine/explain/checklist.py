@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from ...base.safe_text import safe_line
 from ...votes.digits import margin_of, rounded_pair, rounded_share
-from ...votes.evidence import Evidence
+from ...votes.evidence import ONE_FOLD, Evidence
 from ...votes.proposal import Proposal
 from ...votes.study import UNCONFINED, better
 from ..state import RunState
@@ -44,7 +44,7 @@ def lines_of(evidence: Evidence) -> list[str]:
 
 def verdict_line(evidence: Evidence) -> str:
     """Return "Verdict: better. Test score 14.260 → 9.113 (-36 %)", or the verdict alone if there is no test score."""
-    verdict = f"Verdict: {evidence.verdict}."
+    verdict = f"Verdict: {evidence.verdict_text}."
     if evidence.holdout_before is None or evidence.holdout_after is None:
         return verdict
     before, after = evidence.test_scores()
@@ -58,7 +58,10 @@ def score_line(evidence: Evidence) -> str:
         return ""
     name = evidence.objective if evidence.is_of_file else evidence.holdout
     rows = f" on {evidence.rows:,} test rows" if evidence.rows else ""
-    return safe_line(f"{name}{rows}; {better(evidence.holdout_best or evidence.best)} is better")
+    if evidence.is_cross_validated:
+        rows += f" ({ONE_FOLD})"
+    parts = (name + rows, f"{better(evidence.holdout_best or evidence.best)} is better", evidence.newly_used)
+    return safe_line("; ".join(filter(None, parts)))
 
 
 def checks_of(evidence: Evidence) -> list[CheckLine]:

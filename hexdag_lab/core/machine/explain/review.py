@@ -8,7 +8,7 @@ from typing import NamedTuple
 from ...base.speedups import last_answer
 from ...base.wording import first_few
 from ...dag.catalog import LOW, operation_of
-from ...dag.cells import CELLS, cells_in
+from ...dag.cells import CELLS, has_regions
 from ...dag.changeset import Changeset
 from ...dag.code.source.text_nodes import is_text
 from ...dag.conflict import Conflict
@@ -60,7 +60,7 @@ def objective_note(state: RunState, proposal: Proposal) -> ObjectiveNote | None:
     """Say how a proposal touches the objective or the nodes that it is computed on; None if it does not."""
     dag, change = _graph_before(state, proposal), proposal.changeset
     objective = objective_in(state, dag, proposal.base + 1)
-    if objective is None or (change.touches == (CELLS,) and cells_in(dag.nodes.get(CELLS))):
+    if objective is None or (change.touches == (CELLS,) and has_regions(dag.nodes.get(CELLS))):
         return None
     if text := _other_objective(state, dag, change, objective):
         return ObjectiveNote(text, warns=True)

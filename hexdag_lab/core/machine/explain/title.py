@@ -9,7 +9,9 @@ from contextlib import suppress
 
 from ...base.safe_text import safe_line
 from ...base.wording import listed
-from ...dag.cells import CELLS, cells_in, place, statements_of
+from ...dag.cells import CELLS, has_regions, place, statements_of
+from ...dag.node import NodeSpec
+from ...dag.regions import changed_regions, files_of, regions_in
 from ...votes.evidence import Gain
 from ...votes.proposal import Proposal
 from ..state import RunState
@@ -89,18 +91,20 @@ def _cut(text: str) -> str:
 def _from_cells(state: RunState, proposal: Proposal) -> str:
     """Say what the change of a file's cells does to its model; "" for a change of other nodes."""
     change = proposal.changeset.nodes.get(CELLS)
-    if change is None or change.new is None or not (after := cells_in(change.new)):
+    if change is None or not has_regions(change.new):
         return ""
-    before = cells_in(state.versions[proposal.base - 1].dag.nodes.get(CELLS))
-    sentences = about_cells(before, after, change.new.params["file"])
+    sentences = about_regions(state.versions[proposal.base - 1].dag.nodes.get(CELLS), change.new)
     return _cut(next((text for text in sentences if 0 < len(text) <= MAX_TITLE_LENGTH), "change the model"))
 
 
-def about_cells(before: dict[int, str], after: dict[int, str], file: str) -> Iterator[str]:
-    """Yield sentences about a change of a file's cells, the most telling first."""
-    changed = [number for number in after if after[number] != before.get(number)] or [*after]
-    yield from about_code([*before.values()], [*after.values()], file)
-    yield f"change {place(file, changed[0], changed[-1])} of {file}"
+def about_regions(old: NodeSpec | None, new: NodeSpec) -> Iterator[str]:
+    """Yield sentences about a change of a file's cells and modules, the most telling first."""
+    file = new.params["file"]
+    keys = list(changed_regions(old, new) or regions_in(new))
+    cells = [key for key in keys if isinstance(key, int)]
+    where = listed(files_of(file, keys))
+    yield from about_code([*regions_in(old).values()], [*regions_in(new).values()], where)
+    yield f"change {where}" if len(cells) < len(keys) else f"change {place(file, cells[0], cells[-1])} of {file}"
 
 
 def about_code(old: list[str], new: list[str], where: str) -> Iterator[str]:

@@ -16,10 +16,19 @@ MOST_ROWS = 10_000_000
 
 
 class FileChecks(NamedTuple):
-    """Why the test score may be a leak ("" if nothing says so), and the later cells that the change breaks."""
+    """What the checks have found.
+
+    Attributes:
+        unchecked: Why the test score may be a leak; "" if nothing says so.
+        remarks: The later cells that the change breaks.
+        new_columns: The columns of the table that it newly uses.
+        unclear: Why a gain on the holdout would not show that it is better.
+    """
 
     unchecked: str = ""
     remarks: tuple[str, ...] = ()
+    new_columns: tuple[str, ...] = ()
+    unclear: str = ""
 
 
 def checks_progress(state: RunState, chosen: ExperimentRecord) -> Progress | None:
@@ -40,7 +49,8 @@ def file_checks(state: RunState, chosen: ExperimentRecord) -> FileChecks:
     if result is None or result.codec != "json" or result.inline is None:
         return FileChecks("The checks of the changed file gave no result.")
     answer = json.loads(result.inline)
-    return FileChecks(answer["unchecked"], tuple(answer["remarks"]))
+    new_columns = tuple(map(str, answer.get("new_columns", ())))
+    return FileChecks(answer["unchecked"], tuple(answer["remarks"]), new_columns, answer.get("unclear", ""))
 
 
 def rows_to_settle(rows: int, change: float, interval: tuple[float, float], *, is_gain: bool) -> str:

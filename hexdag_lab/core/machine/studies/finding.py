@@ -68,6 +68,9 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         much_worse=much_worse_in(study, chosen),
         seconds=_seconds(study, chosen, fits),
         simpler=_simpler(state, chosen),
+        new_columns=file_checks(state, chosen).new_columns,
+        is_ordered=terms.plan is not None and terms.plan.is_ordered,
+        is_cross_validated=terms.plan is not None and terms.plan.is_cross_validated,
     )
 
 
@@ -100,6 +103,8 @@ def _verdict(state: RunState, chosen: ExperimentRecord, fits: Fits) -> tuple[Hol
     verdict = verdict_of(best, fits.change.interval)
     if verdict == "better" and only_seeds(state.dag, chosen.change):
         return "unclear", "Only a seed differs, and a lucky seed is no better method."
+    if verdict == "better" and (why := file_checks(state, chosen).unclear):
+        return "unclear", why
     return verdict, outlook if verdict == "unclear" else ""
 
 

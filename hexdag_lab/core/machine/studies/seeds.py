@@ -13,12 +13,13 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from ...base.typed import Typed
-from ...dag.cells import cells_in, statements_of
+from ...dag.cells import has_regions, statements_of
 from ...dag.changeset import Changeset
 from ...dag.code.source.text_nodes import is_text, own_data
 from ...dag.code.syntax import Function, written_defaults
 from ...dag.dag import Dag
 from ...dag.node import SOURCE, NodeSpec
+from ...dag.regions import regions_in
 
 _SEED = re.compile(
     r"(?i:(?:^|[_.-])(?:(?:random|pythonhash)?seed|random[_-]?state|rng|prngkey)(?:_?(?:\d+|all|everything|value))?)$"
@@ -51,7 +52,7 @@ def only_seeds(dag: Dag, change: Changeset) -> bool:
 
 
 def _same(old: NodeSpec, new: NodeSpec) -> bool:
-    if cells_in(old):
+    if has_regions(old):
         return _cells_without_seeds(old) == _cells_without_seeds(new)
     before = _code_of(old)
     after = _code_of(new) if is_text(new) else before
@@ -62,7 +63,7 @@ def _same(old: NodeSpec, new: NodeSpec) -> bool:
 
 def _cells_without_seeds(spec: NodeSpec) -> str:
     try:
-        statements = [statement for text in cells_in(spec).values() for statement in statements_of(text)]
+        statements = [statement for text in regions_in(spec).values() for statement in statements_of(text)]
         tree, _ = _without_seeds(ast.Module(statements, []))
     except _UNREADABLE:
         return ""

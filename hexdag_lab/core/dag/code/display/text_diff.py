@@ -18,12 +18,13 @@ from typing import Any, NamedTuple
 
 from ....base.safe_text import python_lines, visible
 from ....base.wording import natural
-from ...cells import cells_in
+from ...cells import has_regions
 from ...cells import place as cell_place
 from ...changeset import Changeset
 from ...code_change import changed_names
 from ...dag import Dag
 from ...node import REPLACED, NodeSpec
+from ...regions import changed_regions
 from ...structure.entry import Entry
 from ...wiring import MANY, Wire
 from ..identity.function_code import defaults_in
@@ -129,23 +130,22 @@ class Differ:
             new = _entry_after(change, name, old, changed_wires.get(name, {}))
             if any(self._hidden.covers(entry.spec) for entry in (old, new) if entry is not None):
                 self.section(name, old="", new=f"# This change is {HIDDEN}.", whole=False)
-            elif old and new and cells_in(old.spec) and cells_in(new.spec):  # the node runs a notebook or a script
+            elif old and new and has_regions(old.spec) and has_regions(new.spec):
                 self._add_cell_diffs(old.spec, new.spec)
             else:
                 self._add_node_diff(name, old, new, still_used)
 
     def _add_cell_diffs(self, old: NodeSpec, new: NodeSpec) -> None:
-        """Add a diff for each cell of the notebook or script that a node runs.
+        """Add a diff for each cell and module of the notebook or script that a node runs.
 
         Secrets are only masked in the lines that the old cell has, since a mask in a new line could hide code."""
         file = new.params["file"]
-        old_cells = cells_in(old)  # their texts, by number
-        for number, new_cell in cells_in(new).items():
-            old_cell = old_cells.get(number, "")
+        for key, (old_cell, new_cell) in changed_regions(old, new).items():
+            name = key if isinstance(key, str) else f"{file}, {cell_place(file, key)}"
             masked_by_line = dict(zip(_lines(old_cell), _lines(masked_code(old_cell)), strict=False))
             before = _with_lines_replaced(old_cell, masked_by_line)
             after = _with_lines_replaced(new_cell, masked_by_line)
-            self.section(f"{file}, {cell_place(file, number)}", before, after, whole=False)
+            self.section(name, before, after, whole=False)
 
     def _visible_source(self, spec: NodeSpec) -> NodeSource:
         source = source_or_note(spec, self._earlier)

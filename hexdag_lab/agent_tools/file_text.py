@@ -1,0 +1,87 @@
+"""What an agent is told about the study of a notebook or script: its rules, its code and its table."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from ..agents.prompt_context import framed_lines
+from ..core.base.wording import shortened
+from ..core.dag.cells import cells_text
+from ..core.dag.code.secrets import masked_code
+from ..core.votes.file_plan import FilePlan, TableColumn
+from .pages import WHOLE
+
+MAX_COLUMNS = 100  #: of one role that are named
+MAX_TYPES = 12  #: among these
+MAX_NAME_LENGTH = 60
+MAX_INPUT_TOKENS = 600
+_ROLES = {"label": "label", "used": "used", "unused": "unused so far", "hidden": "hidden, as they tell the label"}
+
+
+def file_rules(plan: FilePlan, cells: Mapping[int, str]) -> list[str]:
+    """Return what an agent may change, and how."""
+    whole = []
+    for argument, keys in (("cells", cells), ("files", plan.files)):
+        if example := ", ".join(f'"{key}": "…"' for key in keys):
+            whole.append(f"{argument}={{{example}}}")
+    rules = [
+        f'Change only {plan.changeable_code}: call `experiment` with edits=[{{"old": "…", "new": "…"}}], '
+        f"or with some of {' and '.join(whole)}, each a whole text.",
+        "Write them as their owner would, and keep the names that later cells may use.",
+        "They get the imports and the `inputs`, in which a fold of the training rows stands in for the test rows.",
+        "Its labels are shuffled, so a printed score means nothing: pass them only to the metric, as now.",
+        "Keep every row. `inspect` runs a cell on the same inputs.",
+    ]
+    if plan.table:
+        rules.append("There, the variable `table` has the training rows of the table.")
+    if plan.kept_calls:
+        rules.append("Keep the order of the rows, and the calls that `code` lists first.")
+    if plan.fixed:
+        rules.append("Keep the code down to the split as it is.")
+    return rules
+
+
+def code_text(plan: FilePlan, cells: Mapping[int, str], files: Mapping[str, str]) -> str:
+    """Return the regions of an experiment and the code around them, without secrets."""
+    regions = [cells_text(plan.file, {number: masked_code(text) for number, text in cells.items()})]
+    regions += [f"# file {path}\n{masked_code(text).rstrip()}" for path, text in files.items()]
+    sections = {
+        "These calls must stay": "\n".join(map(masked_code, plan.kept_calls)),
+        "These may change": "\n\n".join(filter(None, regions)),
+        "They follow this code": plan.above,
+        "This code runs too, and may not change": plan.below,
+    }
+    return "\n\n".join(f"# {heading}:\n\n{text}" for heading, text in sections.items() if text)
+
+
+def file_inputs(plan: FilePlan) -> str:
+    """Describe the table, and the variables that the regions get."""
+    texts = [framed_lines(f"{name}: {text}", name, MAX_INPUT_TOKENS) for name, text in plan.gets]
+    if plan.columns:
+        texts.insert(0, framed_lines("\n".join(_table_lines(plan)), "table", WHOLE))
+    return "\n".join(texts)
+
+
+def _table_lines(plan: FilePlan) -> Iterator[str]:
+    yield f"table: {masked_code(plan.table)}, {len(plan.columns):,} columns"
+    for role, heading in _ROLES.items():
+        if columns := [column for column in plan.columns if column.role == role]:
+            yield f"{heading}: {_by_type(columns)}"
+
+
+def _by_type(columns: Sequence[TableColumn]) -> str:
+    names: dict[str, list[str]] = {}
+    for column in columns:
+        names.setdefault(column.dtype, []).append(shortened(column.name, MAX_NAME_LENGTH))
+    # Rare types come first, so that a thousand numbers do not crowd out the one date.
+    dtypes = sorted(names, key=lambda dtype: len(names[dtype]))[:MAX_TYPES]
+    parts = []
+    count = 0
+    for index, dtype in enumerate(dtypes):
+        share = (MAX_COLUMNS - count) // (len(dtypes) - index)
+        shown = names[dtype][:share]
+        parts.append(f"{', '.join(shown)} ({shortened(dtype, MAX_NAME_LENGTH)})")
+        count += len(shown)
+    if count < len(columns):
+        parts.append(f"{len(columns) - count:,} more, which `inspect` can show")
+    return "; ".join(parts)

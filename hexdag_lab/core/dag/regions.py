@@ -1,0 +1,64 @@
+"""The regions of a notebook's or script's study: all the code that may change, in whichever file it stands."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+
+from .cells import cells_in, files_in, place
+from .code.own_code import is_library_file
+from .node import NodeSpec
+
+RegionKey = int | str
+"""A cell's number, the first line of a block of a script, or the path of a module, which is one region."""
+
+_FRAME = re.compile(r'File "([^"\n]+)", line (\d+)')
+
+
+def regions_in(spec: NodeSpec | None) -> dict[RegionKey, str]:
+    """Return the text of each region that a node has: first the cells, then the modules."""
+    regions: dict[RegionKey, str] = {}
+    regions.update(cells_in(spec).items())
+    regions.update(files_in(spec).items())
+    return regions
+
+
+def with_regions(spec: NodeSpec, regions: Mapping[RegionKey, str], look: str = "") -> NodeSpec:
+    """Return a node with other texts for all its regions. `look` is a cell that runs in their place."""
+    params = {**spec.params, "look": look}
+    params["texts"] = {str(number): regions[number] for number in cells_in(spec)}
+    if "files" in params:  # the node of 0.3 takes none
+        params["files"] = {path: regions[path] for path in files_in(spec)}
+    return spec.but(params=params)
+
+
+def changed_regions(old: NodeSpec | None, new: NodeSpec | None) -> dict[RegionKey, tuple[str, str]]:
+    """Return the old and the new text of each region in which two nodes differ."""
+    before = regions_in(old)
+    return {key: (before.get(key, ""), text) for key, text in regions_in(new).items() if text != before.get(key)}
+
+
+def region_name(file: str, key: RegionKey) -> str:
+    """Return "cell 7", "line 40" or "shop/features.py"."""
+    return key if isinstance(key, str) else place(file, key)
+
+
+def files_of(file: str, keys: Iterable[RegionKey]) -> list[str]:
+    """Return the files that have some regions. `file` is the one with the cells."""
+    return list(dict.fromkeys(key if isinstance(key, str) else file for key in keys))
+
+
+def failing_place(file: str, trace: str, modules: Iterable[str] = ()) -> str:
+    """Return the last place in a file or its `modules` that a traceback names, as "cell 7, line 3"; else ""."""
+    paths = sorted((file, *modules), key=lambda path: -len(_tail(path)))  # shop/model.py also ends with model.py
+    for filename, line in reversed(_FRAME.findall(trace)):
+        if re.fullmatch(r"cell \d+", filename):
+            return f"{filename}, line {line}"
+        for path in paths:
+            if f"/{filename}".endswith(_tail(path)) and not is_library_file(filename):
+                return f"line {line}" if path == file else f"{path}, line {line}"
+    return ""
+
+
+def _tail(path: str) -> str:
+    return "/" + path.rpartition("../")[2]
